@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import aws4 from 'aws4';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { staticCredentials } from '../auth/static_credentials.ts';
 import type { Backend } from '../backend/backend.ts';
 import { openFilesystemBackend } from '../backend/filesystem/filesystem_backend.ts';
@@ -15,6 +15,7 @@ import { administrators } from './authenticate.ts';
 import { bearerToken } from './bearer_token.ts';
 import { ControlRefusedError, type ClusterControl } from './cluster_control.ts';
 import { nothingToRepair } from './cluster_view.ts';
+import { LoginThrottle } from './login_throttle.ts';
 import type { AdminOptions } from './options.ts';
 import { serveAdmin, type AdminServer } from './server.ts';
 
@@ -29,12 +30,9 @@ const admin = {
 };
 const metricsToken = 'token-of-the-scraper';
 const user = { ...admin, accessKeyId: 'AKUSER', secretAccessKey: 'user-secret', admin: false };
-const logger = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};
+const logged: Record<string, unknown>[] = [];
+const note = (fields: object): void => void logged.push({ ...fields });
+const logger = { debug: note, info: note, warn: note, error: note };
 
 const place = { host: '127.0.0.1', port: 9990, weight: 1, membership: 'active' } as const;
 
@@ -68,6 +66,7 @@ describe('the admin listener', () => {
   const warnings: string[] = [];
   const changes: string[] = [];
   let isDatabaseAway = false;
+  let nowMs = 0;
 
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), 's3d-admin-'));
@@ -100,7 +99,11 @@ describe('the admin listener', () => {
         credentials: staticCredentials([admin, user]),
         region,
         clock: Date.now,
+        hosts: ['admin.example.com'],
+        logger,
       }),
+      hosts: ['admin.example.com'],
+      loginThrottle: new LoginThrottle(() => nowMs),
       mayReadMetrics: bearerToken(metricsToken),
     };
     readable = createAdminApp(options)
@@ -108,6 +111,8 @@ describe('the admin listener', () => {
       .map(({ path }) => path);
     server = await serveAdmin({ ...options, host: '127.0.0.1', port, identity: undefined });
   });
+  // Wrong secrets of earlier tests are forgotten by then.
+  beforeEach(() => void (nowMs += 16 * 60_000));
   afterAll(async () => {
     await server.close();
     await backend.close();
@@ -322,6 +327,11 @@ describe('the admin listener', () => {
     expect(folder).not.toContain(hostile);
     const link = /href="(\/objects\/[^"]+)"/.exec(folder)?.[1] ?? '';
     expect(await send('GET', link, { keys: admin })).toMatchObject({ status: 200, text: 'x' });
+    const reversed = 'photo\u202egpj.exe';
+    await send('POST', `/objects/${bucket}/${encodeURIComponent(reversed)}`, { keys: admin, body: 'x' });
+    const shown = (await send('GET', `/browse/${bucket}`, { keys: admin })).text;
+    expect(shown).toContain('>photo\\u202egpj.exe</a>');
+    expect(shown).not.toContain('\u202e');
     expect((await send('GET', '/browse/nothing-here', { keys: admin })).status).toBe(404);
   });
 
@@ -332,6 +342,101 @@ describe('the admin listener', () => {
     expect([await from('cross-site'), await from('same-site'), await from('same-origin')]).toEqual([
       403, 403, 201,
     ]);
+  });
+
+  test('pages of other origins change nothing through a browser without Sec-Fetch-Site', async () => {
+    const from = async (origin: string, host?: string): Promise<number> => {
+      const headers = { origin, ...(host === undefined ? {} : { host }) };
+      return (await send('POST', '/audit/approve', { keys: admin, headers })).status;
+    };
+    expect(await from('https://evil.example')).toBe(403);
+    expect(await from(`http://127.0.0.1:${port - 1000}`)).toBe(403);
+    expect(await from('null')).toBe(403);
+    expect(await from(`http://127.0.0.1:${port}`)).toBe(202);
+    expect(await from('https://admin.example.com')).toBe(202);
+    expect(await from('https://other.example', 'other.example:443')).toBe(202);
+  });
+
+  /** Sends a request that is signed for the service, in a header or as a presigned URL. */
+  async function signed(
+    path: string,
+    options: { service: string; host?: string; signQuery?: boolean },
+  ): Promise<{ status: number; text: string }> {
+    const { service, host = `127.0.0.1:${port}`, signQuery = false } = options;
+    const target = signQuery ? `${path}?X-Amz-Expires=900` : path;
+    const request = aws4.sign({ host, path: target, service, region, signQuery }, admin);
+    return send('GET', request.path ?? '', { headers: request.headers as Record<string, string> });
+  }
+
+  test('a URL that is presigned for an object does nothing here', async () => {
+    await send('POST', '/buckets?name=objects', { keys: admin });
+    const path = '/objects/objects/list.txt';
+    await send('POST', path, { keys: admin, body: 'x' });
+    for (const service of ['s3', 's3d-admin']) {
+      expect((await signed(path, { service })).text).toBe('x');
+      expect(await signed(path, { service, signQuery: true })).toMatchObject({
+        status: 401,
+        text: expect.stringContaining('presigned') as string,
+      });
+    }
+    expect((await signed('/cluster', { service: 's3db' })).status).toBe(401);
+  });
+
+  test('a signature for another host or port is refused', async () => {
+    for (const service of ['s3', 's3d-admin']) {
+      const status = async (host: string): Promise<number> =>
+        (await signed('/cluster', { service, host })).status;
+      expect(await status(`127.0.0.1:${port - 1000}`)).toBe(401);
+      expect(await status('s3.example.com')).toBe(401);
+      expect(await status(`another-name.example:${port}`)).toBe(200);
+      expect(await status('admin.example.com')).toBe(200);
+    }
+  });
+
+  test('who guesses secrets has to wait, and a right one does not help before', async () => {
+    const guess = (secret: string): ReturnType<typeof send> =>
+      send('GET', '/cluster', { keys: { ...admin, accessKeyId: 'AKGUESSED', secretAccessKey: secret } });
+    const asked = await Promise.all(Array.from({ length: 12 }, (_, i) => guess(`wrong-${i}`)));
+    expect(asked.filter(({ status }) => status === 401)).toHaveLength(5);
+    const refused = asked.filter(({ status }) => status === 429);
+    expect(refused).toHaveLength(7);
+    expect(refused[0]?.headers['retry-after']).toBe('1');
+    const other = { ...user, accessKeyId: 'AKOTHER' };
+    expect((await send('GET', '/cluster', { keys: other })).status).toBe(429);
+    // This address is known to have the administrator's key.
+    expect((await send('GET', '/cluster', { keys: admin })).status).toBe(200);
+    nowMs += 1000;
+    expect((await send('GET', '/cluster', { keys: other })).status).toBe(401);
+  });
+
+  test('the audit log has who changed what from where, and failed logins', async () => {
+    logged.length = 0;
+    await send('POST', '/nodes', { keys: admin, body: '{"id":5,"host":"h","port":9995}' });
+    await send('POST', '/nodes/9/drain', { keys: admin });
+    await send('GET', '/cluster', { keys: admin });
+    await send('GET', '/cluster');
+    await send('GET', '/cluster', { keys: { ...admin, secretAccessKey: 'wrong' } });
+    await send('DELETE', '/nodes/5', { keys: user });
+    const client = '127.0.0.1';
+    expect(logged).toEqual([
+      {
+        ...{ audit: 'action', client, accessKeyId: 'AKADMIN', method: 'POST', path: '/nodes', status: 202 },
+        subject: { node: 5, host: 'h', port: 9995 },
+      },
+      {
+        ...{ audit: 'action', client, accessKeyId: 'AKADMIN', method: 'POST', path: '/nodes/9/drain' },
+        status: 409,
+      },
+      {
+        ...{ audit: 'login', client, accessKeyId: 'AKADMIN', method: 'GET', path: '/cluster' },
+        reason: 'Access Denied',
+      },
+      {
+        ...{ audit: 'login', client, accessKeyId: 'AKUSER', method: 'DELETE', path: '/nodes/5' },
+        reason: 'the access key is not an administrator key',
+      },
+    ]);
+    expect(JSON.stringify(logged)).not.toContain('secret');
   });
 
   test('an object can not act in the browser of who looks at it', async () => {
@@ -357,6 +462,9 @@ describe('the admin listener', () => {
       text: 'hello',
     });
     expect((await send('GET', '/buckets', { keys: admin })).text).toContain('"rest"');
+    const framed = { 'content-encoding': 'aws-chunked' };
+    const unclear = await send('POST', '/objects/rest/c', { keys: admin, body: 'hello', headers: framed });
+    expect([unclear.status, unclear.text]).toEqual([400, expect.stringContaining('InvalidArgument')]);
     expect((await send('DELETE', '/objects/rest/a/b.txt', { keys: admin })).status).toBe(204);
     expect((await send('GET', '/objects/rest/a/b.txt', { keys: admin })).status).toBe(404);
   });

@@ -1,9 +1,11 @@
 import { Hono, type Context } from 'hono';
+import { BackendError } from '../backend/errors.ts';
 import type { ClusterView } from './cluster_view.ts';
 import { consoleRoutes } from './console/routes.ts';
 import { describeNode, describeRepair } from './descriptions.ts';
 import { knownRepair } from './known_repair.ts';
 import { joinRoutes } from './join_routes.ts';
+import { adminLogin } from './login.ts';
 import { nodeRoutes } from './node_routes.ts';
 import { fromOwnPages } from './csrf_guard.ts';
 import { objectRoutes } from './object_routes.ts';
@@ -24,20 +26,10 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.get('/health/ready', (c) => answerReadiness(c, options.view));
   app.get('/health', (c) => answerReadiness(c, options.view));
 
-  app.use('*', fromOwnPages);
+  app.use('*', fromOwnPages(options.hosts));
   // A joining host has no administrator's key, so this route authenticates it by the cluster secret instead.
-  app.route('/', joinRoutes(options.join));
-  app.use('*', async (c, next) => {
-    if (c.req.path === '/metrics' && options.mayReadMetrics(c.req.header('authorization'))) return next();
-    const administrator = await options.authenticate(c.env.incoming);
-    if ('refusal' in administrator) {
-      c.header('WWW-Authenticate', 'Basic realm="s3d admin"');
-      return c.json({ error: 'AccessDenied', message: administrator.refusal }, 401);
-    }
-    c.set('owner', administrator.owner);
-    c.set('payload', administrator.payload);
-    return next();
-  });
+  app.route('/', joinRoutes(options.join, options.logger));
+  app.use('*', adminLogin(options));
 
   app.get('/metrics', async (c) => {
     c.header('Content-Type', options.registry.contentType);
@@ -52,6 +44,9 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
 
   app.notFound((c) => c.json({ error: 'NotFound', message: `no such path: ${c.req.path}` }, 404));
   app.onError((error, c) => {
+    if (error instanceof BackendError && error.code === 'ServiceUnavailable') {
+      return c.json({ error: error.code, message: error.message }, 503);
+    }
     options.logger.error({ err: error, path: c.req.path }, 'admin request failed');
     return c.json({ error: 'InternalError', message: 'the request failed; see the log for the reason' }, 500);
   });

@@ -19,7 +19,8 @@ export interface DatabaseView {
 
 export interface NodeView {
   readonly id: number;
-  readonly state: 'up' | 'suspect' | 'down';
+  /** Whether the node answers. A node that was removed for good is not expected to. */
+  readonly state: 'up' | 'suspect' | 'down' | 'removed';
   readonly host: string;
   readonly port: number;
   readonly weight: number;
@@ -60,6 +61,8 @@ export interface RepairView {
 
 export interface RebalanceView {
   readonly active: boolean;
+  /** Whether `objectsLeft` isn't known yet, because the search for objects to move has only begun. */
+  readonly counting?: boolean;
   readonly objectsLeft: number;
   readonly bytesLeft: number;
   readonly etaSeconds: number;

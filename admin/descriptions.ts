@@ -30,6 +30,7 @@ export function describeRepair(repair: RepairView): object {
       : { comparing: repair.comparing }),
     rebalance: {
       active: rebalance.active,
+      ...(rebalance.counting === true ? { counting: true } : {}),
       objects_left: rebalance.objectsLeft,
       bytes_left: rebalance.bytesLeft,
       eta_s: rebalance.etaSeconds,

@@ -3,6 +3,7 @@ import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import { AuthError } from '../auth/errors.ts';
 import { decodePayload } from '../auth/payload.ts';
+import { repeatedName } from '../base/repeated_name.ts';
 import { ControlRefusedError } from './cluster_control.ts';
 import { describeNode, describeRepair } from './descriptions.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
@@ -54,7 +55,13 @@ export function nodeRoutes(options: AdminOptions): Hono<AdminEnv> {
   app.post('/audit/approve', (c) => change(c, () => control.approveAudit()));
   // The filesystem backend has no nodes to change.
   if (!('add' in control)) return app;
-  app.post('/nodes', (c) => change(c, (body) => control.add(addition.parse(body))));
+  app.post('/nodes', (c) =>
+    change(c, (body) => {
+      const node = addition.parse(body);
+      c.set('subject', { node: node.id, host: node.host, port: node.port });
+      return control.add(node);
+    }),
+  );
   app.post('/nodes/:id/drain', (c) => change(c, () => control.drain(idOf(c))));
   app.post('/nodes/:id/activate', (c) => change(c, () => control.activate(idOf(c))));
   app.post('/nodes/:id/replace', (c) =>
@@ -84,11 +91,20 @@ export async function readJson(c: Context<AdminEnv>): Promise<unknown> {
   }
   const text = Buffer.concat(parts).toString('utf8');
   if (text.trim() === '') return undefined;
+  let body: unknown;
   try {
-    return JSON.parse(text) as unknown;
+    body = JSON.parse(text);
   } catch {
     throw new ControlRefusedError('InvalidArgument', 'the request body is not valid JSON');
   }
+  const repeated = repeatedName(text);
+  if (repeated !== undefined) {
+    throw new ControlRefusedError(
+      'InvalidArgument',
+      `the request body has the field '${repeated.slice(0, 64)}' twice in one object`,
+    );
+  }
+  return body;
 }
 
 async function* readAll(body: ReadableStream<Uint8Array> | null): AsyncGenerator<Uint8Array> {

@@ -2,9 +2,11 @@ import { Readable } from 'node:stream';
 import { Hono, type Context } from 'hono';
 import type { ContentfulStatusCode } from 'hono/utils/http-status';
 import { AuthError } from '../auth/errors.ts';
+import { checkFraming } from '../auth/framing.ts';
 import { decodePayload } from '../auth/payload.ts';
 import type { BucketInfo, ObjectHead } from '../backend/backend.ts';
 import { BackendError, type BackendErrorCode } from '../backend/errors.ts';
+import { RequestHeaders } from '../s3/http/headers.ts';
 import { headerValue } from '../s3/request/header_text.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { ownBucket } from './authenticate.ts';
@@ -31,15 +33,18 @@ export function objectRoutes(options: AdminOptions): Hono<AdminEnv> {
     const bucket = c.req.query('name');
     if (bucket === undefined)
       return c.json({ error: 'InvalidArgument', message: 'expected ?name=BUCKET' }, 400);
+    c.set('subject', { bucket });
     const info = await backend.createBucket({ bucket, owner: c.var.owner, region });
     return c.json({ name: info.name }, 201);
   });
 
   app.post('/objects/:bucket/:key{.+}', async (c) => {
+    checkFraming(RequestHeaders.fromWeb(c.req.raw.headers).map, c.var.payload);
     const type = c.req.header('content-type');
-    const length = c.req.header('x-amz-decoded-content-length') ?? c.req.header('content-length');
+    const header = c.var.payload.kind === 'chunked' ? 'X-Amz-Decoded-Content-Length' : 'Content-Length';
+    const length = c.req.header(header);
     if (length === undefined) {
-      return c.json({ error: 'MissingContentLength', message: 'expected a Content-Length header' }, 411);
+      return c.json({ error: 'MissingContentLength', message: `expected the header ${header}` }, 411);
     }
     // The signature is verified while the body is read, so a body that doesn't match it never becomes an object.
     const { stream } = decodePayload(readAll(c.req.raw.body), c.var.payload);
@@ -126,6 +131,7 @@ function statusOf(code: BackendErrorCode): ContentfulStatusCode {
     case 'BucketAlreadyOwnedByYou':
     case 'BucketNotEmpty':
     case 'OperationAborted':
+    case 'ConditionalRequestConflict':
       return 409;
     case 'PreconditionFailed':
       return 412;

@@ -8,6 +8,7 @@ import type { Logger } from '../base/logger.ts';
 import type { UserStore } from './users/user_store.ts';
 import type { AuditControl, ClusterControl } from './cluster_control.ts';
 import type { ClusterView } from './cluster_view.ts';
+import type { LoginThrottle } from './login_throttle.ts';
 
 export interface AdminOptions {
   readonly view: ClusterView;
@@ -27,15 +28,32 @@ export interface AdminOptions {
    * Authenticates an administrator. If the credentials aren't an administrator's, returns the reason for the refusal.
    */
   readonly authenticate: (request: IncomingMessage) => Promise<Administrator>;
+  /** Slows down clients that send wrong secrets. Default: a new one with the clock of this process. */
+  readonly loginThrottle?: LoginThrottle;
+  /** Names in `Host` headers that stand for the listener behind a proxy, as HOST or HOST:PORT. */
+  readonly hosts?: readonly string[];
   /** Returns whether an Authorization header has the metrics token, which gives access only to `/metrics`. */
   readonly mayReadMetrics: (authorization: string | undefined) => boolean;
 }
 
 export type Administrator =
-  { readonly owner: Owner; readonly payload: PayloadCheck } | { readonly refusal: string };
+  | { readonly owner: Owner; readonly accessKeyId: string; readonly payload: PayloadCheck }
+  | {
+      readonly refusal: string;
+      /** Whether the secret or the signature was wrong, as when somebody guesses. */
+      readonly isWrongSecret: boolean;
+    };
 
 /** Types of Hono's context for the handlers. */
-export type AdminEnv = { Bindings: HttpBindings; Variables: { owner: Owner; payload: PayloadCheck } };
+export type AdminEnv = {
+  Bindings: HttpBindings;
+  Variables: {
+    owner: Owner;
+    payload: PayloadCheck;
+    /** User, node or bucket that a request changes, if the path doesn't name it. Written to the audit log, so never a secret. */
+    subject?: Readonly<Record<string, unknown>>;
+  };
+};
 
 /** Functions for a host that wants to join the cluster as a node. */
 export interface JoinEndpoint {

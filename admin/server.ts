@@ -1,9 +1,12 @@
 import { createServer as createHttp } from 'node:http';
 import { createServer as createHttps } from 'node:https';
 import { getRequestListener } from '@hono/node-server';
+import { limitCalls, limitConnections } from '../base/connection_limits.ts';
 import { tlsProtocols, type TlsIdentity } from '../s3/server.ts';
 import { createAdminApp } from './app.ts';
 import type { AdminOptions } from './options.ts';
+
+const maxConnections = 1024;
 
 export interface AdminServer {
   readonly port: number;
@@ -24,17 +27,22 @@ export async function serveAdmin(
   // responses.
   const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
   const { identity } = options;
-  const handler: Parameters<typeof createHttp>[1] = (request, response) => {
+  const handler = limitCalls((request, response) => {
     // Load balancers check the health by HTTP/1.0, which has no Host header.
     request.headers.host ??= 'localhost';
     void listener(request, response);
-  };
+  });
   const limits = { requestTimeout: 300_000, headersTimeout: 10_000, keepAliveTimeout: 30_000 };
   const secure =
     identity === undefined
       ? undefined
       : createHttps({ ...limits, ...identity, minVersion: 'TLSv1.2', ALPNProtocols: tlsProtocols }, handler);
   const server = secure ?? createHttp(limits, handler);
+  limitConnections(server, {
+    max: maxConnections,
+    onRefused: () =>
+      options.logger.warn({ maxConnections }, 'the admin listener refused a connection: too many are open'),
+  });
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
     server.listen(options.port, options.host, () => {

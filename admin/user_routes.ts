@@ -1,6 +1,7 @@
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import { AuthError } from '../auth/errors.ts';
+import { unknownAction } from '../s3/access/actions.ts';
 import type { UserRow } from './users/user_rows.ts';
 import type { NewKey } from './users/key_pair.ts';
 import { UserRefusedError, type UserStore } from './users/user_store.ts';
@@ -8,10 +9,18 @@ import { ControlRefusedError } from './cluster_control.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { readJson } from './node_routes.ts';
 
+const action = z
+  .string()
+  .min(1)
+  .max(128)
+  .superRefine((name, context) => {
+    const message = unknownAction(name);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+  });
 const policy = z.array(
   z.strictObject({
     bucket: z.string().min(1).max(255),
-    actions: z.array(z.string().min(1).max(128)).min(1).max(100),
+    actions: z.array(action).min(1).max(100),
   }),
 );
 const newUser = z.strictObject({
@@ -41,6 +50,7 @@ export function userRoutes(options: AdminOptions): Hono<AdminEnv> {
       const made = await apply(users, await readJson(c));
       if (made === undefined) return c.json({ status: 'done' });
       const { accessKeyId, secretAccessKey } = made;
+      c.set('subject', { ...c.get('subject'), createdKey: accessKeyId });
       return c.json({ access_key_id: accessKeyId, secret_access_key: secretAccessKey }, 201);
     } catch (error) {
       if (error instanceof UserRefusedError) {
@@ -70,6 +80,8 @@ export function userRoutes(options: AdminOptions): Hono<AdminEnv> {
   app.post('/users', (c) =>
     change(c, (store, body) => {
       const { account_id: accountId, ...rest } = newUser.parse(body);
+      const { name: user, admin } = rest;
+      c.set('subject', { user, accountId, admin });
       return store.add({ accountId, ...rest });
     }),
   );

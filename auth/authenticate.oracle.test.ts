@@ -1,4 +1,5 @@
 /** Checks that requests signed by other implementations are accepted, and that any change to them is refused. */
+import { cpuMsOf } from '../base/testing/cpu_time.ts';
 import { given } from '../base/given.ts';
 import { S3Client, GetObjectCommand, ListObjectsV2Command, PutObjectCommand } from '@aws-sdk/client-s3';
 import { SignatureV4 } from '@smithy/signature-v4';
@@ -420,15 +421,19 @@ test('ten thousand parameters, headers or path segments take time in proportion'
     },
   );
   for (const service of ['s3', 's3db']) {
-    const startMs = performance.now();
     const options = { ...exampleOptions, service };
-    await expect(authenticate(request, options)).rejects.toBeInstanceOf(AuthError);
-    await expect(
-      authenticate(
-        { ...request, headers: new Map([['authorization', [`AWS4-HMAC-SHA256 ${' ,='.repeat(100_000)}`]]]) },
-        options,
-      ),
-    ).rejects.toBeInstanceOf(AuthError);
-    expect(performance.now() - startMs).toBeLessThan(2000);
+    const cpuMs = await cpuMsOf(async () => {
+      await expect(authenticate(request, options)).rejects.toBeInstanceOf(AuthError);
+      await expect(
+        authenticate(
+          {
+            ...request,
+            headers: new Map([['authorization', [`AWS4-HMAC-SHA256 ${' ,='.repeat(100_000)}`]]]),
+          },
+          options,
+        ),
+      ).rejects.toBeInstanceOf(AuthError);
+    });
+    expect(cpuMs).toBeLessThan(5000);
   }
 });

@@ -9,7 +9,7 @@ import {
 } from './signature_claim.ts';
 import { canonicalHeader, canonicalPath, canonicalQuery, queryParameters, wireBytes } from './canonical.ts';
 import type { Credential, CredentialStore } from './credentials.ts';
-import { AuthError } from './errors.ts';
+import { AuthError, wrongSignature } from './errors.ts';
 import { payloadCheck } from './payload_check.ts';
 import type { Authenticated, SignedRequest } from './request.ts';
 import {
@@ -21,6 +21,7 @@ import {
   signHex,
   signingKeyFor,
 } from './signature.ts';
+import { checkOlderPresigned, parseOlderPresigned } from './signature_v2.ts';
 import { formatBasicIso, formatIso, parseBasicIso, parseHttpDate } from './timestamp.ts';
 
 /** Maximum difference between the client's clock and ours, in either direction. */
@@ -42,6 +43,11 @@ export interface AuthenticateOptions {
    * `x-amz-content-sha256` header, which is required only for `s3`.
    */
   readonly bodySha256?: string;
+  /**
+   * Accepts presigned URLs of objects with signature version 2. `hostedBucket` is the bucket that the Host header names,
+   * if any. Absent: they are refused.
+   */
+  readonly olderPresigned?: { readonly hostedBucket: string | undefined } | undefined;
 }
 
 /**
@@ -73,7 +79,7 @@ export async function authenticate(
   if (authorization !== undefined) {
     return await authenticateHeader(request, parseAuthorizationHeader(authorization[0] ?? ''), options);
   }
-  if (queryVersion === 2) throw algorithmRefused('query');
+  if (queryVersion === 2) return authenticateOlderPresigned(request, options);
   if (queryVersion === 4)
     return await authenticatePresigned(request, parsePresignedQuery(parameters), options);
   const contentSha256 = single(request.headers, 'x-amz-content-sha256');
@@ -145,6 +151,28 @@ async function authenticatePresigned(
   };
 }
 
+async function authenticateOlderPresigned(
+  request: SignedRequest,
+  options: AuthenticateOptions,
+): Promise<Authenticated> {
+  const { olderPresigned, nowMs } = options;
+  if (olderPresigned === undefined) throw algorithmRefused('query');
+  const claim = parseOlderPresigned(request);
+  const credential = await findCredential(claim, options);
+  checkOlderPresigned(request, claim, { ...olderPresigned, credential, nowMs });
+  return {
+    kind: 'signed',
+    credential,
+    presigned: true,
+    version: 2,
+    // The URL doesn't tell when it was signed. For a policy that limits the age of signatures, it is too old.
+    signedAtMs: 0,
+    payload: payloadCheck(request.headers, {
+      contentSha256: single(request.headers, 'x-amz-content-sha256'),
+    }),
+  };
+}
+
 /** Returns the value of a header that must not be repeated. */
 function single(headers: SignedRequest['headers'], name: string): string | undefined {
   const values = headers.get(name);
@@ -204,7 +232,10 @@ function headerContentSha256(request: SignedRequest, options: AuthenticateOption
   return options.bodySha256 ?? emptySha256;
 }
 
-async function findCredential(claim: SignatureClaim, options: AuthenticateOptions): Promise<Credential> {
+async function findCredential(
+  claim: Pick<SignatureClaim, 'accessKeyId'>,
+  options: AuthenticateOptions,
+): Promise<Credential> {
   const credential = await options.credentials.find(claim.accessKeyId);
   if (credential !== undefined) return credential;
   throw new AuthError(
@@ -263,12 +294,7 @@ function checkSignature(
   ].join('\n');
   const signingKey = signingKeyFor(signed.credential, claim.scope);
   if (!equalInConstantTime(signHex(signingKey, stringToSign), claim.signature)) {
-    throw new AuthError(
-      'SignatureDoesNotMatch',
-      'The request signature we calculated does not match the signature you provided. Check your key and ' +
-        'signing method.',
-      { ...accessKeyDetail(claim.accessKeyId), StringToSign: stringToSign },
-    );
+    throw wrongSignature({ ...accessKeyDetail(claim.accessKeyId), StringToSign: stringToSign });
   }
   return signingKey;
 }

@@ -24,6 +24,11 @@ export function isBasic(authorization: string): boolean {
   return /^basic(?: |$)/i.test(authorization);
 }
 
+/** Returns the user name of `Basic` credentials, or undefined if they are malformed. */
+export function basicUser(authorization: string): string | undefined {
+  return parseBasic(authorization)?.user;
+}
+
 /**
  * Identifies the caller by HTTP Basic authentication: the access key id is the user name, the secret access key the
  * password. Use it only over TLS.

@@ -33,5 +33,16 @@ export interface AccountDirectory {
 }
 
 export interface CredentialStore {
+  /** Finds a key. The answer may be a few seconds old if the key was changed elsewhere. */
   find(accessKeyId: string): Promise<Credential | undefined>;
+  /**
+   * Finds a key as it is now. For requests that change who has access: with the old rights, somebody whose key was just
+   * removed could give himself new ones. Absent if `find` is never outdated.
+   */
+  findCurrent?(accessKeyId: string): Promise<Credential | undefined>;
+}
+
+/** Returns a store whose `find` never gives an outdated key. */
+export function currentCredentials(store: CredentialStore): CredentialStore {
+  return { find: (accessKeyId) => store.findCurrent?.(accessKeyId) ?? store.find(accessKeyId) };
 }

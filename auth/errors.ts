@@ -26,6 +26,26 @@ export class AuthError extends Error {
   }
 }
 
+/** Returns the error for a signature that isn't the expected one. */
+export function wrongSignature(details: Readonly<Record<string, string>> = {}): AuthError {
+  return new AuthError(
+    'SignatureDoesNotMatch',
+    'The request signature we calculated does not match the signature you provided. Check your key and ' +
+      'signing method.',
+    details,
+  );
+}
+
+/** A policy or CORS configuration whose evaluation takes too many steps for this request. Clients get a 503. */
+export class StepsExceededError extends Error {
+  override readonly name = 'StepsExceededError';
+  constructor() {
+    super(
+      'the policy or CORS configuration of the bucket has too many or too complex patterns for this request',
+    );
+  }
+}
+
 /** An invalid policy document. Clients get S3's MalformedPolicy. */
 export class PolicyError extends Error {
   override readonly name = 'PolicyError';

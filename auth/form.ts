@@ -1,7 +1,8 @@
 import { algorithmRefused, parseFormCredential, wrongScope } from './signature_claim.ts';
 import type { Credential, CredentialStore } from './credentials.ts';
-import { AuthError } from './errors.ts';
+import { AuthError, wrongSignature } from './errors.ts';
 import { algorithm, equalInConstantTime, signHex, signingKeyFor } from './signature.ts';
+import { signOlder } from './signature_v2.ts';
 import { parseBasicIso } from './timestamp.ts';
 
 /** Fields of a form by lower-case name. */
@@ -13,6 +14,8 @@ export interface SignedForm {
   /** The decoded policy document. */
   readonly policy: string;
   readonly signedAtMs: number;
+  /** Version of the signature. Default: 4. */
+  readonly version?: 2;
 }
 
 const signatureFields = ['x-amz-algorithm', 'x-amz-credential', 'x-amz-date', 'x-amz-signature'] as const;
@@ -20,19 +23,27 @@ const olderFields = ['awsaccesskeyid', 'signature'] as const;
 const maxPolicyLength = 32 * 1024;
 
 /**
- * Identifies the signer of a POST form by Signature Version 4. Returns undefined for a form without policy and
+ * Identifies the signer of a POST form. Returns undefined for a form without policy and
  * signature, which is anonymous.
  * https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-authentication-HTTPPOST.html
- * @throws AuthError if a form claims to be signed and its signature isn't valid, or if it uses the older signature
- *   version.
+ * @throws AuthError if a form claims to be signed and its signature isn't valid, or if it has an unsupported
+ *   signature version.
  */
 export async function authenticateForm(
   fields: FormFields,
-  options: { readonly credentials: CredentialStore; readonly region: string },
+  options: {
+    readonly credentials: CredentialStore;
+    readonly region: string;
+    /** Whether the form may have signature version 2. Default: false. */
+    readonly olderSignatures?: boolean;
+  },
 ): Promise<SignedForm | undefined> {
   const claims = [...signatureFields, ...olderFields, 'policy'].some((name) => fields.has(name));
   if (!claims) return undefined;
-  if (olderFields.some((name) => fields.has(name))) throw algorithmRefused('form');
+  if (olderFields.some((name) => fields.has(name))) {
+    if (options.olderSignatures !== true) throw algorithmRefused('form');
+    return authenticateOlderForm(fields, options.credentials);
+  }
   const given = required(fields, 'x-amz-algorithm');
   if (given !== algorithm) throw algorithmRefused('form');
   const encoded = required(fields, 'policy');
@@ -47,25 +58,33 @@ export async function authenticateForm(
   if (scope.region !== options.region) {
     throw wrongScope('form', `the region is wrong; expecting '${options.region}'`, options.region);
   }
-  const credential = await options.credentials.find(accessKeyId);
-  if (credential === undefined) {
-    throw new AuthError(
-      'InvalidAccessKeyId',
-      'The AWS Access Key Id you provided does not exist in our records.',
-    );
-  }
-  if (!equalInConstantTime(signHex(signingKeyFor(credential, scope), encoded), signature)) {
-    throw new AuthError(
-      'SignatureDoesNotMatch',
-      'The request signature we calculated does not match the signature you provided. Check your key and ' +
-        'signing method.',
-    );
-  }
+  const credential = await signerOf(accessKeyId, options.credentials);
+  if (!equalInConstantTime(signHex(signingKeyFor(credential, scope), encoded), signature))
+    throw wrongSignature();
   return { credential, policy: decodePolicy(encoded), signedAtMs };
 }
 
+async function authenticateOlderForm(fields: FormFields, credentials: CredentialStore): Promise<SignedForm> {
+  const encoded = required(fields, 'policy');
+  const signature = required(fields, 'signature');
+  const credential = await signerOf(required(fields, 'awsaccesskeyid'), credentials);
+  if (!equalInConstantTime(signOlder(credential, encoded), signature)) throw wrongSignature();
+  // The form doesn't tell when it was signed. For a policy that limits the age of signatures, it is too old.
+  return { credential, policy: decodePolicy(encoded), signedAtMs: 0, version: 2 };
+}
+
+async function signerOf(accessKeyId: string, credentials: CredentialStore): Promise<Credential> {
+  const credential = await credentials.find(accessKeyId);
+  if (credential !== undefined) return credential;
+  throw new AuthError(
+    'InvalidAccessKeyId',
+    'The AWS Access Key Id you provided does not exist in our records.',
+  );
+}
+
 function decodePolicy(encoded: string): string {
-  if (encoded.length > maxPolicyLength || !/^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(encoded)) throw invalidPolicy();
+  if (encoded.length > maxPolicyLength || !/^[A-Za-z0-9+/\s]*(?:={1,2}\s*)?$/.test(encoded))
+    throw invalidPolicy();
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(Buffer.from(encoded, 'base64'));
   } catch {

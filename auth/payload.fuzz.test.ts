@@ -1,6 +1,7 @@
 /** Compares the streaming decoder with a simple one that reads the whole body at once, following the grammar. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { growsLinearly } from '../base/testing/growth.ts';
 import { AuthError } from './errors.ts';
 import { decodePayload } from './payload.ts';
 import type { PayloadCheck } from './request.ts';
@@ -74,7 +75,7 @@ function decodeAtOnce(body: string, check: PayloadCheck & { kind: 'chunked' }): 
     const match = /^([\w!#$%&'*+.^`|~-]+):([\t -~]*)$/.exec(line);
     if (match === null) return undefined;
     const name = (match[1] ?? '').toLowerCase();
-    const value = (match[2] ?? '').replace(/^[ \t]+|[ \t]+$/g, '');
+    const value = (match[2] ?? '').trim();
     if (name === 'x-amz-trailer-signature' && isSigned && check.trailer && signature === undefined) {
       signature = sign('TRAILER', previous, canonical);
       if (names.size > 0 || value !== signature) return undefined;
@@ -248,15 +249,16 @@ describe('the decoder agrees with one that has the whole body in hand', () => {
 
 test('a payload in a million pieces takes time in proportion', async () => {
   const chunk = Buffer.from('1\r\na\r\n');
-  async function* source() {
-    for (let i = 0; i < 200_000; i += 1)
+  async function* source(sizeBytes: number) {
+    for (let i = 0; i < sizeBytes; i += 1)
       for (let at = 0; at < 5; at += 1) yield chunk.subarray(at, at === 4 ? 6 : at + 1);
     yield Buffer.from('0\r\n\r\n');
   }
-  const startMs = performance.now();
-  let sizeBytes = 0;
-  for await (const part of decodePayload(source(), { kind: 'chunked', trailer: false }).stream)
-    sizeBytes += part.length;
-  expect(sizeBytes).toBe(200_000);
-  expect(performance.now() - startMs).toBeLessThan(10_000);
+  const work = async (expectedBytes: number): Promise<void> => {
+    let sizeBytes = 0;
+    const { stream } = decodePayload(source(expectedBytes), { kind: 'chunked', trailer: false });
+    for await (const part of stream) sizeBytes += part.length;
+    expect(sizeBytes).toBe(expectedBytes);
+  };
+  expect(await growsLinearly((length) => length, { length: 40_000, work })).toBe(true);
 });

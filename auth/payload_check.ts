@@ -8,7 +8,7 @@ const sha256 = /^[0-9a-fA-F]{64}$/;
 type Headers = SignedRequest['headers'];
 
 /** Returns the members of a comma-separated list header in lower case. */
-function listMembers(headers: Headers, name: string): string[] {
+export function listMembers(headers: Headers, name: string): string[] {
   return (headers.get(name) ?? [])
     .flatMap((value) => value.split(','))
     .map((member) => member.trim().toLowerCase())

@@ -1,6 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { StepsExceededError } from './errors.ts';
 import { isGranted, matchesWildcard } from './policy.ts';
+import { StepBudget } from './step_budget.ts';
+import { anyRun, matchesTokens, wildcardTokens } from './wildcard.ts';
 
 describe('matchesWildcard', () => {
   test('agrees with a regular expression', () => {
@@ -16,10 +19,18 @@ describe('matchesWildcard', () => {
     );
   });
 
-  test('takes no time to speak of for hostile patterns', () => {
-    const startMs = performance.now();
-    expect(matchesWildcard(`${'a*'.repeat(1000)}b`, 'a'.repeat(10_000))).toBe(false);
-    expect(performance.now() - startMs).toBeLessThan(2000);
+  test('takes a number of steps that grows linearly, but for patterns with ?', () => {
+    const steps = (pattern: string, length: number): number => {
+      const budget = new StepBudget(1_000_000);
+      const tokens = wildcardTokens(pattern.repeat(length / pattern.length), { wildcards: true });
+      matchesTokens([anyRun, ...tokens, 0x62, anyRun], 'a'.repeat(2 * length), budget);
+      return 1_000_000 - budget.left;
+    };
+    for (const pattern of ['a', 'a*', 'aaaaaaa*', '**']) {
+      expect(steps(pattern, 16_000)).toBeLessThan(2.1 * steps(pattern, 8_000));
+      expect(steps(pattern, 16_000)).toBeLessThan(100_000);
+    }
+    expect(() => steps('a?', 8_000)).toThrow(StepsExceededError);
   });
 });
 

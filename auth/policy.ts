@@ -1,9 +1,13 @@
 import type { PolicyGrant } from './credentials.ts';
+import { StepBudget } from './step_budget.ts';
 import { matchesTokens, wildcardTokens } from './wildcard.ts';
+
+/** Steps for one pattern. Names of buckets and actions are short, so no real pattern needs as many. */
+const maxSteps = 1_000_000;
 
 /** Returns whether the whole text matches a pattern. `*` matches any characters, `?` matches one character. */
 export function matchesWildcard(pattern: string, text: string): boolean {
-  return matchesTokens(wildcardTokens(pattern, { wildcards: true }), text);
+  return matchesTokens(wildcardTokens(pattern, { wildcards: true }), text, new StepBudget(maxSteps));
 }
 
 /**

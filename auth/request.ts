@@ -18,6 +18,8 @@ export type Authenticated =
       readonly kind: 'signed';
       readonly credential: Credential;
       readonly presigned: boolean;
+      /** Version of the signature. Default: 4. */
+      readonly version?: 2;
       /** Time of the signature according to the client, in milliseconds since 1970. */
       readonly signedAtMs: number;
       readonly payload: PayloadCheck;

@@ -1,3 +1,4 @@
+import { makeRoom } from '../base/make_room.ts';
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
 import type { Credential } from './credentials.ts';
 
@@ -55,10 +56,7 @@ export function signingKeyFor(credential: Credential, scope: SigningScope): Buff
   const known = keys.get(name);
   if (known !== undefined) return known;
   const key = deriveSigningKey(credential.secretAccessKey, scope);
-  if (keys.size >= maxKeysPerCredential) {
-    const oldest = keys.keys().next();
-    if (!oldest.done) keys.delete(oldest.value);
-  }
+  makeRoom(keys, maxKeysPerCredential);
   keys.set(name, key);
   return key;
 }

@@ -1,3 +1,5 @@
+import { parseDate } from '../base/parse_date.ts';
+
 const basicIso = /^(\d{4})(\d{2})(\d{2})T(\d{2})(\d{2})(\d{2})Z$/;
 /** Format of HTTP dates: RFC 9110's IMF-fixdate, or the same with a numeric UTC offset, as in mail (RFC 5322). */
 const httpDate = /^[A-Z][a-z]{2}, \d{2} [A-Z][a-z]{2} \d{4} \d{2}:\d{2}:\d{2} (?:GMT|[+-]0000)$/;
@@ -17,9 +19,7 @@ export function parseBasicIso(text: string): number | undefined {
 
 /** Parses a `Date` header to milliseconds since 1970. Returns undefined if it is invalid. */
 export function parseHttpDate(text: string): number | undefined {
-  if (!httpDate.test(text)) return undefined;
-  const timeMs = Date.parse(text);
-  return Number.isNaN(timeMs) ? undefined : timeMs;
+  return httpDate.test(text) ? parseDate(text) : undefined;
 }
 
 /** Formats a time as `yyyymmddThhmmssZ`. */

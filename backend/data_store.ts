@@ -72,7 +72,7 @@ export interface ContentRange {
 
 /**
  * Location of the content: versioned CBOR that only the store that created it can read. The engine keeps it in the
- * content's row. It is smaller than a kilobyte, whatever the size of the content.
+ * content's row. It may contain small content itself. Otherwise, it is smaller than a kilobyte.
  */
 export type Locator = Uint8Array;
 

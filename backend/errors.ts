@@ -8,6 +8,7 @@ export type BackendErrorCode =
   | 'BucketAlreadyExists'
   | 'BucketAlreadyOwnedByYou'
   | 'BucketNotEmpty'
+  | 'ConditionalRequestConflict'
   | 'EntityTooLarge'
   | 'EntityTooSmall'
   | 'IncompleteBody'

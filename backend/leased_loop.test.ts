@@ -108,4 +108,30 @@ describe('LeasedLoop', () => {
     expect(await taken).toBe(true);
     await other.loop.close();
   });
+
+  it('asks for a lease that another process holds as rarely as it is told to', async () => {
+    const state = new MemoryState();
+    const holder = setUp({ state });
+    const run = holder.loop.runNow();
+    await holder.begins(1);
+    let reads = 0;
+    const get = state.get.bind(state);
+    state.get = (table, key) => {
+      reads++;
+      return get(table, key);
+    };
+    const other = setUp({ state, pauseMs: 10, heldElsewhereMs: 300 });
+    other.loop.start();
+    for (let ms = 0; ms < 800; ms += 10) await other.clock.advance(10);
+    expect(reads).toBe(3);
+    await other.begins(0);
+    // The holder is gone. The lease ends 900 ms after its row was first seen.
+    for (let ms = 0; ms < 200; ms += 10) await other.clock.advance(10);
+    await other.begins(1);
+    other.running.shift()!.resolve(true);
+    await other.loop.close();
+    holder.running.shift()!.resolve(true);
+    await run;
+    await holder.loop.close();
+  });
 });

@@ -12,6 +12,11 @@ export interface LeasedLoopOptions extends LeaseOptions {
    * Pause after a run and between two attempts to get the lease. A function computes it from the duration of the run.
    */
   readonly pauseMs: number | ((runMs: number) => number);
+  /**
+   * Pause while another process holds the lease. Default: `pauseMs`. A longer one saves requests, but the work stops for
+   * longer when that process is gone.
+   */
+  readonly heldElsewhereMs?: number;
   /** Pause after a run that failed. Default: `pauseMs`. */
   readonly retryMs?: number;
   /** Log message for a run that failed. */
@@ -39,9 +44,20 @@ export class LeasedLoop {
   #running: Promise<void> = Promise.resolve();
   /** Result of the run that starts when the current one has ended. All who ask for a run until then share it. */
   #next: Promise<boolean> | undefined;
+  /** Whether another process held the lease when the last run asked for it. */
+  #isHeldElsewhere = false;
 
   constructor(options: LeasedLoopOptions) {
-    const { name, pauseMs, retryMs, failure, dueInMs, clock = systemClock, logger } = options;
+    const {
+      name,
+      pauseMs,
+      heldElsewhereMs,
+      retryMs,
+      failure,
+      dueInMs,
+      clock = systemClock,
+      logger,
+    } = options;
     const pauseAfter = typeof pauseMs === 'number' ? () => pauseMs : pauseMs;
     this.#options = options;
     this.#lease = new Lease(options);
@@ -52,6 +68,7 @@ export class LeasedLoop {
         if (waitMs > 0) return waitMs;
         const startMs = clock.monotonicMs();
         await this.runNow();
+        if (this.#isHeldElsewhere && heldElsewhereMs !== undefined) return heldElsewhereMs;
         return pauseAfter(clock.monotonicMs() - startMs);
       },
       failed: (error) => {
@@ -96,7 +113,11 @@ export class LeasedLoop {
   async #run(): Promise<boolean> {
     const { turn, takesLeaseItself = false } = this.#options;
     const { signal } = this.#loop;
-    const keep = (): Promise<boolean> => this.#lease.keep();
+    const keep = async (): Promise<boolean> => {
+      const isMine = await this.#lease.keep();
+      this.#isHeldElsewhere = !isMine;
+      return isMine;
+    };
     if (signal.aborted || !(takesLeaseItself || (await keep()))) return false;
     return (await turn({ signal, keep })) !== false;
   }

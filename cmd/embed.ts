@@ -90,7 +90,10 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
   } = await loadClusterParts();
   const node = options.node === undefined ? [] : ['-node', String(options.node)];
   const flags = parseFlags(['-backend', 'distributed', '-config', options.configFile, ...node], {});
-  const config = withEmbeddedDatabase(flags, await inTermsOfOptions(() => loadConfig(flags.configFile)));
+  const config = withEmbeddedDatabase(
+    flags,
+    await inTermsOfOptions(() => loadConfig(flags.configFile, { backend: 'distributed' })),
+  );
   const roles = await inTermsOfOptions(async () => chooseRoles(flags, config));
   refuseExampleKeys(config, roles);
   await requireMarks(roles.nodes);

@@ -1,4 +1,5 @@
 import { certsUsage } from './commands/certs.ts';
+import { envUsage } from './commands/env.ts';
 import { flagTable } from './config/flags.ts';
 import { formatUsage } from './commands/format.ts';
 import { initUsage } from './commands/init.ts';
@@ -9,6 +10,7 @@ import { walUsage } from './commands/wal.ts';
 export const commandUsages: ReadonlyMap<string, string> = new Map([
   ['init', initUsage],
   ['certs', certsUsage],
+  ['env', envUsage],
   ['format', formatUsage],
   ['join', joinUsage],
   ['wal', walUsage],
@@ -18,7 +20,11 @@ const commands = [
   { name: 'init', help: 'begin here: write a config with new keys for one host, and say how to start' },
   {
     name: 'certs',
-    help: 'make the CA, the certificates and the cluster secret that a config needs, where they are missing',
+    help: 'make the CA, the certificates and the cluster secret that a config needs, or renew them',
+  },
+  {
+    name: 'env',
+    help: 'print the environment variables with which aws-cli and the AWS SDKs use this server',
   },
   {
     name: 'format',
@@ -44,7 +50,7 @@ const commands = [
 export function helpText(): string {
   const flags = flagTable.map((row) => {
     const flag = row.value === undefined ? `-${row.flag}` : `-${row.flag} ${row.value}`;
-    return `  ${flag.padEnd(18)} ${row.env.padEnd(10)} ${row.help}`;
+    return `  ${flag.padEnd(18)} ${row.env.padEnd(9)} ${row.help}`;
   });
   const list = commands.map((command) => `  s3d ${command.name.padEnd(10)} ${command.help}`);
   return [
@@ -55,7 +61,8 @@ export function helpText(): string {
     '',
     '  s3d COMMAND -h  the arguments of a command',
     '',
-    'Flags, and the environment variables that stand in for them:',
+    'Flags, and their environment variables. Write these with S3D_ in front (S3D_CONFIG): without it, they work too,',
+    'but other programs use some of the same names.',
     ...flags,
     '',
   ].join('\n');

@@ -1,23 +1,17 @@
-import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { fileURLToPath } from 'node:url';
 import aws4 from 'aws4';
 import { afterEach, describe, expect, test } from 'vitest';
+import { runS3d } from '../tests/cluster/run_s3d.ts';
 import { Cluster } from '../tests/cluster/cluster.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../tests/cluster/test_config.ts';
 import { urlHost } from '../base/address.ts';
 
-const binary = fileURLToPath(new URL('../bin/s3d', import.meta.url));
-
 async function s3d(...args: readonly string[]): Promise<{ code: number; output: string }> {
-  return new Promise((resolve) => {
-    execFile(binary, args, { timeout: 40_000 }, (error, stdout, stderr) => {
-      resolve({ code: error === null ? 0 : Number(error.code), output: stdout + stderr });
-    });
-  });
+  const { code, stdout, stderr } = await runS3d(args);
+  return { code, output: stdout + stderr };
 }
 
 /** One signed S3 request. */
@@ -44,7 +38,7 @@ describe.each([
   { host: 'localhost', driver: 'http2' },
   { host: '::1', driver: 'http3' },
   { host: '::1', driver: 'http2' },
-])('a cluster whose hosts are $host, over $driver', { timeout: 180_000 }, ({ host, driver }) => {
+])('a cluster whose hosts are $host, over $driver', { timeout: 400_000 }, ({ host, driver }) => {
   let config: TestConfig | undefined;
   let cluster: Cluster | undefined;
   afterEach(async () => {
@@ -74,7 +68,7 @@ describe.each([
     // A gateway answers 503 until it has connected to enough nodes.
     const put = async (): Promise<number> =>
       (await call(new URL('/photos/a', first), { method: 'PUT', ca, body: 'hello' })).status;
-    await expect.poll(put, { timeout: 20_000 }).toBe(200);
+    await expect.poll(put).toBe(200);
     expect(await call(new URL('/photos/a', second), { method: 'GET', ca })).toEqual({
       status: 200,
       body: 'hello',

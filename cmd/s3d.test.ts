@@ -1,4 +1,4 @@
-import { execFile, execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmod, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { runS3d } from '../tests/cluster/run_s3d.ts';
 import { ServerProcess } from '../tests/cluster/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../tests/cluster/test_config.ts';
 import { makeCertificates } from './commands/certs.ts';
@@ -17,13 +18,7 @@ import { parseFlags } from './config/flags.ts';
 const binary = fileURLToPath(new URL('../bin/s3d', import.meta.url));
 
 /** Runs `s3d` to its end. */
-async function s3d(...args: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }> {
-  return new Promise((resolve) => {
-    execFile(binary, args, { timeout: 20_000 }, (error, stdout, stderr) => {
-      resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr });
-    });
-  });
-}
+const s3d = (...args: readonly string[]) => runS3d(args);
 
 /** The serial number of the certificate that a server shows. */
 async function servedSerial(url: string): Promise<string> {
@@ -37,7 +32,7 @@ async function servedSerial(url: string): Promise<string> {
   });
 }
 
-describe('the s3d command', { timeout: 90_000 }, () => {
+describe('the s3d command', { timeout: 400_000 }, () => {
   let config: TestConfig;
   beforeAll(async () => {
     config = await writeTestConfig({ nodes: 0, databases: 0 });
@@ -107,6 +102,17 @@ describe('the s3d command', { timeout: 90_000 }, () => {
     });
     await rm(directory, { recursive: true });
   });
+
+  test.runIf(process.platform === 'linux')(
+    'a base path that the system does not let anybody create ends the start',
+    async () => {
+      const file = join(config.directory, 'nowhere.toml');
+      await writeFile(file, 'version = "1.0"\nbase_path = "/proc/s3d/data"\n');
+      const { code, stderr } = await s3d('-config', file, '-log-level', 'error');
+      expect(code).toBe(78);
+      expect(stderr).toMatch(/^s3d: \/proc\/s3d\S*: can't be written \(ENOENT\)\n$/);
+    },
+  );
 
   test('example keys are refused on any address but loopback', async () => {
     const refused = await s3d(
@@ -181,7 +187,7 @@ describe('the s3d command', { timeout: 90_000 }, () => {
     await rm(join(config.basePath, 'certs/127.0.0.1.pem'));
     await s3d('certs', '-config', config.file);
     server.signal('SIGHUP');
-    await expect.poll(() => servedSerial(server.url), { timeout: 5000 }).not.toBe(before);
+    await expect.poll(() => servedSerial(server.url), { timeout: 120_000 }).not.toBe(before);
     expect(await server.kill('SIGTERM')).toEqual({ code: 0, signal: null });
   });
 
@@ -208,11 +214,11 @@ describe('the s3d command', { timeout: 90_000 }, () => {
     await pipe.close();
     const reloads = async (): Promise<number> =>
       [...(await readFile(logFile, 'utf8')).matchAll(/read again/g)].length;
-    await expect.poll(reloads, { timeout: 10_000 }).toBe(2);
+    await expect.poll(reloads, { timeout: 120_000 }).toBe(2);
     expect(await servedSerial(server.url)).not.toBe(before);
   });
 
-  test('a signal ends also a start that waits for others', async () => {
+  test('SIGHUP does not end a start that waits for others, and SIGTERM does', async () => {
     const cluster = await writeTestConfig({ nodes: 0, databases: 2 });
     await s3d('certs', '-config', cluster.file);
     const child = spawn(binary, ['-db', '-config', cluster.file, '-db-node', '1'], {
@@ -220,7 +226,9 @@ describe('the s3d command', { timeout: 90_000 }, () => {
     });
     const ended = once(child, 'exit');
     for await (const line of createInterface({ input: child.stderr })) {
-      if (line.includes('no cluster yet')) child.kill('SIGTERM');
+      if (!line.includes('no cluster yet')) continue;
+      child.kill('SIGHUP');
+      child.kill('SIGTERM');
     }
     expect(await ended).toEqual([0, null]);
     await cluster.remove();

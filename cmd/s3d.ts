@@ -1,35 +1,31 @@
 import { readFile } from 'node:fs/promises';
-import { adminCommand } from './commands/admin.ts';
+import { visibleText } from '../base/visible_text.ts';
 import { isHelpFlag } from './config/arguments.ts';
-import { makeCertificates } from './commands/certs.ts';
 import { completeCommands } from './config/command_line.ts';
 import { exitCodes, UsageError } from './errors.ts';
 import { requireConfig } from './commands/first_start.ts';
 import { parseFlags } from './config/flags.ts';
-import { formatNode } from './commands/format.ts';
-import { commandUsages, helpText } from './help.ts';
-import { initCommand } from './commands/init.ts';
-import { joinCommand } from './commands/join.ts';
-import { serve } from './commands/serve.ts';
 import { describeFailure } from './process/start_failure.ts';
-import { walCommand } from './commands/wal.ts';
 
 /**
- * Runs `s3d [COMMAND] [flags]`.
+ * Runs `s3d [COMMAND] [flags]`. Each command is loaded when it is run, because what a server has loaded stays in its
+ * memory.
  * @returns the exit code
  */
 async function main(argv: readonly string[]): Promise<number> {
   const [command, ...rest] = argv;
   const print = (text: string): void => void process.stdout.write(text.endsWith('\n') ? text : `${text}\n`);
-  const usage = rest.some(isHelpFlag) ? commandUsages.get(command ?? '') : undefined;
-  if (usage !== undefined) {
-    print(usage);
-    return exitCodes.ok;
+  if (rest.some(isHelpFlag)) {
+    const usage = await import('./help.ts').then(({ commandUsages }) => commandUsages.get(command ?? ''));
+    if (usage !== undefined) {
+      print(usage);
+      return exitCodes.ok;
+    }
   }
   switch (command) {
     case 'help':
       if (rest.length > 0) return main([...rest, '-h']);
-      print(helpText());
+      await printHelp(print);
       return exitCodes.ok;
     case 'version':
     case '-V':
@@ -39,21 +35,30 @@ async function main(argv: readonly string[]): Promise<number> {
       print(`s3d ${await version()} (Node ${process.version})`);
       return exitCodes.ok;
     case 'init':
-      print(await initCommand(rest));
+      print(await import('./commands/init.ts').then(({ initCommand }) => initCommand(rest)));
       return exitCodes.ok;
     case 'certs':
-      print(await makeCertificates(parseFlags(rest, process.env)));
+      print(await import('./commands/certs.ts').then(({ certsCommand }) => certsCommand(rest, process.env)));
+      return exitCodes.ok;
+    case 'env':
+      print(
+        await import('./commands/env.ts').then(({ envCommand }) => envCommand(parseFlags(rest, process.env))),
+      );
       return exitCodes.ok;
     case 'format':
-      print(await formatNode(parseFlags(rest, process.env)));
+      print(
+        await import('./commands/format.ts').then(({ formatNode }) =>
+          formatNode(parseFlags(rest, process.env)),
+        ),
+      );
       return exitCodes.ok;
     case 'admin':
-      return adminCommand(rest, print);
+      return import('./commands/admin.ts').then(({ adminCommand }) => adminCommand(rest, print));
     case 'join':
-      print(await joinCommand(rest));
+      print(await import('./commands/join.ts').then(({ joinCommand }) => joinCommand(rest)));
       return exitCodes.ok;
     case 'wal':
-      return walCommand(rest, print);
+      return import('./commands/wal.ts').then(({ walCommand }) => walCommand(rest, print));
     default:
       return serveCommand(argv, print);
   }
@@ -69,12 +74,16 @@ async function serveCommand(argv: readonly string[], print: (text: string) => vo
     throw new UsageError(`'${first}' is not a command of s3d; 's3d help' lists the commands`);
   }
   if (argv.some(isHelpFlag)) {
-    print(helpText());
+    await printHelp(print);
     return exitCodes.ok;
   }
   const flags = parseFlags(argv, process.env);
   requireConfig(flags, argv, process.env);
-  return serve(flags, print);
+  return import('./commands/serve.ts').then(({ serve }) => serve(flags, print));
+}
+
+async function printHelp(print: (text: string) => void): Promise<void> {
+  print(await import('./help.ts').then(({ helpText }) => helpText()));
 }
 
 async function version(): Promise<string> {
@@ -94,10 +103,11 @@ try {
   process.exitCode = await main(process.argv.slice(2));
 } catch (error) {
   if (error instanceof UsageError) {
-    for (const line of completeCommands(error.message).split('\n')) process.stderr.write(`s3d: ${line}\n`);
+    for (const line of visibleText(completeCommands(error.message)).split('\n'))
+      process.stderr.write(`s3d: ${line}\n`);
     process.exitCode = exitCodes.config;
   } else {
-    process.stderr.write(`s3d: ${completeCommands(describeFailure(error))}\n`);
+    process.stderr.write(`s3d: ${visibleText(completeCommands(describeFailure(error)))}\n`);
     process.exitCode = exitCodes.failure;
   }
 }

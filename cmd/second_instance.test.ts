@@ -11,7 +11,7 @@ import { ServerProcess } from '../tests/cluster/server_process.ts';
 import { writeTestConfig, type TestConfig, type TestConfigOptions } from '../tests/cluster/test_config.ts';
 
 const binary = fileURLToPath(new URL('../bin/s3d', import.meta.url));
-const endMs = 40_000;
+const endMs = 120_000;
 
 /** Runs `s3d` to its end. */
 async function s3d(...args: readonly string[]): Promise<{ code: number | null; stderr: string }> {
@@ -26,7 +26,7 @@ async function s3d(...args: readonly string[]): Promise<{ code: number | null; s
   return { code, stderr };
 }
 
-describe('a second s3d', { timeout: 120_000 }, () => {
+describe('a second s3d', { timeout: 400_000 }, () => {
   const closers: (() => Promise<unknown>)[] = [];
   afterEach(async () => {
     for (const close of closers.splice(0).reverse()) await close();
@@ -132,7 +132,7 @@ describe('a second s3d', { timeout: 120_000 }, () => {
   });
 });
 
-describe('a port that another process has is named with its key', { timeout: 120_000 }, () => {
+describe('a port that another process has is named with its key', { timeout: 400_000 }, () => {
   const gateway = { config: { nodes: 0, databases: 0 }, args: [] };
   const cluster = { nodes: 5, databases: 2 };
   const http = (driver: string): string => `[transport]\ndriver = "${driver}"`;

@@ -4,7 +4,9 @@ import { Hono } from 'hono';
 import type { AccountDirectory, CredentialStore } from '../auth/credentials.ts';
 import type { Backend } from '../backend/backend.ts';
 import { Checksums } from '../backend/checksums/checksums.ts';
+import { refuseAnonymousWrite } from './access/anonymous_writes.ts';
 import { accessPolicies } from './access/condition_keys.ts';
+import { CorsRules } from './cors/rules.ts';
 import type { Call, Exchange, S3Env, RequestLog, Services } from './exchange.ts';
 import { defaultLimits, type S3Limits } from './limits.ts';
 import { Answerer } from './middleware/answer.ts';
@@ -23,6 +25,8 @@ export interface S3AppOptions {
   readonly accounts: AccountDirectory;
   /** Region that requests must be signed for. */
   readonly region: string;
+  /** Whether presigned URLs and forms may have signature version 2. Default: true. */
+  readonly olderSignatures?: boolean;
   /** Domain for virtual-hosted-style requests (`bucket.domain`). Unset: only path-style requests. */
   readonly domain?: string | undefined;
   /** Domain for websites: `bucket.websiteDomain` serves a bucket that has a website configuration. */
@@ -51,8 +55,8 @@ export type S3App = Hono<S3Env>;
 /**
  * Creates the S3 API over HTTP in front of a backend. Serve it with `serveS3`, or call `app.request()` in process.
  *
- * Each request passes these steps in order: begin the exchange (id, log), check the limit on parallel requests, find
- * the resource, add CORS headers, authenticate, choose the operation, call the backend, answer. Every error that is
+ * Each request passes these steps in order: begin the exchange (id, log), find the resource, add CORS headers,
+ * authenticate, check the limit on parallel requests, choose the operation, call the backend, answer. Every error that is
  * thrown on the way reaches `onError`, which answers with an S3 error.
  */
 export function createS3App(options: S3AppOptions): S3App {
@@ -61,7 +65,9 @@ export function createS3App(options: S3AppOptions): S3App {
     credentials: options.credentials,
     accounts: options.accounts,
     policies: accessPolicies(),
+    cors: new CorsRules(),
     region: options.region,
+    olderSignatures: options.olderSignatures ?? true,
     domain: options.domain,
     clock: options.clock,
     logger: options.logger,
@@ -76,10 +82,10 @@ export function createS3App(options: S3AppOptions): S3App {
   // Object keys may contain any characters, so Hono's path matching isn't used: every request takes the same route.
   const app = new Hono<S3Env>({ getPath: () => '/' });
   app.use(beginExchange({ services, requestId: options.requestId }));
-  app.use(inFlightLimit({ max: services.limits.maxInFlight }));
   app.use(findResource({ domain: options.domain, websiteDomain: options.websiteDomain }));
   app.use(crossOrigin(services));
   app.use(authentication(services));
+  app.use(inFlightLimit({ max: services.limits.maxInFlight }));
   app.all('/', async (c) => {
     const exchange = c.get('exchange');
     const call = callOf(exchange, services);
@@ -93,6 +99,7 @@ export function createS3App(options: S3AppOptions): S3App {
           headers: call.headers,
         });
     exchange.operation = operation.name;
+    await refuseAnonymousWrite(call, operation.name);
     return answerer.answer(c, await operation.handle(call));
   });
   app.onError((error, c) => answerer.answerError(c, error));
@@ -101,8 +108,14 @@ export function createS3App(options: S3AppOptions): S3App {
 
 /** Combines what the middlewares found into one complete `Call`. */
 function callOf(exchange: Exchange, services: Services): Call {
-  const { resource, query, caller, payload } = exchange;
-  if (resource === undefined || query === undefined || caller === undefined || payload === undefined) {
+  const { resource, query, caller, payload, takeSlot } = exchange;
+  if (
+    resource === undefined ||
+    query === undefined ||
+    caller === undefined ||
+    payload === undefined ||
+    takeSlot === undefined
+  ) {
     throw new Error('A middleware is missing.');
   }
   return {
@@ -110,6 +123,7 @@ function callOf(exchange: Exchange, services: Services): Call {
     requestId: exchange.requestId,
     method: exchange.method,
     scheme: exchange.scheme,
+    tlsVersion: exchange.tlsVersion,
     remoteAddress: exchange.remoteAddress,
     headers: exchange.headers,
     query,
@@ -119,6 +133,7 @@ function callOf(exchange: Exchange, services: Services): Call {
     payload,
     body: exchange.body,
     access: exchange.access,
+    takeSlot,
     signal: exchange.signal,
   };
 }

@@ -1,22 +1,41 @@
-import type { Authorize, Bucket, ExistingObject, Owner } from '../backend/backend.ts';
+import { isDeepStrictEqual } from 'node:util';
+import type {
+  Authorize,
+  Bucket,
+  ExistingObject,
+  ExistingUpload,
+  ObjectLock,
+  Owner,
+  Preconditions,
+  Tags,
+} from '../backend/backend.ts';
 import { BackendError } from '../backend/errors.ts';
 import { isGranted } from '../auth/policy.ts';
 import { conditionValues } from './access/condition_keys.ts';
 import { decide, type Decision } from './access/decide.ts';
-import { headerTags } from './access/request_tags.ts';
+import { isRoot } from './access/identity.ts';
+import { policySteps } from './access/policy_steps.ts';
 import { S3Error } from './errors.ts';
 import type { Call } from './exchange.ts';
 
 const sourceOwnerHeader = 'x-amz-source-expected-bucket-owner';
 
-/** Values for an access check that replace those of the request. */
+/**
+ * Object and requested values that an access check uses. `key`, `versionId` and `prefix` replace those of the request. The other values are
+ * those that the operation uses. They are never read from headers here, because an operation that ignores a header would
+ * let clients meet a policy's condition with it.
+ */
 export interface AccessSubject {
   /** Object key; empty for the bucket itself. */
   readonly key?: string;
   readonly versionId?: string | undefined;
   readonly prefix?: string;
-  /** Tags that the request sets on the object; default: those in `x-amz-tagging`. */
-  readonly requestTags?: ReadonlyMap<string, string>;
+  /** Tags that the request sets on the object. */
+  readonly requestTags?: Tags | undefined;
+  /** Retention and legal hold that the request sets on the object. */
+  readonly requestLock?: ObjectLock | undefined;
+  /** ETags that the request's condition names, if they aren't in the header `If-Match`. */
+  readonly ifMatch?: string | undefined;
 }
 
 function decisionOn(
@@ -25,11 +44,12 @@ function decisionOn(
   where: {
     readonly bucket: Bucket;
     readonly object: ExistingObject | undefined;
+    readonly upload?: ExistingUpload | undefined;
     readonly subject: AccessSubject;
   },
 ): Decision {
   const { caller, services } = call;
-  const { bucket, object, subject } = where;
+  const { bucket, object, upload, subject } = where;
   return decide(
     {
       credential: caller.kind === 'signed' ? caller.credential : undefined,
@@ -37,12 +57,17 @@ function decisionOn(
       bucket,
       key: subject.key ?? call.key,
       object,
+      steps: policySteps(call.access),
       values: conditionValues(call, {
+        action,
         bucket,
         object,
         versionId: 'versionId' in subject ? subject.versionId : call.query.get('versionId'),
         prefix: subject.prefix ?? call.query.get('prefix'),
-        requestTags: () => subject.requestTags ?? headerTags(call.headers),
+        requestTags: subject.requestTags ?? upload?.tags,
+        requestLock: subject.requestLock ?? upload?.lock,
+        ifMatch: 'ifMatch' in subject ? subject.ifMatch : call.headers.get('if-match'),
+        upload,
       }),
     },
     services.policies,
@@ -55,6 +80,33 @@ function decisionOn(
  */
 export function authorize(call: Call, action: string, subject: AccessSubject = {}): Authorize {
   return authorizing(call, { action, subject, ownerHeader: 'x-amz-expected-bucket-owner' });
+}
+
+/**
+ * Returns the check whether the caller is the root of the bucket's account. Nobody can take the access to the bucket away
+ * from it for long, because it can always replace the bucket's policy.
+ */
+export function controlsAccess(call: Call): (bucket: Bucket) => boolean {
+  const { caller } = call;
+  return (bucket) =>
+    caller.kind === 'signed' && caller.credential.accountId === bucket.owner.id && isRoot(caller.credential);
+}
+
+/**
+ * Reads the caller's key again, for requests that may take long. All permission checks of the call use the new rights
+ * from then on.
+ * @returns whether the key has changed.
+ * @throws S3Error InvalidAccessKeyId if the key was deleted or disabled.
+ */
+export async function renewCaller(call: Call): Promise<boolean> {
+  const { caller, services } = call;
+  if (caller.kind === 'anonymous') return false;
+  const before = caller.credential;
+  const now = await services.credentials.find(before.accessKeyId);
+  if (now === undefined || now.accountId !== before.accountId) throw new S3Error('InvalidAccessKeyId');
+  if (isDeepStrictEqual(now, before)) return false;
+  caller.credential = now;
+  return true;
 }
 
 /**
@@ -73,6 +125,36 @@ export function authorizeAnyPart(call: Call, action: string): Authorize {
   };
 }
 
+/**
+ * Returns whether the caller may perform one more action on what a request has found, for parts of an answer that need a
+ * permission of their own.
+ */
+export function isPermitted(call: Call, action: string, found: Parameters<Authorize>): boolean {
+  const [bucket, object] = found;
+  return decisionOn(call, action, { bucket, object, subject: {} }) !== 'refused';
+}
+
+/**
+ * Adds the permission to read the object to the check of a write whose conditions name ETags. The answer tells whether
+ * the object has one of them, and an ETag is often the MD5 of the content. So a caller who may only write could test
+ * guesses of it.
+ */
+export function authorizeConditional(
+  call: Call,
+  check: Authorize,
+  write: { readonly preconditions: Preconditions | undefined; readonly subject?: AccessSubject },
+): Authorize {
+  const { ifMatch = [], ifNoneMatch = [] } = write.preconditions ?? {};
+  if ([...ifMatch, ...ifNoneMatch].every((etag) => etag === '*')) return check;
+  const { subject = {} } = write;
+  const version = 'versionId' in subject ? subject.versionId : call.query.get('versionId');
+  const mayRead = authorize(call, version === undefined ? 's3:GetObject' : 's3:GetObjectVersion', subject);
+  return (bucket, object, upload) => {
+    check(bucket, object, upload);
+    mayRead(bucket, object);
+  };
+}
+
 /** Like `authorize`, for the source of a copy. */
 export function authorizeSource(call: Call, action: string, subject: AccessSubject): Authorize {
   return authorizing(call, { action, subject, ownerHeader: sourceOwnerHeader });
@@ -84,13 +166,13 @@ function authorizing(
 ): Authorize {
   const { action, subject } = asked;
   const expectedOwner = call.headers.get(asked.ownerHeader);
-  return (bucket, object) => {
+  return (bucket, object, upload) => {
     if (asked.ownerHeader === sourceOwnerHeader) {
       call.access.source = { bucket, key: subject.key ?? '', versionId: subject.versionId };
     } else {
       call.access.bucket = bucket;
     }
-    const decision = decisionOn(call, action, { bucket, object, subject });
+    const decision = decisionOn(call, action, { bucket, object, upload, subject });
     if (decision === 'refused') throw accessDenied();
     if (decision === 'by ACL') call.access.aclRequired = true;
     if (expectedOwner !== undefined && expectedOwner !== bucket.owner.id) throw accessDenied();
@@ -101,13 +183,14 @@ function authorizing(
  * Runs a read of one object. Only callers who may list the bucket learn whether a key exists. As in S3, other callers
  * get AccessDenied for a missing key, and callers who may list the bucket get NoSuchKey even if they may not read
  * objects.
+ * @param actions the caller needs the permission for all of them.
  */
 export async function readingObject<T extends object>(
   call: Call,
-  action: string,
+  actions: readonly string[],
   read: (authorize: Authorize) => Promise<T>,
 ): Promise<T> {
-  const check = authorize(call, action);
+  const checks = actions.map((action) => authorize(call, action));
   const mayList = (bucket: Bucket): boolean =>
     decisionOn(call, 's3:ListBucket', {
       bucket,
@@ -121,7 +204,7 @@ export async function readingObject<T extends object>(
       seen = bucket;
       denied = undefined;
       try {
-        check(bucket, object);
+        for (const check of checks) check(bucket, object);
       } catch (error) {
         if (object !== undefined || !isAccessDenied(error) || !mayList(bucket)) throw error;
         // The object seems to be missing, and this caller may know that. The backend will report it.
@@ -131,12 +214,31 @@ export async function readingObject<T extends object>(
     if (denied === undefined) return answer;
     await endBody(answer);
   } catch (error) {
-    const missing =
-      error instanceof BackendError && (error.code === 'NoSuchKey' || error.code === 'NoSuchVersion');
+    const missing = isMissing(error);
     if (missing && seen !== undefined && !mayList(seen)) throw accessDenied();
     if (missing || denied === undefined) throw error;
   }
   throw denied;
+}
+
+/**
+ * Waits for a copy. As for a read, only callers who may list the source's bucket learn that the source doesn't exist.
+ * @throws S3Error AccessDenied, and the errors of the copy.
+ */
+export async function copyingObject<T>(call: Call, copying: Promise<T>): Promise<T> {
+  try {
+    return await copying;
+  } catch (error) {
+    const { source } = call.access;
+    if (source === undefined || !isMissing(error)) throw error;
+    const subject = { key: '', versionId: undefined, prefix: source.key };
+    const mayList = decisionOn(call, 's3:ListBucket', { bucket: source.bucket, object: undefined, subject });
+    throw mayList === 'refused' ? accessDenied() : error;
+  }
+}
+
+function isMissing(error: unknown): boolean {
+  return error instanceof BackendError && (error.code === 'NoSuchKey' || error.code === 'NoSuchVersion');
 }
 
 /** Closes a body that won't be read. */

@@ -4,7 +4,7 @@ import { S3Error } from './errors.ts';
 import { decodeForm, decodePercent, encodeForListing } from './http/percent.ts';
 import { Query } from './http/query.ts';
 import { splitTarget } from './http/target.ts';
-import { headerValue, rfc2047Decode, rfc2047Encode } from './request/header_text.ts';
+import { headerValue, makeSendable, rfc2047Decode, rfc2047Encode } from './request/header_text.ts';
 import { continuationToken, readContinuationToken } from './request/listing.ts';
 import { parseETags } from './request/preconditions.ts';
 import { parseRange } from './request/range.ts';
@@ -108,5 +108,14 @@ describe('whatever comes', () => {
         }
       }),
     );
+  });
+});
+
+describe('headers of an answer', () => {
+  it('are all valid, whatever was stored', () => {
+    const headers = { etag: '"e"', 'a b': 'c', '': 'd', expires: 'a\r\nb: \u4e2d', server: 'caf\u00e9' };
+    makeSendable(headers);
+    expect(headers).toEqual({ etag: '"e"', expires: 'ab: \u00e4\u00b8\u00ad', server: 'caf\u00e9' });
+    expect([...new Headers(headers).keys()]).toHaveLength(3);
   });
 });

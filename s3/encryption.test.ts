@@ -317,6 +317,20 @@ describe('SSE-C', () => {
     expect((await put('other', mine, 'part')).headers.get('etag')).not.toBe(first);
   });
 
+  it('shows checksums of parts only with the key', async () => {
+    const target = `/${bucket}/parts`;
+    const begun = await harness.send({ method: 'POST', target: `${target}?uploads`, headers: mine });
+    const id = textOf(await begun.text(), 'UploadId') ?? '';
+    const part = `${target}?partNumber=1&uploadId=${id}`;
+    await harness.send({ method: 'PUT', target: part, headers: mine, body: 'part' });
+    const list = async (headers: Headers): Promise<string> =>
+      (await harness.send({ target: `${target}?uploadId=${id}`, headers })).text();
+    expect(await list({})).toContain('<PartNumber>1</PartNumber>');
+    expect(await list({})).not.toContain('<Checksum');
+    expect(await list(mine)).toContain('<Checksum');
+    expect(textOf(await list(keyHeaders(other)), 'Code')).toBe('InvalidRequest');
+  });
+
   it('leaves nothing of the key behind in logs', async () => {
     await put('a', mine);
     await get('a', keyHeaders(other));
@@ -325,6 +339,54 @@ describe('SSE-C', () => {
       expect(log).not.toContain(secret.toString('base64').slice(0, 20));
       expect(log).not.toContain(secret.toString('hex').slice(0, 20));
     }
+  });
+});
+
+describe('who may write an object with SSE-KMS but not read it', () => {
+  const kms = { [sse]: 'aws:kms', [`${sse}-aws-kms-key-id`]: 'other' };
+
+  async function sendPart(key: string, part: { readonly number: number; readonly id?: string }) {
+    const target = `/${bucket}/${key}`;
+    const begin = async (): Promise<string> => {
+      const begun = await harness.send({ method: 'POST', target: `${target}?uploads`, headers: kms });
+      return textOf(await begun.text(), 'UploadId') ?? '';
+    };
+    const id = part.id ?? (await begin());
+    const request = {
+      method: 'PUT',
+      target: `${target}?partNumber=${part.number}&uploadId=${id}`,
+      body: 'part',
+    };
+    return { id, etag: (await harness.send(request)).headers.get('etag') };
+  }
+
+  it('can not test guesses of its content by comparing ETags', async () => {
+    const etags = new Set<string | null>();
+    for (let i = 0; i < 2; i++) etags.add((await put('guessed', kms, 'part')).headers.get('etag'));
+    const first = await sendPart('guessed', { number: 1 });
+    etags.add(first.etag).add((await sendPart('guessed', { number: 1 })).etag);
+    etags.add((await sendPart('guessed', { number: 2, id: first.id })).etag);
+    expect(etags.size).toBe(5);
+    expect((await sendPart('guessed', { number: 1, id: first.id })).etag).toBe(first.etag);
+  });
+
+  it('sees no checksums of its parts', async () => {
+    const { id } = await sendPart('checked', { number: 1 });
+    const list = async (): Promise<string> =>
+      (await harness.send({ target: `/${bucket}/checked?uploadId=${id}` })).text();
+    expect(await list()).toContain('<ChecksumCRC64NVME>');
+    const Statement = [
+      { Effect: 'Deny', Principal: '*', Action: 's3:GetObject', Resource: `arn:aws:s3:::${bucket}/checked` },
+    ];
+    const policy = {
+      method: 'PUT',
+      target: `/${bucket}?policy`,
+      body: JSON.stringify({ Version: '2012-10-17', Statement }),
+    };
+    expect((await harness.send(policy)).status).toBe(204);
+    expect(await list()).toContain('<PartNumber>1</PartNumber>');
+    expect(await list()).not.toContain('<ChecksumCRC64NVME>');
+    await harness.send({ method: 'DELETE', target: `/${bucket}?policy` });
   });
 });
 
@@ -464,7 +526,8 @@ describe("a bucket's encryption", () => {
       byDefault('<SSEAlgorithm>AES256</SSEAlgorithm><KMSMasterKeyID>k</KMSMasterKeyID>'),
       '400 InvalidArgument',
     ],
-    [`${byDefault('<SSEAlgorithm>AES256</SSEAlgorithm>')}<Other/>`, '501 NotImplemented'],
+    [`${byDefault('<SSEAlgorithm>AES256</SSEAlgorithm>')}<Other/>`, '400 MalformedXML'],
+    [`${byDefault('<SSEAlgorithm>AES256</SSEAlgorithm>')}<BlockedEncryptionTypes/>`, '501 NotImplemented'],
   ])('is refused where it makes no sense: %j', async (inner, expected) => {
     expect(await refusal(await set(configuration(inner)))).toBe(expected);
   });

@@ -1,4 +1,4 @@
-import { AuthError, type AuthErrorCode } from '../auth/errors.ts';
+import { AuthError, StepsExceededError, type AuthErrorCode } from '../auth/errors.ts';
 import { BackendError, type BackendErrorCode } from '../backend/errors.ts';
 
 /** Codes of the S3 errors that only the HTTP layer detects. */
@@ -12,6 +12,7 @@ type HttpErrorCode =
   | 'InvalidBucketAclWithObjectOwnership'
   | 'InvalidDigest'
   | 'InvalidEncryptionAlgorithmError'
+  | 'InvalidObjectState'
   | 'InvalidPolicyDocument'
   | 'InvalidRedirectLocation'
   | 'InvalidTargetBucketForLogging'
@@ -35,6 +36,7 @@ type HttpErrorCode =
   | 'ObjectLockConfigurationNotFoundError'
   | 'OwnershipControlsNotFoundError'
   | 'ReplicationConfigurationNotFoundError'
+  | 'RequestHeaderSectionTooLarge'
   | 'RequestTimeout'
   | 'ServerSideEncryptionConfigurationNotFoundError'
   | 'UnexpectedContent'
@@ -94,6 +96,10 @@ export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = {
     message: 'Your previous request to create the named bucket succeeded and you already own it.',
   },
   BucketNotEmpty: { status: 409, message: 'The bucket you tried to delete is not empty' },
+  ConditionalRequestConflict: {
+    status: 409,
+    message: 'The conditional request cannot succeed due to a conflicting operation against this resource.',
+  },
   EntityTooLarge: { status: 400, message: 'Your proposed upload exceeds the maximum allowed size' },
   EntityTooLargeXml: {
     status: 400,
@@ -141,6 +147,10 @@ export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = {
     message: 'The encryption request that you specified is not valid. The valid value is AES256.',
   },
   InvalidDigest: { status: 400, message: 'The Content-MD5 you specified was invalid.' },
+  InvalidObjectState: {
+    status: 403,
+    message: "Restore is not allowed for the object's current storage class",
+  },
   InvalidPart: {
     status: 400,
     message:
@@ -265,6 +275,10 @@ export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = {
     status: 403,
     message: 'The difference between the request time and the current time is too large.',
   },
+  RequestHeaderSectionTooLarge: {
+    status: 431,
+    message: 'Your request headers and URL exceed the maximum allowed size.',
+  },
   RequestTimeout: {
     status: 400,
     message:
@@ -306,6 +320,7 @@ export function isRefusal(error: unknown): error is Refusal {
 
 /** Returns the error for the client: the error itself, or InternalError if it is unexpected. */
 export function refusalOf(error: unknown): Refusal {
+  if (error instanceof StepsExceededError) return new S3Error('ServiceUnavailable', error.message);
   if (!isRefusal(error) || error.code === 'InternalError') return new S3Error('InternalError');
   return error;
 }

@@ -2,9 +2,11 @@ import type { Logger } from '../base/logger.ts';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AccountDirectory, Credential, CredentialStore } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
+import type { StepBudget } from '../auth/step_budget.ts';
 import type { Backend, Bucket, Owner } from '../backend/backend.ts';
 import type { Checksums } from '../backend/checksums/checksums.ts';
 import type { Policies } from '../auth/bucket_policy/policies.ts';
+import type { CorsRules } from './cors/rules.ts';
 import type { ClientBody } from './http/client_body.ts';
 import type { RequestHeaders } from './http/headers.ts';
 import type { Query } from './http/query.ts';
@@ -19,7 +21,10 @@ export interface Services {
   readonly credentials: CredentialStore;
   readonly accounts: AccountDirectory;
   readonly policies: Policies;
+  readonly cors: CorsRules;
   readonly region: string;
+  /** Whether presigned URLs and forms may have signature version 2. */
+  readonly olderSignatures: boolean;
   /** Domain for virtual-hosted-style requests (`bucket.domain`). Undefined or empty: only path-style requests. */
   readonly domain?: string | undefined;
   /** Returns the current time in milliseconds since 1970. */
@@ -42,12 +47,15 @@ export type Caller =
   | { readonly kind: 'anonymous' }
   | {
       readonly kind: 'signed';
-      readonly credential: Credential;
+      /** The caller's key. `renewCaller` replaces it if its rights have changed during the request. */
+      credential: Credential;
       readonly owner: Owner;
       readonly presigned: boolean;
       /** Value of the policy condition key `s3:authType`. */
       readonly authType: 'REST-HEADER' | 'REST-QUERY-STRING' | 'POST';
       readonly signedAtMs: number;
+      /** Version of the signature. Default: 4. */
+      readonly version?: 2;
     };
 
 /** One parsed and authenticated request: the input of an operation. */
@@ -57,6 +65,8 @@ export interface Call {
   readonly method: string;
   /** `https` if the connection to this server uses TLS, else `http`. */
   readonly scheme: string;
+  /** Returns the TLS version of the connection, such as `1.3`; undefined without TLS. */
+  readonly tlsVersion: () => string | undefined;
   /** Address of the client; undefined if the app is called in process. */
   readonly remoteAddress: string | undefined;
   readonly headers: RequestHeaders;
@@ -67,12 +77,20 @@ export interface Call {
   readonly payload: PayloadCheck;
   readonly body: ClientBody;
   readonly access: AccessNotes;
+  /**
+   * Counts the request as one in progress. Only the upload of a form calls it itself, because its signature is in the
+   * body.
+   * @throws S3Error SlowDown
+   */
+  readonly takeSlot: (caller: Caller) => void;
   /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
 }
 
-/** Data for the access logs that becomes known only while the operation runs. */
+/** Data that becomes known only while the operation runs, most of it for the access logs. */
 export interface AccessNotes {
+  /** Steps that the request may still spend on evaluating policies. */
+  policySteps?: StepBudget;
   /** Bucket of the request, as it was when access was decided. */
   bucket?: Bucket;
   /** Whether only an ACL allowed the request. */
@@ -95,6 +113,7 @@ export interface Exchange {
   readonly method: string;
   readonly target: RawTarget;
   readonly scheme: string;
+  readonly tlsVersion: () => string | undefined;
   readonly remoteAddress: string | undefined;
   headers: RequestHeaders;
   readonly body: ClientBody;
@@ -105,8 +124,12 @@ export interface Exchange {
   caller?: Caller;
   payload?: PayloadCheck;
   operation?: string;
+  /** Counts the request as one in progress. */
+  takeSlot?: (caller: Caller | undefined) => void;
   /** Text of the `<Code>` element, if the answer is an error. */
   errorCode?: string;
+  /** Reason for a failure of the server, for the log alone. */
+  failure?: string;
   /** CORS headers, which are added to the answer even if it is an error. */
   answerHeaders?: Readonly<Record<string, string>>;
   status: number;

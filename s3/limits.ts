@@ -9,6 +9,11 @@ export interface S3Limits {
   /** Minimum speed at which clients must send and read bodies. */
   readonly pace: PaceLimits;
   /**
+   * Like `pace.idleMs`, but for clients that read an answer. It must be longer: the system reports progress only when a
+   * third of its buffer is free again, which is more than a megabyte.
+   */
+  readonly answerIdleMs: number;
+  /**
    * Milliseconds after which a slow CompleteMultipartUpload or copy sends status 200 and then white space to keep the
    * connection open.
    */
@@ -29,8 +34,9 @@ export const defaultLimits: S3Limits = {
   maxInFlight: 1024,
   maxPutBytes: 5 * 1024 ** 3,
   pace: { idleMs: 30_000, minBytesPerSecond: 1024, graceMs: 60_000 },
-  keepAliveAfterMs: 5_000,
-  keepAliveEveryMs: 5_000,
+  answerIdleMs: 300_000,
+  keepAliveAfterMs: 1_000,
+  keepAliveEveryMs: 2_000,
   deleteConcurrency: 16,
   lingerBytes: 4 * 1024 ** 2,
   lingerMs: 5_000,

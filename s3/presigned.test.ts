@@ -1,8 +1,14 @@
+import { createHmac } from 'node:crypto';
 import aws4 from 'aws4';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { authenticate } from '../auth/authenticate.ts';
+import { signsParameter } from '../auth/signature_v2.ts';
+import { staticCredentials } from '../auth/static_credentials.ts';
 import type { PutObjectRequest } from '../backend/backend.ts';
+import { routes } from './routes.ts';
 import { alice, aliceOwner, openHarness, type Harness, region, textOf } from './testing/harness.ts';
 
+const documentedSecret = 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY';
 let s3: Harness;
 
 beforeEach(async () => {
@@ -89,5 +95,104 @@ describe('presigned URLs', () => {
     expect((await send(acl, { method: 'PUT', body: 'x' })).status).toBe(400);
     const strange = presign({ method: 'PUT', path: '/b/k?x-amz-meta-%C3%BC=1' });
     expect((await send(strange, { method: 'PUT', body: 'x' })).status).toBe(400);
+  });
+});
+
+/** Returns the request target of a URL that is presigned with signature version 2, as boto3 makes it. */
+function presignOlder(
+  path: string,
+  options: {
+    readonly method?: string;
+    readonly query?: Readonly<Record<string, string>>;
+    readonly expires?: number;
+    readonly type?: string;
+  } = {},
+): string {
+  const { method = 'GET', query = {}, expires = Math.floor(Date.now() / 1000) + 60, type = '' } = options;
+  const amz = Object.entries(query).filter(([name]) => name.startsWith('x-amz-'));
+  const signed = Object.entries(query).filter(([name]) => !name.startsWith('x-amz-') && name !== 'other');
+  const text = [
+    method,
+    '',
+    type,
+    expires,
+    ...amz.map(([name, value]) => `${name}:${value}`),
+    signed.length === 0 ? path : `${path}?${signed.map((pair) => pair.join('=')).join('&')}`,
+  ].join('\n');
+  const Signature = createHmac('sha1', alice.secretAccessKey).update(text).digest('base64');
+  const all = { ...query, ...(type === '' ? {} : { 'content-type': type }) };
+  const parameters = { AWSAccessKeyId: alice.accessKeyId, Signature, Expires: String(expires), ...all };
+  return `${path}?${new URLSearchParams(parameters).toString()}`;
+}
+
+describe('URLs that are presigned with signature version 2', () => {
+  it('read and write objects, with the headers in their query', async () => {
+    const query = { 'x-amz-meta-color': 'blue' };
+    const target = presignOlder('/b/a%20k', { method: 'PUT', query, type: 'text/x' });
+    expect((await send(target, { method: 'PUT', body: 'hello' })).status).toBe(200);
+    const got = await send(presignOlder('/b/a%20k', { query: { 'response-content-language': 'de' } }));
+    expect([got.status, await got.text()]).toEqual([200, 'hello']);
+    expect(Object.fromEntries(got.headers)).toMatchObject({
+      'content-type': 'text/x',
+      'content-language': 'de',
+      'x-amz-meta-color': 'blue',
+    });
+  });
+
+  it('have the signature of the documentation', async () => {
+    const documented = { ...alice, accessKeyId: 'AKIAIOSFODNN7EXAMPLE', secretAccessKey: documentedSecret };
+    const request = {
+      method: 'GET',
+      rawPath: '/photos/puppy.jpg',
+      rawQuery:
+        'AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=1175139620',
+      headers: new Map([['host', ['johnsmith.s3.amazonaws.com']]]),
+    };
+    const options = {
+      credentials: staticCredentials([documented]),
+      region,
+      service: 's3',
+      nowMs: 1175139600_000,
+    };
+    const olderPresigned = { hostedBucket: 'johnsmith' };
+    expect(await authenticate(request, { ...options, olderPresigned })).toMatchObject({
+      kind: 'signed',
+      version: 2,
+    });
+    await expect(authenticate(request, options)).rejects.toThrow('AWS4-HMAC-SHA256');
+  });
+
+  it('are bound to what they sign, end, and can be switched off', async () => {
+    const target = presignOlder('/b/k');
+    for (const [method, changed, headers] of [
+      ['PUT', target, {}],
+      ['GET', target.replace('/b/k', '/b/j'), {}],
+      ['GET', `${target}&tagging`, {}],
+      ['GET', `${target}&versionId=null`, {}],
+      ['GET', `${target}&x-amz-expected-bucket-owner=1`, {}],
+      ['GET', target, { 'x-amz-expected-bucket-owner': '1' }],
+      ['GET', target.replace('Expires=1', 'Expires=2'), {}],
+    ] as const) {
+      const answer = await send(changed, { method, headers });
+      expect([changed, textOf(await answer.text(), 'Code')]).toEqual([changed, 'SignatureDoesNotMatch']);
+    }
+    expect(await (await send(presignOlder('/b/k', { expires: 1 }))).text()).toContain('Request has expired');
+    // A listing's prefix isn't signed by this version.
+    expect((await send(presignOlder('/b'))).status).toBe(400);
+    s3 = await openHarness({ olderSignatures: false });
+    expect((await send(target)).status).toBe(400);
+  });
+
+  it('sign every parameter that selects an operation on an object', () => {
+    const selecting = routes.filter(({ level }) => level === 'object').flatMap(({ query }) => query);
+    expect(selecting.filter((name) => !signsParameter(name))).toEqual([]);
+  });
+});
+
+describe('headers in the query of a presigned URL', () => {
+  it('are honoured if S3 does, and ignored otherwise', async () => {
+    const target = presign({ method: 'PUT', path: '/b/once?If-None-Match=*&Content-Type=' });
+    expect((await send(target, { method: 'PUT', body: 'x' })).status).toBe(200);
+    expect((await send(target, { method: 'PUT', body: 'x' })).status).toBe(412);
   });
 });

@@ -66,8 +66,13 @@ describe('parseResource', () => {
       level: 'object',
       bucket: 'my.bucket',
       key: 'k/j',
+      hosted: true,
     });
-    expect(parse('/', 'photos.s3.test', 's3.test')).toEqual({ level: 'bucket', bucket: 'photos', key: '' });
+    expect(parse('/', 'photos.s3.test', 's3.test')).toMatchObject({
+      level: 'bucket',
+      bucket: 'photos',
+      key: '',
+    });
     expect(parse('//k', 'photos.s3.test', 's3.test').key).toBe('/k');
     expect(parse('/b/k', 's3.test', 's3.test').bucket).toBe('b');
     expect(parse('/b/k', 'other.test', 's3.test').bucket).toBe('b');

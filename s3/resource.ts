@@ -12,10 +12,14 @@ export interface Resource {
   readonly key: string;
   /** Whether the bucket is requested as a website. */
   readonly website?: boolean;
+  /** Whether the Host header names the bucket. */
+  readonly hosted?: boolean;
 }
 
 /** Maximum length of a key in bytes of UTF-8. */
 const maxKeyBytes = 1024;
+/** Maximum length of a bucket's name, also of one that doesn't exist. Longer names would only take time to compare. */
+const maxBucketLength = 255;
 
 /**
  * Parses bucket and key from the path and the Host header. Keys are opaque: everything after the bucket's slash is the
@@ -33,7 +37,7 @@ export function parseResource(
   const site = virtualHostBucket(options.host, options.websiteDomain);
   if (site !== undefined) return { ...resourceOf(site, rawPath.slice(1)), website: true };
   const hosted = virtualHostBucket(options.host, options.domain);
-  if (hosted !== undefined) return resourceOf(hosted, rawPath.slice(1));
+  if (hosted !== undefined) return { ...resourceOf(hosted, rawPath.slice(1)), hosted: true };
   const at = rawPath.indexOf('/', 1);
   const rawBucket = at < 0 ? rawPath.slice(1) : rawPath.slice(1, at);
   const rawKey = at < 0 ? '' : rawPath.slice(at + 1);
@@ -45,7 +49,7 @@ export function parseResource(
 }
 
 function resourceOf(bucket: string, rawKey: string): Resource {
-  if (bucket.includes('\0')) throw new S3Error('InvalidBucketName');
+  if (bucket.length > maxBucketLength || bucket.includes('\0')) throw new S3Error('InvalidBucketName');
   const key = decodePercent(rawKey);
   if (key === '') return { level: 'bucket', bucket, key: '' };
   checkKey(key);

@@ -50,6 +50,7 @@ import {
   putObjectTagging,
 } from './operations/objects/object_tagging.ts';
 import { putObject } from './operations/objects/put_object.ts';
+import { restoreObject } from './operations/objects/restore_object.ts';
 import { uploadPart } from './operations/uploads/upload_part.ts';
 import { uploadPartCopy } from './operations/uploads/upload_part_copy.ts';
 import { overrideParameters } from './request/read_request.ts';
@@ -165,6 +166,7 @@ export const routes: readonly Route[] = [
   route('PUT', 'object', putObject),
   route('POST', 'object', createMultipartUpload, { query: ['uploads'] }),
   route('POST', 'object', completeMultipartUpload, { query: ['uploadId'] }),
+  route('POST', 'object', restoreObject, { query: ['restore'], optional: ['versionId'] }),
   route('DELETE', 'object', abortMultipartUpload, { query: ['uploadId'] }),
   route('DELETE', 'object', deleteObject, { optional: ['versionId'] }),
 ];
@@ -178,7 +180,8 @@ for (const row of routes) {
 /**
  * Parameters that SDKs add to any request, and those of presigned URLs. They don't affect which operation is chosen.
  */
-const neutralParameter = /^(?:x-id|x-amz-.*)$/i;
+const neutralParameter =
+  /^(?:x-id|x-amz-.*|awsaccesskeyid|signature|expires|content-md5|content-type|if-match|if-none-match)$/i;
 
 /** All sub-resources of S3. One that no route names is refused, never ignored. */
 const subresources: ReadonlySet<string> = new Set(
@@ -216,14 +219,13 @@ export function selectOperation(request: {
 }
 
 /**
- * Refuses parameters that the route doesn't name. For a read, unknown parameters are ignored, as in S3, unless they are
+ * Refuses parameters that the route doesn't name. Unknown parameters are ignored, as in S3, unless they are
  * sub-resources or look like one: a word without a value.
  */
 function refuseOtherParameters(row: Route, query: Query): void {
-  const reads = row.method === 'GET' || row.method === 'HEAD';
   for (const [name, value] of query.entries()) {
     if (row.query.includes(name) || row.optional.includes(name) || neutralParameter.test(name)) continue;
-    const ignorable = reads && !subresources.has(name) && (value !== '' || !/^[a-z][A-Za-z-]*$/.test(name));
+    const ignorable = !subresources.has(name) && (value !== '' || !/^[a-z][A-Za-z-]*$/.test(name));
     if (!ignorable) throw new S3Error('NotImplemented', '', { Parameter: name });
   }
 }

@@ -89,13 +89,42 @@ describe('a server', () => {
     expect(await raw.take(/^HTTP\/1.1 404[^]*?<\/Error>/)).toContain('<Code>NoSuchKey</Code>');
   });
 
+  it('logs the address of the client and the error of each request', async () => {
+    const { port, log } = await serve();
+    const raw = await client(port);
+    raw.send(rawHead({ target: '/b/none' }));
+    await raw.take(/<\/Error>/);
+    await vi.waitFor(() =>
+      expect(log.at(-1)?.fields).toMatchObject({ client: '127.0.0.1', errorCode: 'NoSuchKey', status: 404 }),
+    );
+  });
+
+  it('tells bucket policies the TLS version of a connection', async () => {
+    const { port, send } = await serve();
+    await send({ method: 'PUT', target: '/b/k', body: 'x' });
+    const raw = await client(port);
+    const answerTo = async (operator: string): Promise<string> => {
+      const statement = { Effect: 'Deny', Principal: '*', Action: 's3:*', Resource: 'arn:aws:s3:::b/*' };
+      const condition = { Condition: { [operator]: { 's3:TlsVersion': '1.3' } } };
+      const body = JSON.stringify({ Statement: [{ ...statement, ...condition }] });
+      expect((await send({ method: 'PUT', target: '/b?policy', body })).status).toBe(204);
+      raw.send(rawHead({ method: 'HEAD', target: '/b/k' }));
+      return raw.take(/^HTTP\/1.1 \d+[^]*?\r\n\r\n/);
+    };
+    expect(raw.socket.getProtocol()).toBe('TLSv1.3');
+    expect(await answerTo('NumericLessThan')).toContain('200 OK');
+    expect(await answerTo('NumericEquals')).toContain('403 Forbidden');
+  });
+
   it('answers what is not HTTP or too long in the words of S3 and closes', async () => {
     const { port } = await serve();
     expect(await exchange(port, 'nonsense\r\n\r\n')).toMatch(
       /^HTTP\/1.1 400 [^]*<Code>InvalidRequest<\/Code>/,
     );
     const long = `GET /b HTTP/1.1\r\nhost: s3.test\r\nx: ${'y'.repeat(20_000)}\r\n\r\n`;
-    expect(await exchange(port, long)).toMatch(/^HTTP\/1.1 431 [^]*<Error>/);
+    expect(await exchange(port, long)).toMatch(
+      /^HTTP\/1.1 431 [^]*<Code>RequestHeaderSectionTooLarge<[^]*at most 16384 bytes/,
+    );
     const host = 'GET /b HTTP/1.1\r\nhost: a b\\c\r\nconnection: close\r\n\r\n';
     expect(await exchange(port, host)).toMatch(/^HTTP\/1.1 400 [^]*<Error>/);
   });
@@ -232,10 +261,11 @@ describe('a client', () => {
     const raw = await client(port);
     raw.send(rawHead(upload));
     raw.send('x'.repeat(1000));
-    await vi.waitFor(() => expect(backend.calls.at(-1)?.name).toBe('putObject'));
+    await vi.waitFor(() => expect(backend.calls.at(-1)?.name).toBe('putObject'), { timeout: 60_000 });
     raw.destroy();
-    await vi.waitFor(() =>
-      expect(log.at(-1)?.fields).toMatchObject({ operation: 'PutObject', bytesIn: 1000 }),
+    await vi.waitFor(
+      () => expect(log.at(-1)?.fields).toMatchObject({ operation: 'PutObject', bytesIn: 1000 }),
+      { timeout: 60_000 },
     );
     expect(log.filter((line) => line.level === 'error')).toEqual([]);
     expect((backend.calls.at(-1)?.request as { signal: AbortSignal }).signal.aborted).toBe(true);
@@ -264,8 +294,8 @@ describe('a client', () => {
   });
 
   it('that reads slowly makes the backend wait, and is given up when it stops', async () => {
-    const pace = { idleMs: 300, minBytesPerSecond: 1, graceMs: 10_000 };
-    const { port, backend, send, log } = await serve({ app: { limits: { pace } } });
+    const limits = { answerIdleMs: 300 };
+    const { port, backend, send, log } = await serve({ app: { limits } });
     await send({ method: 'PUT', target: '/b/k', body: 'x' });
     const sizeBytes = 1024 ** 3;
     let yielded = 0;
@@ -287,11 +317,35 @@ describe('a client', () => {
     raw.send(rawHead({ target: '/b/k' }));
     await raw.take(/^HTTP\/1.1 200 OK/);
     raw.socket.pause();
-    await vi.waitFor(() => expect(returned).toBe(true), { timeout: 5000 });
+    await vi.waitFor(() => expect(returned).toBe(true), { timeout: 60_000 });
     expect(yielded).toBeLessThan(64 * 1024 ** 2);
-    await vi.waitFor(() =>
-      expect(log.at(-1)?.fields).toMatchObject({ operation: 'GetObject', broken: true }),
+    await vi.waitFor(
+      () => expect(log.at(-1)?.fields).toMatchObject({ operation: 'GetObject', broken: true }),
+      { timeout: 60_000 },
     );
+  });
+
+  it('that reads slowly but steadily gets all, and the log says how much others got', async () => {
+    const pace = { idleMs: 50, minBytesPerSecond: 1, graceMs: 60_000 };
+    const { port, send, log } = await serve({ app: { limits: { pace } } });
+    const sizeBytes = 16 * 1024 ** 2;
+    await send({ method: 'PUT', target: '/b/k', body: Buffer.alloc(sizeBytes) });
+    const download = async (untilBytes: number): Promise<number> => {
+      const raw = connect({ port, host: '127.0.0.1', servername: 'localhost', rejectUnauthorized: false });
+      raw.write(rawHead({ target: '/b/k' }).replace(/\r\n$/, 'connection: close\r\n\r\n'));
+      let bytes = 0;
+      for await (const chunk of raw as AsyncIterable<Buffer>) {
+        bytes += chunk.length;
+        if (bytes > untilBytes) break;
+        // About 10 MB a second. The system frees its buffer only in large parts, so the server sees long pauses.
+        await delay(chunk.length / 10_000);
+      }
+      return bytes;
+    };
+    expect(await download(Infinity)).toBeGreaterThan(sizeBytes);
+    await download(sizeBytes / 4);
+    await vi.waitFor(() => expect(log.at(-1)?.fields).toMatchObject({ broken: true }), { timeout: 60_000 });
+    expect(log.at(-1)?.fields['bytesOut']).toBeGreaterThan(sizeBytes / 8);
   });
 
   it('that vanishes in the middle of a download frees the body', async () => {
@@ -315,7 +369,7 @@ describe('a client', () => {
     raw.send(rawHead({ target: '/b/k' }));
     await raw.take(/^HTTP\/1.1 200 OK/);
     raw.destroy();
-    await vi.waitFor(() => expect(returned).toBe(true));
+    await vi.waitFor(() => expect(returned).toBe(true), { timeout: 60_000 });
   });
 });
 
@@ -379,7 +433,7 @@ describe('closing', () => {
     const idle = await client(port);
     const busy = await client(port);
     busy.send(rawHead({ target: '/b' }));
-    await vi.waitFor(() => expect(backend.calls).toHaveLength(1));
+    await vi.waitFor(() => expect(backend.calls).toHaveLength(1), { timeout: 60_000 });
     const closed = server.close(10_000);
     await idle.untilClosed();
     await expect(RawClient.open(port)).rejects.toThrow();
@@ -406,11 +460,10 @@ describe('closing', () => {
     const raw = await client(port);
     raw.send(rawHead({ target: '/b/k' }).replace('\r\n\r\n', '\r\nconnection: keep-alive\r\n\r\n'));
     await raw.take(/four$/);
-    const startMs = performance.now();
-    const closed = server.close(20_000);
+    // It must not wait for the idle connection, which would take longer than the test may.
+    const closed = server.close(600_000);
     gate.resolve(undefined);
     await closed;
-    expect(performance.now() - startMs).toBeLessThan(5000);
   });
 
   it('cuts off what takes longer than the limit', async () => {
@@ -419,7 +472,7 @@ describe('closing', () => {
     backend.before = () => gate.promise;
     const busy = await client(port);
     busy.send(rawHead({ target: '/b' }));
-    await vi.waitFor(() => expect(backend.calls).toHaveLength(1));
+    await vi.waitFor(() => expect(backend.calls).toHaveLength(1), { timeout: 60_000 });
     await server.close(50);
     expect(await busy.untilClosed()).toBe('');
     gate.resolve(undefined);

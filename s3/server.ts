@@ -1,7 +1,8 @@
+import { limitCalls, limitConnections } from '../base/connection_limits.ts';
 import type { Logger } from '../base/logger.ts';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
-import type { AddressInfo, Socket } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { getRequestListener, type HttpBindings } from '@hono/node-server';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { S3App } from './app.ts';
@@ -21,6 +22,8 @@ interface ServeS3Options {
   readonly host: string;
   /** 0 chooses any free port. */
   readonly port: number;
+  /** Whether other threads listen on the same port. The system then spreads connections over them. Default false. */
+  readonly isShared?: boolean;
   /** Certificate and private key for HTTPS. Absent: plain HTTP. */
   readonly tls?: TlsIdentity | undefined;
   readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
@@ -28,7 +31,9 @@ interface ServeS3Options {
 }
 
 export interface ServerLimits {
-  /** Maximum number of open connections; further ones are closed at once. */
+  /**
+   * Maximum number of open connections, of which one client may have three quarters. Further ones are closed at once.
+   */
   readonly maxConnections: number;
   /**
    * Maximum milliseconds for the TLS handshake, and again for each request's headers. For a connection's first request,
@@ -50,7 +55,7 @@ const defaultServerLimits: ServerLimits = {
   maxConnections: 4096,
   headersTimeoutMs: 20_000,
   keepAliveTimeoutMs: 65_000,
-  socketIdleMs: 180_000,
+  socketIdleMs: 330_000,
   maxHeaderBytes: 16 * 1024,
 };
 
@@ -103,13 +108,13 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
     },
   );
 
-  function onRequest(incoming: IncomingMessage, outgoing: ServerResponse): void {
+  const onRequest = limitCalls((incoming, outgoing) => {
     // A URL object would resolve dots and normalize the path, but a key must arrive as it was sent. So the app gets the
     // original target separately.
     targets.set(incoming, incoming.url ?? '/');
     incoming.url = '/';
     void listener(incoming, outgoing);
-  }
+  });
 
   const serverOptions = {
     maxHeaderSize: limits.maxHeaderBytes,
@@ -135,7 +140,14 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
           },
           onRequest,
         );
-  server.maxConnections = limits.maxConnections;
+  limitConnections(server, {
+    max: limits.maxConnections,
+    onRefused: () =>
+      options.logger.warn(
+        { maxConnections: limits.maxConnections },
+        'connection refused: too many open connections, or too many of one client',
+      ),
+  });
   server.timeout = limits.socketIdleMs;
   server.on('checkContinue', (incoming: IncomingMessage, outgoing: ServerResponse) => {
     waiting.add(incoming);
@@ -143,17 +155,12 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
   });
   // Like S3, ignores expectations other than `100-continue`.
   server.on('checkExpectation', onRequest);
-  server.on('clientError', answerRejected);
-  server.on('drop', () =>
-    options.logger.warn(
-      { maxConnections: limits.maxConnections },
-      'connection refused: too many open connections',
-    ),
-  );
+  server.on('clientError', (error, socket) => answerRejected(error, { socket, limits }));
 
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
-    server.listen(options.port, options.host, () => {
+    const { port, host, isShared = false } = options;
+    server.listen({ port, host, reusePort: isShared }, () => {
       server.off('error', reject);
       resolve();
     });
@@ -198,6 +205,17 @@ function bodyOf(error: S3Error): string {
   return xmlDeclaration + errorElement(error, { resource: '', requestId: '' });
 }
 
+function refusalOf(code: string | undefined, limits: ServerLimits): S3Error {
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT') return new S3Error('RequestTimeout');
+  if (code !== 'HPE_HEADER_OVERFLOW') return malformedRequest();
+  const maxBytes = limits.maxHeaderBytes;
+  return new S3Error(
+    'RequestHeaderSectionTooLarge',
+    `Your request headers and URL can have at most ${maxBytes} bytes.`,
+    { MaxSizeAllowed: String(maxBytes) },
+  );
+}
+
 /** Answers a request without a usable Host header, which never reaches the app. */
 function badRequest(): Response {
   return new Response(bodyOf(malformedRequest()), {
@@ -213,16 +231,19 @@ function badRequest(): Response {
  */
 function answerRejected(
   error: NodeJS.ErrnoException,
-  socket: Socket | { readonly writable: boolean; destroy(): void; end(text: string): void },
+  to: {
+    readonly socket: { readonly writable: boolean; destroy(): void; end(text: string): void };
+    readonly limits: ServerLimits;
+  },
 ): void {
+  const { socket, limits } = to;
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy();
     return;
   }
-  const late = error.code === 'ERR_HTTP_REQUEST_TIMEOUT';
-  const body = bodyOf(late ? new S3Error('RequestTimeout') : malformedRequest());
   const status =
     error.code === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request';
+  const body = bodyOf(refusalOf(error.code, limits));
   socket.end(
     `HTTP/1.1 ${status}\r\nContent-Type: application/xml\r\nContent-Length: ${Buffer.byteLength(body)}\r\n` +
       `Connection: close\r\nServer: s3d\r\n\r\n${body}`,

@@ -32,7 +32,7 @@ describe.each([
   afterEach(() => rig.close());
 
   async function connect(storage: ShardStorage = new MemoryShards()): Promise<ShardClient> {
-    return new ShardClient(await rig.pair(shardHandlers(storage)), { deadlineMs: 5000 });
+    return new ShardClient(await rig.pair(shardHandlers(storage)), { deadlineMs: 60_000 });
   }
 
   it.each([0, 1, 1000, 65_536, 65_537, 3_000_000])('stores and gives back %i bytes', async (size) => {
@@ -73,7 +73,7 @@ describe.each([
     expect(await client.mark()).toEqual(next);
 
     const { [shardMethods.mark]: _, ...calls } = shardHandlers(new MemoryShards()).calls;
-    const older = new ShardClient(await rig.pair({ calls }), { deadlineMs: 5000 });
+    const older = new ShardClient(await rig.pair({ calls }), { deadlineMs: 60_000 });
     await expect(older.mark()).rejects.toMatchObject({ code: 'protocol' });
     expect((await older.usage()).shards).toBe(0);
   });
@@ -187,7 +187,7 @@ describe.each([
         Buffer.from([1, 2, 3]),
         Buffer.alloc(60_000, 1),
       ]) {
-        const call = peer.call(method, { header }, { deadlineMs: 5000 });
+        const call = peer.call(method, { header }, { deadlineMs: 60_000 });
         await expect(call).rejects.toMatchObject({ code: 'remote', remoteCode: 'protocol' });
       }
     }

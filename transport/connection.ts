@@ -5,8 +5,8 @@ import type { Connection, Driver, DriverConnectOptions } from './driver.ts';
 import { TransportError, messageOf } from './errors.ts';
 import { type LaneKind, laneKinds } from './frame.ts';
 import { Lane, type LaneIdentity } from './lane.ts';
-import { downAfterMs, heartbeatMs, receiveBudgetBytes, suspectAfterMs } from './limits.ts';
-import { pausedMs } from './deadlines.ts';
+import { Heartbeats } from './heartbeats.ts';
+import { downAfterMs, receiveBudgetBytes } from './limits.ts';
 import type { PeerId } from './transport.ts';
 
 interface PeerConnectionOptions extends LaneIdentity {
@@ -17,6 +17,9 @@ interface PeerConnectionOptions extends LaneIdentity {
   onLost(error: TransportError): void;
 }
 
+/** Interval for checking whether a connection that was replaced has active calls. */
+const retireCheckMs = 250;
+
 /**
  * Connection to a peer, with its three lanes (streams) and their heartbeats. If one lane fails, the whole connection is
  * closed. It is never reused.
@@ -25,11 +28,7 @@ export class PeerConnection {
   readonly #options: PeerConnectionOptions;
   readonly #connection: Connection;
   readonly #lanes = new Map<LaneKind, ClientLane>();
-  #timer: NodeJS.Timeout | undefined;
-  #lastTickMs = performance.now();
-  /** Time during which this process was suspended and could not receive anything. */
-  #pausedMs = 0;
-  #suspect = false;
+  #heartbeats: Heartbeats | undefined;
   #over = false;
 
   private constructor(options: PeerConnectionOptions, connection: Connection) {
@@ -66,8 +65,12 @@ export class PeerConnection {
       await connection.close();
       throw new TransportError('unreachable', 'the connection was lost while it was opened');
     }
-    self.#timer = setInterval(() => self.#tick(), heartbeatMs);
-    self.#timer.unref();
+    self.#heartbeats = new Heartbeats({
+      lanes: [self.lane('small').lane, self.lane('raft').lane, self.lane('bulk').lane],
+      onSuspect: (suspect) => options.onSuspect(suspect),
+      onDown: () => self.#lose(new TransportError('unreachable', `silent for ${downAfterMs} ms`)),
+    });
+    self.#heartbeats.start();
     return self;
   }
 
@@ -88,7 +91,7 @@ export class PeerConnection {
    */
   async retire(): Promise<void> {
     while (!this.isOver && [...this.#lanes.values()].some((lane) => !lane.idle)) {
-      await sleep(heartbeatMs, undefined, { ref: false });
+      await sleep(retireCheckMs, undefined, { ref: false });
     }
     if (!this.isOver) await this.close();
   }
@@ -103,30 +106,6 @@ export class PeerConnection {
     this.#lose(error);
   }
 
-  #tick(): void {
-    const now = performance.now();
-    this.#pausedMs += pausedMs(now - this.#lastTickMs, heartbeatMs);
-    this.#lastTickMs = now;
-    let latest = 0;
-    let earliest = now;
-    for (const { lane } of this.#lanes.values()) {
-      latest = Math.max(latest, lane.heardMs);
-      earliest = Math.min(earliest, lane.heardMs);
-      lane.ping();
-    }
-    if (now - latest < suspectAfterMs) this.#pausedMs = 0;
-    // The peer is alive if any lane hears from it. But a lane that stays silent is useless, so the whole connection is
-    // given up.
-    if (now - earliest - this.#pausedMs > downAfterMs) {
-      this.#lose(new TransportError('unreachable', `silent for ${downAfterMs} ms`));
-      return;
-    }
-    const suspect = now - latest - this.#pausedMs > suspectAfterMs;
-    if (suspect === this.#suspect) return;
-    this.#suspect = suspect;
-    this.#options.onSuspect(suspect);
-  }
-
   #lose(error: TransportError): void {
     if (this.#over) return;
     this.#end(error);
@@ -138,7 +117,7 @@ export class PeerConnection {
 
   #end(error: TransportError): void {
     this.#over = true;
-    clearInterval(this.#timer);
+    this.#heartbeats?.close();
     for (const lane of this.#lanes.values()) lane.close(error);
   }
 

@@ -48,7 +48,7 @@ describe('whatever a member says', () => {
         for (const bytes of frames) lane.write(bytes);
         for (let i = 0; i < 3; i++) await turn();
         const header = Buffer.from('well');
-        const response = await peer.call('echo', { header }, { deadlineMs: 5000 });
+        const response = await peer.call('echo', { header }, { deadlineMs: 60_000 });
         expect(Buffer.from(response.header).toString()).toBe('well');
         await lane.close();
       }),

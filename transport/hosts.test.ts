@@ -19,7 +19,7 @@ describe.each([http2Driver, http3Driver])('host names over $name', (driver) => {
   });
 
   const call = async (peer: ReturnType<Rig['dial']>): Promise<string> => {
-    const { header } = await peer.call('echo', { header: Buffer.from('hello') }, { deadlineMs: 5000 });
+    const { header } = await peer.call('echo', { header: Buffer.from('hello') }, { deadlineMs: 60_000 });
     return Buffer.from(header).toString();
   };
 
@@ -43,14 +43,14 @@ describe.each([http2Driver, http3Driver])('host names over $name', (driver) => {
     };
     const first = await rig.serve({ echo }, { host: '127.0.0.1' });
     const peer = rig.dial(first.port, { host: name, resolve });
-    await expect.poll(() => questions, { timeout: 10_000 }).toBeGreaterThan(1);
+    await expect.poll(() => questions).toBeGreaterThan(1);
     address = '127.0.0.1';
-    await peer.connected(10_000);
+    await peer.connected(60_000);
     await first.close();
     await rig.serve({ echo }, { host: '127.0.0.2', port: first.port });
     address = '127.0.0.2';
-    await expect.poll(() => peer.state, { timeout: 10_000 }).not.toBe('up');
-    await peer.connected(10_000);
+    await expect.poll(() => peer.state).not.toBe('up');
+    await peer.connected(60_000);
     expect(await call(peer)).toBe('hello');
   });
 
@@ -58,7 +58,7 @@ describe.each([http2Driver, http3Driver])('host names over $name', (driver) => {
     const { port } = await rig.serve({ echo }, { host: '127.0.0.1' });
     const resolve: Resolve = async () => ['::1', '127.0.0.3', '127.0.0.1'];
     const peer = rig.dial(port, { host: name, resolve });
-    await peer.connected(10_000);
+    await peer.connected(60_000);
     expect(await call(peer)).toBe('hello');
   });
 
@@ -86,7 +86,7 @@ describe.each([http2Driver, http3Driver])('host names over $name', (driver) => {
     const resolve: Resolve = async () => (known ? ['127.0.0.1'] : []);
     const server = await rig.serve({ echo }, { host: name, resolve, resolveMs: 300 });
     known = false;
-    const reloading = server.reloadCertificates(certificate);
+    const reloading = server.reloadCertificates({ ...certificate, cert: `${certificate.cert.toString()}\n` });
     if (driver === http3Driver) await expect(reloading).rejects.toThrow(ListenError);
     else await reloading;
   });

@@ -55,8 +55,10 @@ export const maxQueuedControlBytes = 96 * mib;
 /** Maximum total size of the one-way messages (notices) that wait to be sent. */
 export const maxQueuedNoticeBytes = 32 * mib;
 
-/** Interval of the heartbeats of a lane, and how long a peer must be silent to count as suspect or down. */
-export const heartbeatMs = 250;
+/** Interval of the heartbeats of a connection, and the time after which an answer is missed and all lanes are asked. */
+export const heartbeatMs = 500;
+export const answerCheckMs = 250;
+/** How long a peer must be silent to count as suspect or down. */
 export const suspectAfterMs = 1000;
 export const downAfterMs = 5000;
 /** Time after which a server closes a silent lane. */

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { ByteStream, Connection } from './driver.ts';
 import { PipeNetwork } from './drivers/pipe.ts';
 import { TransportError } from './errors.ts';
@@ -8,7 +8,7 @@ import { handshakeMs, maxLanesPerPeer, maxUnauthenticatedLanes, serverSilenceMs 
 import { pausedMs } from './deadlines.ts';
 import { dialPeer } from './peer.ts';
 import { listenTransport } from './server.ts';
-import { until } from './testing/bodies.ts';
+import { turn } from './testing/bodies.ts';
 import { RawLane } from './testing/raw_lane.ts';
 import { Rig, clusterId, echo, host, secret } from './testing/rig.ts';
 
@@ -18,7 +18,7 @@ afterEach(() => rig.close());
 const asGateway = { from: 'gateway-9', to: 'node-1', clusterId, secret, kind: 'small' } as const;
 
 async function openSilently(port: number): Promise<{ readonly connection: Connection; closed: boolean }> {
-  const connection = await rig.driver.connect({ host, port, servername: '', timeoutMs: 1000 });
+  const connection = await rig.driver.connect({ host, port, servername: '', timeoutMs: 60_000 });
   const stream: ByteStream = await connection.openStream();
   const seen = { connection, closed: false };
   stream.start({
@@ -31,14 +31,15 @@ async function openSilently(port: number): Promise<{ readonly connection: Connec
 
 describe('a server', () => {
   it('drops the oldest of too many streams that prove nothing, and goes on serving', async () => {
-    const startMs = performance.now();
+    // The time stands still, so no stream is closed because its handshake takes too long.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] });
+    onTestFinished(() => void vi.useRealTimers());
     const server = await rig.serve({ echo });
     const silent: Awaited<ReturnType<typeof openSilently>>[] = [];
     for (let i = 0; i < maxUnauthenticatedLanes; i++) silent.push(await openSilently(server.port));
     const peer = rig.dial(server.port);
-    await peer.call('echo', {}, { deadlineMs: 1000 });
-    await until(() => silent.filter(({ closed }) => closed).length >= 1);
-    expect(performance.now() - startMs).toBeLessThan(handshakeMs);
+    await peer.call('echo', {}, { deadlineMs: 60_000 });
+    while (!silent.some(({ closed }) => closed)) await turn();
     expect(silent.findIndex(({ closed }) => !closed)).toBe(silent.filter(({ closed }) => closed).length);
   });
 
@@ -52,7 +53,7 @@ describe('a server', () => {
     const lane = await rig.raw(server.port);
     await lane.authenticate(asGateway);
     expect(decodeNamed((await lane.frame(frameType.fatal)).payload).name).toBe('overloaded');
-    await rig.dial(server.port).call('echo', {}, { deadlineMs: 5000 });
+    await rig.dial(server.port).call('echo', {}, { deadlineMs: 60_000 });
   });
 
   it('refuses names and secrets that can’t be, and methods that are taken', async () => {
@@ -70,7 +71,7 @@ describe('a server', () => {
     const server = await rig.serve({ echo });
     expect(() => server.addHandlers({ calls: { echo } })).toThrow(/echo/);
     server.addHandlers({ calls: { other: echo } });
-    await rig.dial(server.port).call('other', {}, { deadlineMs: 5000 });
+    await rig.dial(server.port).call('other', {}, { deadlineMs: 60_000 });
   });
 
   it('refuses a port that is taken', async () => {

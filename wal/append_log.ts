@@ -28,6 +28,8 @@ export interface AppendLog {
   readonly segments: readonly SegmentInfo[];
   /** Number of fdatasyncs since the log was opened, one per group of appends. */
   readonly syncs: number;
+  /** Returns the free space of the log's disk. */
+  freeBytes(): Promise<number>;
   /** Seals the active segment and starts a new one. Resolves with the ID of the new segment. */
   roll(): Promise<number>;
   /** Deletes a sealed segment as soon as no reader uses it. */
@@ -46,6 +48,11 @@ export interface AppendOptions {
    * more space available. Default false.
    */
   readonly essential?: boolean;
+  /**
+   * Whether the records mean something only after those of earlier appends. Once such an append was refused for lack of
+   * space, all later ones are refused too, until the log is opened again. Default false.
+   */
+  readonly inOrder?: boolean;
 }
 
 export interface ScanOptions {

@@ -42,6 +42,7 @@ interface WaitingAppend {
   readonly records: readonly PreparedRecord[];
   readonly lengthBytes: number;
   readonly essential: boolean;
+  readonly inOrder: boolean;
   readonly resolve: (positions: readonly Position[]) => void;
   readonly reject: (error: Error) => void;
 }
@@ -80,6 +81,8 @@ export class Log implements AppendLog {
   #stalled = false;
   #closing: Promise<void> | undefined;
   #free = { bytes: 0, checkedAtMs: -Infinity };
+  /** The refusal of an append whose successors were to follow it in order. */
+  #orderBrokenBy: LogFullError | undefined;
 
   private constructor(parts: OpenParts) {
     this.recovery = parts.recovery;
@@ -154,8 +157,9 @@ export class Log implements AppendLog {
       throw new LogBusyError(this.#waiting.length);
     }
     return new Promise((resolve, reject) => {
-      const essential = options.essential ?? false;
-      this.#waiting.push({ kind: 'append', records: prepared, lengthBytes, essential, resolve, reject });
+      const { essential = false, inOrder = false } = options;
+      const append = { records: prepared, lengthBytes, essential, inOrder, resolve, reject };
+      this.#waiting.push({ kind: 'append', ...append });
       this.#waitingBytes += lengthBytes;
       this.#start();
     });
@@ -200,6 +204,10 @@ export class Log implements AppendLog {
    */
   hold(segment: number): () => void {
     return this.#files.hold(segment);
+  }
+
+  freeBytes(): Promise<number> {
+    return this.#options.fileSystem.freeBytes(this.#options.directory);
   }
 
   async roll(): Promise<number> {
@@ -294,7 +302,7 @@ export class Log implements AppendLog {
       // Try again with only the essential appends, which free space.
       const essential = group.filter((append) => append.essential);
       const refused = essential.length === group.length ? group : group.filter((append) => !append.essential);
-      for (const append of refused) append.reject(error);
+      for (const append of refused) this.#refuse(append, error);
       if (essential.length === group.length) return;
       this.#waiting.unshift(...essential);
       for (const append of essential) this.#waitingBytes += append.lengthBytes;
@@ -312,8 +320,10 @@ export class Log implements AppendLog {
     let taken = 0;
     for (const next of this.#waiting) {
       if (next.kind === 'roll') break;
-      if (!enough && !next.essential) {
-        next.reject(new LogFullError(`less than ${this.#options.reserveBytes} bytes are free`));
+      if (next.inOrder && this.#orderBrokenBy !== undefined) {
+        next.reject(this.#orderBrokenBy);
+      } else if (!enough && !next.essential) {
+        this.#refuse(next, new LogFullError(`less than ${this.#options.reserveBytes} bytes are free`));
       } else {
         if (groupBytes > 0 && groupBytes + next.lengthBytes > this.#options.maxGroupBytes) break;
         if (!this.#fits(groupBytes, next.lengthBytes)) break;
@@ -332,10 +342,17 @@ export class Log implements AppendLog {
     } catch (error) {
       if (!(error instanceof LogFullError)) throw error;
       const first = this.#waiting.shift();
-      if (first?.kind === 'append') this.#waitingBytes -= first.lengthBytes;
-      first?.reject(error);
+      if (first?.kind === 'append') {
+        this.#waitingBytes -= first.lengthBytes;
+        this.#refuse(first, error);
+      } else first?.reject(error);
     }
     return group;
+  }
+
+  #refuse(append: WaitingAppend, error: LogFullError): void {
+    if (append.inOrder) this.#orderBrokenBy ??= error;
+    append.reject(error);
   }
 
   #fits(groupBytes: number, lengthBytes: number): boolean {

@@ -28,7 +28,7 @@ it('is free again when its process was killed, and has all that it acknowledged'
       });
       let output = '';
       child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()));
-      await expect.poll(() => output.split('\n').length, { timeout: 20_000 }).toBeGreaterThan(20);
+      await expect.poll(() => output.split('\n').length).toBeGreaterThan(20);
       await expect(Log.open({ directory })).rejects.toMatchObject({ code: 'log_locked' });
       child.kill('SIGKILL');
       await once(child, 'close');

@@ -1,6 +1,7 @@
 import { html } from 'hono/html';
 import type { ObjectPage } from '../../backend/backend.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
+import { visibleText } from '../../base/visible_text.ts';
 import { page } from './page.ts';
 
 /**
@@ -28,7 +29,7 @@ export function browsePage(
         ${listing.prefixes.map(
           (name) =>
             html`<tr>
-              <td class="key"><a href="${folder(name)}">${name.slice(prefix.length)}</a></td>
+              <td class="key"><a href="${folder(name)}">${visibleText(name.slice(prefix.length))}</a></td>
               <td></td>
               <td></td>
               <td></td>
@@ -37,7 +38,9 @@ export function browsePage(
         ${listing.objects.map(
           ({ key, sizeBytes, lastModifiedMs, storageClass }) =>
             html`<tr>
-              <td class="key"><a href="${objectPath(bucket, key)}">${key.slice(prefix.length)}</a></td>
+              <td class="key">
+                <a href="${objectPath(bucket, key)}">${visibleText(key.slice(prefix.length))}</a>
+              </td>
               <td class="number">${readableBytes(sizeBytes)}</td>
               <td>${new Date(lastModifiedMs).toISOString()}</td>
               <td class="quiet">${storageClass}</td>

@@ -1,12 +1,14 @@
 import { html } from 'hono/html';
 import type { HtmlEscapedString } from 'hono/utils/html';
+import { visibleText } from '../../base/visible_text.ts';
 
 type Html = HtmlEscapedString | Promise<HtmlEscapedString>;
 
 /**
  * Returns a console page with the header and styles that all pages share. `html` templates escape the inserted text.
  */
-export function page(title: string, body: Html): Html {
+export function page(heading: string, body: Html): Html {
+  const title = visibleText(heading);
   return html`<!doctype html>
     <html lang="en">
       <head>

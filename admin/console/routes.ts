@@ -2,6 +2,7 @@ import { given } from '../../base/given.ts';
 import { Hono, type MiddlewareHandler } from 'hono';
 import { html } from 'hono/html';
 import { BackendError } from '../../backend/errors.ts';
+import { visibleText } from '../../base/visible_text.ts';
 import { ownBucket } from '../authenticate.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { browsePage } from './browse.ts';
@@ -40,7 +41,10 @@ export function consoleRoutes(options: AdminOptions): Hono<AdminEnv> {
 
   app.onError(async (error, c) => {
     if (!(error instanceof BackendError)) throw error;
-    return c.html(page(error.code, html`<p>${error.message}</p>`), error.code === 'AccessDenied' ? 403 : 404);
+    return c.html(
+      page(error.code, html`<p>${visibleText(error.message)}</p>`),
+      error.code === 'AccessDenied' ? 403 : 404,
+    );
   });
   return app;
 }

@@ -14,6 +14,11 @@ export function makeKeyPair(randomBytes: (length: number) => Uint8Array): NewKey
   };
 }
 
+/** Returns whether `makeKeyPair`, also that of an earlier version, can have made an access key id. */
+export function isPossibleKeyId(accessKeyId: string): boolean {
+  return /^S3D[A-Z2-7]{17}$/.test(accessKeyId);
+}
+
 /** Encodes each byte as one letter, which keeps 5 of its bits. */
 function base32(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => letters[byte & 31]).join('');

@@ -1,7 +1,9 @@
 import { given } from '../../base/given.ts';
+import { makeRoom } from '../../base/make_room.ts';
 import type { Account, AccountDirectory, Credential, CredentialStore } from '../../auth/credentials.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
+import { isPossibleKeyId } from './key_pair.ts';
 import type { SecretSealer } from './sealed_secret.ts';
 import type { UserRow } from './user_rows.ts';
 import type { UserStore } from './user_store.ts';
@@ -10,14 +12,31 @@ import type { UserStore } from './user_store.ts';
  * Time for which an access key is cached. A change at another gateway takes effect here after this time at the latest.
  */
 const freshMs = 5_000;
-/** Time for which cached keys still work while the database can't be reached. */
-const staleMs = 60_000;
+/** Maximum number of cached access keys, and of cached ids without a key. */
 const maxRemembered = 10_000;
 
 interface Remembered {
   /** The access key with its account and rights. Undefined if the key doesn't exist or is disabled. */
   readonly credential: Credential | undefined;
   readonly readMs: number;
+}
+
+function idName(id: string): string {
+  return `id:${id}`;
+}
+
+function emailName(email: string): string {
+  return `email:${email.toLowerCase()}`;
+}
+
+/** Replaces the error of a database that can't be reached by the one that clients get. */
+async function lookedUp<T>(lookup: Promise<T>): Promise<T> {
+  try {
+    return await lookup;
+  } catch (error) {
+    if (!(error instanceof UnavailableError)) throw error;
+    throw new BackendError('ServiceUnavailable', 'Keys can not be looked up at the moment.');
+  }
 }
 
 interface UserCredentialsOptions {
@@ -32,11 +51,20 @@ interface UserCredentialsOptions {
 /**
  * Finds the access keys in the config file and those created at run time. The latter are read from the database and
  * cached for 5 seconds. A change at this gateway takes effect at once, because every change clears the cache
- * (`forget`).
+ * (`forget`). Requests that change who has access use `findCurrent`, which doesn't use the cache.
  */
 export class UserCredentials implements CredentialStore, AccountDirectory {
   readonly #options: UserCredentialsOptions;
-  readonly #remembered = new Map<string, Remembered>();
+  readonly #keys = new Map<string, Remembered>();
+  /**
+   * Ids without a key that can be used. They have a table of their own: strangers can send any number of them, and must
+   * not displace the keys in use.
+   */
+  readonly #unknown = new Map<string, Remembered>();
+  /** Accounts that were found, by id and by email address. An ACL can name a hundred, and each search reads all users. */
+  readonly #accounts = new Map<string, { readonly account: Account; readonly readMs: number }>();
+  /** Lookups in progress, which requests with the same id share. */
+  readonly #lookups = new Map<string, Promise<Credential | undefined>>();
   /**
    * Number of changes to users and access keys so far. If it grows while a user's row is read, the row may be outdated
    * and isn't cached.
@@ -54,43 +82,79 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
   async find(accessKeyId: string): Promise<Credential | undefined> {
     const configured = await this.#options.configured.credentials.find(accessKeyId);
     if (configured !== undefined) return configured;
-    const known = this.#remembered.get(accessKeyId);
-    const ageMs = known === undefined ? Infinity : this.#options.monotonicMs() - known.readMs;
-    if (known !== undefined && ageMs < freshMs) return known.credential;
-    try {
-      return await this.#read(accessKeyId, known);
-    } catch (error) {
-      if (!(error instanceof UnavailableError)) throw error;
-      if (known !== undefined && ageMs < staleMs) return known.credential;
-      throw new BackendError('ServiceUnavailable', 'Keys can not be looked up at the moment.');
-    }
+    // Ids of another form aren't in the database, so strangers can't make it look for them.
+    if (!isPossibleKeyId(accessKeyId)) return undefined;
+    const known = this.#keys.get(accessKeyId) ?? this.#unknown.get(accessKeyId);
+    if (known !== undefined && this.#options.monotonicMs() - known.readMs < freshMs) return known.credential;
+    // If that fails, an older answer doesn't count, because the key may have been deleted since.
+    return lookedUp(this.#readOnce(accessKeyId, known));
+  }
+
+  /**
+   * Finds the credential for an access key id without the cache.
+   * @throws BackendError ServiceUnavailable
+   */
+  async findCurrent(accessKeyId: string): Promise<Credential | undefined> {
+    const configured = await this.#options.configured.credentials.find(accessKeyId);
+    if (configured !== undefined) return configured;
+    return lookedUp(this.#read(accessKeyId, this.#keys.get(accessKeyId)));
   }
 
   /** Clears the cache. */
   forget(): void {
     this.#changes += 1;
-    this.#remembered.clear();
+    this.#keys.clear();
+    this.#unknown.clear();
+    this.#lookups.clear();
+    this.#accounts.clear();
   }
 
   async byId(id: string): Promise<Account | undefined> {
-    return (
-      (await this.#options.configured.accounts.byId(id)) ?? this.#firstUser((user) => user.accountId === id)
-    );
+    return (await this.#options.configured.accounts.byId(id)) ?? this.#account(idName(id));
   }
 
   async byEmail(email: string): Promise<Account | undefined> {
     const wanted = email.toLowerCase();
-    return (
-      (await this.#options.configured.accounts.byEmail(email)) ??
-      this.#firstUser((user) => user.email?.toLowerCase() === wanted)
-    );
+    return (await this.#options.configured.accounts.byEmail(email)) ?? this.#account(emailName(wanted));
   }
 
-  async #firstUser(fits: (user: UserRow) => boolean): Promise<Account | undefined> {
-    for await (const user of this.#options.users.list()) {
-      if (fits(user)) return { id: user.accountId, displayName: user.name };
+  /**
+   * Finds the account of the first user that has this name. The search remembers all accounts that it passes. What isn't
+   * found is searched again the next time, so a new account is known at once.
+   */
+  async #account(name: string): Promise<Account | undefined> {
+    const { users, monotonicMs } = this.#options;
+    const readMs = monotonicMs();
+    const known = this.#accounts.get(name);
+    if (known !== undefined && readMs - known.readMs < freshMs) return known.account;
+    const before = this.#changes;
+    const seen = new Set<string>();
+    let found: Account | undefined;
+    for await (const user of users.list()) {
+      const account = { id: user.accountId, displayName: user.name };
+      const names = [idName(user.accountId), ...(user.email === undefined ? [] : [emailName(user.email)])];
+      for (const each of names) {
+        if (seen.has(each) || seen.size >= maxRemembered) continue;
+        seen.add(each);
+        if (before !== this.#changes) continue;
+        this.#accounts.delete(each);
+        makeRoom(this.#accounts, maxRemembered);
+        this.#accounts.set(each, { account, readMs });
+      }
+      if (names.includes(name)) found ??= account;
+      if (found !== undefined && seen.size >= maxRemembered) break;
     }
-    return undefined;
+    return found;
+  }
+
+  #readOnce(accessKeyId: string, known: Remembered | undefined): Promise<Credential | undefined> {
+    const begun = this.#lookups.get(accessKeyId);
+    if (begun !== undefined) return begun;
+    const lookup = this.#read(accessKeyId, known).finally(() => {
+      if (this.#lookups.get(accessKeyId) === lookup) this.#lookups.delete(accessKeyId);
+    });
+    this.#lookups.set(accessKeyId, lookup);
+    return lookup;
   }
 
   async #read(accessKeyId: string, known: Remembered | undefined): Promise<Credential | undefined> {
@@ -102,12 +166,11 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
     // Keeps the old credential object if nothing changed, because the cache of signing keys finds them by this object.
     const credential = isSame(known?.credential, found) ? known?.credential : found;
     if (before === this.#changes) {
-      if (this.#remembered.size >= maxRemembered) {
-        const oldest = this.#remembered.keys().next();
-        if (oldest.done !== true) this.#remembered.delete(oldest.value);
-      }
-      this.#remembered.delete(accessKeyId);
-      this.#remembered.set(accessKeyId, { credential, readMs });
+      this.#keys.delete(accessKeyId);
+      this.#unknown.delete(accessKeyId);
+      const table = credential === undefined ? this.#unknown : this.#keys;
+      makeRoom(table, maxRemembered);
+      table.set(accessKeyId, { credential, readMs });
     }
     return credential;
   }

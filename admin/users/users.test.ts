@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import type { IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -9,6 +10,7 @@ import type { GlobalState } from '../../backend/global_state.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { createAdminApp } from '../app.ts';
+import { administrators } from '../authenticate.ts';
 import type { AdminOptions } from '../options.ts';
 import { SealedSecretError, SecretSealer } from './sealed_secret.ts';
 import { UserCredentials } from './user_credentials.ts';
@@ -69,6 +71,37 @@ describe('users made at run time', () => {
     return { users, credentials };
   }
 
+  it('stay known however many unknown ids strangers send', async () => {
+    const { users, credentials } = gateway();
+    const key = await users.add(ann);
+    expect(await credentials.find(key.accessKeyId)).toBeDefined();
+    const ids = Array.from({ length: 10_001 }, (_, number) => {
+      const letters = number.toString(2).replaceAll('0', 'A').replaceAll('1', 'B');
+      return `S3D${letters.padStart(17, 'A')}`;
+    });
+    const found = await Promise.all(ids.map((id) => credentials.find(id)));
+    expect(found.every((credential) => credential === undefined)).toBe(true);
+    // The database can't be asked any more, so only what is remembered is found.
+    down = true;
+    expect(await credentials.find(key.accessKeyId)).toBeDefined();
+    expect(await credentials.find(ids.at(-1) ?? '')).toBeUndefined();
+    expect(await credentials.find('AKIAUNKNOWN')).toBeUndefined();
+  });
+
+  it('are read once for all accounts that an ACL names', async () => {
+    const { users, credentials } = gateway();
+    await users.add(ann);
+    await users.add({ ...ann, name: 'bob', accountId: '3', email: 'Bob@example.com' });
+    expect(await credentials.byId('2')).toEqual({ id: '2', displayName: 'ann' });
+    down = true;
+    expect(await credentials.byId('3')).toEqual({ id: '3', displayName: 'bob' });
+    expect(await credentials.byEmail('bob@Example.com')).toEqual({ id: '3', displayName: 'bob' });
+    await expect(credentials.byId('4')).rejects.toThrow(UnavailableError);
+    down = false;
+    await gateway().users.add({ ...ann, name: 'eve', accountId: '4', email: 'eve@example.com' });
+    expect(await credentials.byId('4')).toEqual({ id: '4', displayName: 'eve' });
+  });
+
   it('sign in with the key they were given, as what they were made', async () => {
     const { users, credentials } = gateway();
     const key = await users.add(ann);
@@ -110,6 +143,27 @@ describe('users made at run time', () => {
     await expect(here.users.remove('ann')).rejects.toMatchObject({ code: 'NoSuchUser' });
   });
 
+  it('can not make new keys elsewhere after they were removed', async () => {
+    const here = gateway();
+    const there = gateway();
+    const bob = await here.users.add({ ...ann, name: 'bob', admin: true });
+    const authenticate = administrators({ credentials: there.credentials, region: 'r', clock: Date.now });
+    const as = (method: string): ReturnType<typeof authenticate> => {
+      const basic = Buffer.from(`${bob.accessKeyId}:${bob.secretAccessKey}`).toString('base64');
+      const headers = { authorization: `Basic ${basic}` };
+      return authenticate({ method, headers } as unknown as IncomingMessage);
+    };
+    expect(await as('GET')).toHaveProperty('owner');
+    expect(await as('POST')).toHaveProperty('owner');
+    await here.users.remove('bob');
+    expect(await as('GET')).toHaveProperty('owner');
+    expect(await as('POST')).toHaveProperty('refusal');
+    // The fresh look-up is remembered for reads, too.
+    expect(await as('GET')).toHaveProperty('refusal');
+    down = true;
+    await expect(as('DELETE')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+  });
+
   it('change keys: another one, a new one in place of the old, at most four', async () => {
     const { users, credentials } = gateway();
     const first = await users.add(ann);
@@ -135,14 +189,16 @@ describe('users made at run time', () => {
     expect(listed).toEqual([4]);
   });
 
-  it('are known for a minute while the database is away, and no longer', async () => {
+  it('are unknown while the database is away, because their keys may have been deleted', async () => {
     const { users, credentials } = gateway();
     const { accessKeyId } = await users.add(ann);
     const known = await credentials.find(accessKeyId);
     down = true;
-    nowMs += 59_000;
+    nowMs += 4_000;
     expect(await credentials.find(accessKeyId)).toBe(known);
-    await expect(credentials.find('S3DOTHER')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+    await expect(credentials.find(`S3D${'O'.repeat(17)}`)).rejects.toMatchObject({
+      code: 'ServiceUnavailable',
+    });
     expect(await credentials.find('AKCONFIG')).toEqual(configured);
     nowMs += 2_000;
     await expect(credentials.find(accessKeyId)).rejects.toMatchObject({ code: 'ServiceUnavailable' });
@@ -173,25 +229,35 @@ describe('users made at run time', () => {
 
   it('are managed over the admin listener', async () => {
     const { users, credentials } = gateway();
+    const audited: object[] = [];
+    const incoming = { headers: {}, socket: {} } as unknown as IncomingMessage;
     const app = createAdminApp({
       users,
       authenticate: () =>
-        Promise.resolve({ owner: { id: '1', displayName: 'main' }, payload: { kind: 'unsigned' } }),
+        Promise.resolve({
+          owner: { id: '1', displayName: 'main' },
+          accessKeyId: 'AKCONFIG',
+          payload: { kind: 'unsigned' },
+        }),
       mayReadMetrics: () => false,
-      logger: { error: () => undefined },
+      logger: { error: () => undefined, info: (fields: object) => void audited.push(fields) },
     } as unknown as AdminOptions);
     const call = async (
       method: string,
       path: string,
-      body?: object,
+      body?: object | string,
     ): Promise<[number, Record<string, unknown>]> => {
-      const init = { method, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
-      const response = await app.request(path, init, { incoming: undefined });
+      const text = typeof body === 'object' ? JSON.stringify(body) : body;
+      const init = { method, ...(text === undefined ? {} : { body: text }) };
+      const response = await app.request(path, init, { incoming });
       return [response.status, (await response.json()) as Record<string, unknown>];
     };
     const [made, key] = await call('POST', '/users', { name: 'ann', account_id: '2' });
     const id = String(key['access_key_id']);
     expect([made, (await credentials.find(id))?.secretAccessKey]).toEqual([201, key['secret_access_key']]);
+    expect(audited).toMatchObject([
+      { accessKeyId: 'AKCONFIG', subject: { user: 'ann', accountId: '2', createdKey: id }, status: 201 },
+    ]);
     const [, listing] = await call('GET', '/users');
     expect(listing).toMatchObject({
       users: [{ name: 'ann', account_id: '2', keys: [{ access_key_id: id }] }],
@@ -206,6 +272,21 @@ describe('users made at run time', () => {
     ]) {
       expect((await call('POST', '/users', body))[0]).toBe(400);
     }
+    for (const [path, body] of [
+      ['/users', { name: 'x', account_id: '2' }],
+      ['/users/ann/policy', {}],
+    ] as const) {
+      const misspelt = [{ bucket: '*', actions: ['s3:Get*', 's3:GetObjekt'] }];
+      expect(await call('POST', path, { ...body, policy: misspelt })).toMatchObject([
+        400,
+        { message: expect.stringContaining("did you mean 's3:GetObject'?") as string },
+      ]);
+    }
+    const twice = '{"policy":[{"bucket":"logs","actions":["s3:GetObject"],"bucket":"*"}]}';
+    expect(await call('POST', '/users/ann/policy', twice)).toMatchObject([
+      400,
+      { message: expect.stringContaining("'bucket' twice") as string },
+    ]);
     expect((await call('POST', `/keys/${id}/disable`))[0]).toBe(200);
     expect(await credentials.find(id)).toBe(undefined);
     expect((await call('POST', `/keys/${id}/enable`))[0]).toBe(200);

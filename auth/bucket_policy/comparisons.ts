@@ -83,15 +83,22 @@ function arn(value: string, options: { readonly variables: boolean }): PatternTe
     if (value !== '*') throw invalidValue();
     return () => true;
   }
-  return (given, resolve) => {
+  return (given, context) => {
     const parts = partsOfArn(given);
-    return parts.length === arnParts && tests.every((test, at) => test(parts[at] ?? '', resolve));
+    return parts.length === arnParts && tests.every((test, at) => test(parts[at] ?? '', context));
   };
 }
 
 function partsOfArn(value: string): string[] {
-  const parts = value.split(':');
-  return parts.length <= arnParts ? parts : [...parts.slice(0, 5), parts.slice(5).join(':')];
+  const parts: string[] = [];
+  let at = 0;
+  while (parts.length < arnParts - 1) {
+    const colon = value.indexOf(':', at);
+    if (colon < 0) break;
+    parts.push(value.slice(at, colon));
+    at = colon + 1;
+  }
+  return [...parts, value.slice(at)];
 }
 
 function binary(value: string): PatternTest {

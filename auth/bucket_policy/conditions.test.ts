@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { compileConditions } from './conditions.ts';
 import { PolicyError } from '../errors.ts';
+import { StepBudget } from '../step_budget.ts';
 
 function holds(
   block: unknown,
@@ -9,7 +10,8 @@ function holds(
 ): boolean {
   const conditions = compileConditions(block, { knownKey: () => true, variables: options.variables ?? true });
   const read = (key: string): readonly string[] | undefined => values[key];
-  return conditions.every((condition) => condition.holds(read, (name) => read(name)?.[0]));
+  const context = { resolve: (name: string) => read(name)?.[0], steps: new StepBudget(10_000) };
+  return conditions.every((condition) => condition.holds(read, context));
 }
 
 /** Evaluates one condition on the key `k`, for which the request has the given values, or none. */

@@ -1,6 +1,6 @@
 import { comparisons, type Comparison } from './comparisons.ts';
 import { PolicyError } from '../errors.ts';
-import type { ResolveVariable } from './pattern.ts';
+import type { PatternContext } from './pattern.ts';
 
 /** Returns the request's values for a condition key (in lower case), or undefined if it has none. */
 export type ConditionValues = (key: string) => readonly string[] | undefined;
@@ -13,12 +13,15 @@ export interface Condition {
   readonly quantifier: 'any' | 'all' | undefined;
   readonly ifExists: boolean;
   readonly values: readonly string[];
-  readonly holds: (request: ConditionValues, resolve: ResolveVariable) => boolean;
+  readonly holds: (request: ConditionValues, context: PatternContext) => boolean;
 }
 
 const operatorForm = /^(?:(ForAnyValue|ForAllValues):)?([A-Za-z]+?)(IfExists)?$/;
 const maxConditions = 100;
 const maxValues = 1000;
+/** Cost of comparing a value of the request with one of the policy, without wildcards. */
+const stepsPerTest = 10;
+const charactersPerStep = 8;
 
 /**
  * Compiles a `Condition` block. A statement applies only if all returned conditions hold.
@@ -39,7 +42,9 @@ export function compileConditions(
       conditions.push(compileCondition(name, { key: lower, values: valuesOf(value) }, options));
     }
   }
-  if (conditions.length > maxConditions) throw new PolicyError('Policy has too many conditions');
+  if (conditions.length > maxConditions) {
+    throw new PolicyError(`A statement can have at most ${maxConditions} conditions`);
+  }
   return conditions;
 }
 
@@ -52,8 +57,9 @@ function entriesOf(value: unknown): [string, unknown][] {
 
 function valuesOf(value: unknown): string[] {
   const list: unknown[] = Array.isArray(value) ? value : [value];
-  if (list.length === 0 || list.length > maxValues)
-    throw new PolicyError('Policy has invalid condition values');
+  if (list.length === 0 || list.length > maxValues) {
+    throw new PolicyError(`A condition must have 1 to ${maxValues} values`);
+  }
   return list.map((item) => {
     if (typeof item === 'string') return item;
     if (typeof item === 'boolean' || typeof item === 'number') return String(item);
@@ -96,14 +102,18 @@ function comparing(line: {
   const { key, quantifier, ifExists, comparison } = line;
   const tests = line.values.map((value) => comparison.compile(value, { variables: line.variables }));
   const { negated } = comparison;
-  return (request, resolve) => {
+  return (request, context) => {
     const given = request(key);
     const absent = given === undefined || given.length === 0;
     if (absent) {
       if (ifExists || quantifier === 'all') return true;
       return quantifier === undefined && negated;
     }
-    const matches = (value: string): boolean => tests.some((test) => test(value, resolve));
+    const matches = (value: string): boolean =>
+      tests.some((test) => {
+        context.steps.spend(stepsPerTest + value.length / charactersPerStep);
+        return test(value, context);
+      });
     if (quantifier === 'all') return given.every((value) => matches(value) !== negated);
     if (quantifier === 'any') return given.some((value) => matches(value) !== negated);
     return given.some(matches) !== negated;

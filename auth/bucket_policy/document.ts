@@ -1,13 +1,22 @@
 import { compileConditions, type Condition } from './conditions.ts';
 import { PolicyError } from '../errors.ts';
-import { compilePattern, type PatternTest } from './pattern.ts';
+import { StepBudget } from '../step_budget.ts';
+import { compilePattern, type PatternContext, type PatternTest } from './pattern.ts';
 import { compilePrincipals, type PrincipalSet } from './principal.ts';
 
 /** Maximum size of a policy in bytes of UTF-8, as in S3. */
 const maxPolicyBytes = 20 * 1024;
 const maxStatements = 500;
 const maxPatterns = 1000;
-const noVariables = (): undefined => undefined;
+/**
+ * Steps for matching one pattern with an action or with the name of a bucket. Both are short, so a policy of the maximum
+ * size needs far less.
+ */
+const maxNameSteps = 10_000_000;
+const noVariables = (): PatternContext => ({
+  resolve: () => undefined,
+  steps: new StepBudget(maxNameSteps),
+});
 
 /** Rules that a policy is checked against when it is stored. */
 export interface PolicyRules {
@@ -15,6 +24,8 @@ export interface PolicyRules {
   readonly bucket: string;
   /** All known actions in lower case, such as `s3:getobject`. */
   readonly actions: ReadonlySet<string>;
+  /** The subset of `actions` that apply to objects. All others apply to buckets. */
+  readonly objectActions: ReadonlySet<string>;
   readonly knownKey: (key: string) => boolean;
 }
 
@@ -29,6 +40,8 @@ export interface Statement {
   readonly resources: readonly PatternTest[];
   readonly notResources: boolean;
   readonly conditions: readonly Condition[];
+  /** Actions that apply to none of the resources, such as `s3:GetObject` where only a bucket is named. */
+  readonly idleActions: readonly string[];
 }
 
 /** A validated and compiled bucket policy, ready for `evaluatePolicy`. */
@@ -100,16 +113,35 @@ function compileStatement(
   }
   const what = oneOf(statement, 'Action', 'NotAction');
   const where = oneOf(statement, 'Resource', 'NotResource');
-  const actions = patternsOf(what.value).map((pattern) => compileAction(pattern, rules.actions));
+  const actionPatterns = patternsOf(what.value);
+  const resourcePatterns = patternsOf(where.value);
+  const actions = actionPatterns.map((pattern) => compileAction(pattern, rules.actions));
   return {
     effect,
     principals: compilePrincipals(who.value),
     notPrincipals: who.negated,
-    coversAction: (action) => actions.some((test) => test(action, noVariables)) !== what.negated,
-    resources: patternsOf(where.value).map((pattern) => compileResource(pattern, { rules, variables })),
+    coversAction: (action) => actions.some((test) => test(action, noVariables())) !== what.negated,
+    resources: resourcePatterns.map((pattern) => compileResource(pattern, { rules, variables })),
     notResources: where.negated,
     conditions: compileConditions(statement['Condition'], { knownKey: rules.knownKey, variables }),
+    idleActions:
+      what.negated || where.negated
+        ? []
+        : actionPatterns.filter((_, i) => !applies(actions[i] as PatternTest, resourcePatterns, rules)),
   };
+}
+
+/** Returns whether one of the actions that a pattern stands for applies to one of the resources. */
+function applies(
+  test: PatternTest,
+  resources: readonly string[],
+  rules: Pick<PolicyRules, 'actions' | 'objectActions'>,
+): boolean {
+  const objects = resources.some((resource) => /[*/]/.test(resource));
+  const buckets = resources.some((resource) => !resource.includes('/'));
+  return [...rules.actions].some(
+    (action) => (rules.objectActions.has(action) ? objects : buckets) && test(action, noVariables()),
+  );
 }
 
 function oneOf(
@@ -127,8 +159,9 @@ function oneOf(
 
 function patternsOf(value: unknown): string[] {
   const list = listOf(value);
-  if (list.length === 0 || list.length > maxPatterns)
-    throw new PolicyError('Policy has an empty list, or too long a one');
+  if (list.length === 0 || list.length > maxPatterns) {
+    throw new PolicyError(`A list of actions or resources must have 1 to ${maxPatterns} members`);
+  }
   return list.map((item) => {
     if (typeof item !== 'string') throw new PolicyError('Policy has an invalid member');
     return item;
@@ -138,7 +171,7 @@ function patternsOf(value: unknown): string[] {
 function compileAction(source: string, actions: ReadonlySet<string>): PatternTest {
   const test = compilePattern(source.toLowerCase(), { wildcards: true, variables: false });
   // A pattern that matches no action is probably a typing error. In a `Deny`, it would never take effect.
-  if (![...actions].some((action) => test(action, noVariables))) {
+  if (![...actions].some((action) => test(action, noVariables()))) {
     throw new PolicyError('Policy has invalid action');
   }
   return test;
@@ -157,7 +190,7 @@ function compileResource(
   try {
     const test = compilePattern(source, { wildcards: true, variables });
     const mayBe = compilePattern(bucketPart, { wildcards: true, variables: false });
-    if (source === '*' || mayBe(rules.bucket, noVariables)) return test;
+    if (source === '*' || mayBe(rules.bucket, noVariables())) return test;
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
   }

@@ -1,3 +1,4 @@
+import { StepBudget } from '../step_budget.ts';
 import type { ConditionValues } from './conditions.ts';
 import type { Policy, Statement } from './document.ts';
 import type { Principal, PrincipalMatch } from './principal.ts';
@@ -10,7 +11,12 @@ export interface PolicyQuestion {
   /** ARN of the resource: `arn:aws:s3:::bucket` or `arn:aws:s3:::bucket/key`. */
   readonly resource: string;
   readonly values: ConditionValues;
+  /** Steps that are left for the request. Default: those for one evaluation. */
+  readonly steps?: StepBudget | undefined;
 }
+
+/** Steps for one evaluation, which take about 4 milliseconds. A policy of a hundred statements needs a few thousand. */
+export const maxPolicySteps = 400_000;
 
 export interface PolicyAnswer {
   readonly denied: boolean;
@@ -26,23 +32,48 @@ const strength: readonly PrincipalMatch[] = ['none', 'account', 'named', 'everyo
 /**
  * Evaluates a policy for one request. The code that calls this function decides which values of `allowed` are enough to
  * grant access.
+ * @throws StepsExceededError
  */
 export function evaluatePolicy(policy: Policy, question: PolicyQuestion): PolicyAnswer {
+  const values = readOnce(question.values);
   const resolve = (name: string): string | undefined => {
-    const values = question.values(name);
-    return values?.length === 1 ? values[0] : undefined;
+    const found = values(name);
+    return found?.length === 1 ? found[0] : undefined;
   };
+  const context = { resolve, steps: question.steps ?? new StepBudget(maxPolicySteps) };
   let allowed = 0;
   for (const statement of statementsAbout(policy, question.action)) {
+    context.steps.spend(1 + statement.resources.length);
     const match = strength.indexOf(matchOf(statement, question.principal));
     if (match === 0 || (statement.effect === 'Allow' && match <= allowed)) continue;
-    const inside = statement.resources.some((test) => test(question.resource, resolve));
+    const inside = statement.resources.some((test) => test(question.resource, context));
     if (inside === statement.notResources) continue;
-    if (!statement.conditions.every((condition) => condition.holds(question.values, resolve))) continue;
+    if (!statement.conditions.every((condition) => condition.holds(values, context))) continue;
     if (statement.effect === 'Deny') return { denied: true, allowed: 'none' };
     allowed = match;
   }
   return { denied: false, allowed: strength[allowed] ?? 'none' };
+}
+
+/**
+ * Returns whether a statement allows an action, given in lower case, to everybody. Its resources and conditions aren't
+ * evaluated, so the answer for a particular request may still be no.
+ */
+export function mayAllowEverybody(policy: Policy, action: string): boolean {
+  return statementsAbout(policy, action).some(
+    ({ effect, principals }) => effect === 'Allow' && principals.everyone,
+  );
+}
+
+/** Keeps the values of condition keys during one evaluation, because some of them take long to compute. */
+function readOnce(read: ConditionValues): ConditionValues {
+  const known = new Map<string, readonly string[] | undefined>();
+  return (key) => {
+    if (known.has(key)) return known.get(key);
+    const values = read(key);
+    known.set(key, values);
+    return values;
+  };
 }
 
 function matchOf(statement: Statement, principal: Principal): PrincipalMatch {

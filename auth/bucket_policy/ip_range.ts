@@ -33,7 +33,11 @@ export function parseRange(text: string): IpRange | undefined {
   };
 }
 
+/** Maximum length of an IPv6 address with the name of its network interface. */
+const maxAddressLength = 100;
+
 function parseAddress(text: string): { readonly family: 4 | 6; readonly value: bigint } | undefined {
+  if (text.length > maxAddressLength) return undefined;
   if (isIPv4(text)) return { family: 4, value: ipv4Value(text) };
   const plain = text.split('%')[0] ?? '';
   if (!isIPv6(plain)) return undefined;

@@ -1,13 +1,22 @@
+import type { StepBudget } from '../step_budget.ts';
 import { anyRun, matchesTokens, wildcardTokens, type WildcardTokens } from '../wildcard.ts';
 
-const variable = /\$\{([^}]*)\}/g;
 const literals: ReadonlySet<string> = new Set(['*', '?', '$']);
 
 /** Returns the value of a policy variable such as `aws:username`, or undefined if the request has none. */
 export type ResolveVariable = (name: string) => string | undefined;
 
-/** Returns whether the whole text matches a compiled pattern. */
-export type PatternTest = (text: string, resolve: ResolveVariable) => boolean;
+/** Values of the policy variables, and the limit on steps, for the evaluation of a pattern. */
+export interface PatternContext {
+  readonly resolve: ResolveVariable;
+  readonly steps: StepBudget;
+}
+
+/**
+ * Returns whether the whole text matches a compiled pattern.
+ * @throws StepsExceededError
+ */
+export type PatternTest = (text: string, context: PatternContext) => boolean;
 
 type Piece = WildcardTokens | { readonly variable: string; readonly fallback: string | undefined };
 
@@ -27,9 +36,9 @@ export function compilePattern(
   const pieces = piecesOf(source, { ...options, fold });
   const fixed = pieces.every((piece) => 'length' in piece) ? pieces.flat() : undefined;
   if (fixed === undefined) {
-    return (text, resolve) => {
-      const tokens = resolvePieces(pieces, resolve, fold);
-      return tokens !== undefined && matchesTokens(tokens, fold(text));
+    return (text, context) => {
+      const tokens = resolvePieces(pieces, context, fold);
+      return tokens !== undefined && matchesTokens(tokens, fold(text), context.steps);
     };
   }
   const tokens = fixed;
@@ -37,9 +46,9 @@ export function compilePattern(
   const prefix = String.fromCharCode(...(star < 0 ? tokens : tokens.slice(0, star)));
   if (star < 0) return (text) => fold(text) === prefix;
   if (tokens.slice(star).every((token) => token === anyRun)) return (text) => fold(text).startsWith(prefix);
-  return (text) => {
+  return (text, { steps }) => {
     const folded = fold(text);
-    return folded.startsWith(prefix) && matchesTokens(tokens, folded);
+    return folded.startsWith(prefix) && matchesTokens(tokens, folded, steps);
   };
 }
 
@@ -55,12 +64,13 @@ function piecesOf(
   let at = 0;
   const literal = (text: string): void => void pieces.push(wildcardTokens(options.fold(text), options));
   if (options.variables) {
-    for (const match of source.matchAll(variable)) {
-      literal(source.slice(at, match.index));
-      pieces.push(variablePiece(match[1] ?? ''));
-      at = match.index + match[0].length;
+    for (let start = source.indexOf('${'); start >= 0; start = source.indexOf('${', at)) {
+      const end = source.indexOf('}', start);
+      if (end < 0) throw new RangeError('a policy variable has no end');
+      literal(source.slice(at, start));
+      pieces.push(variablePiece(source.slice(start + 2, end)));
+      at = end + 1;
     }
-    if (source.includes('${', at)) throw new RangeError('a policy variable has no end');
   }
   literal(source.slice(at));
   return pieces;
@@ -75,17 +85,19 @@ function variablePiece(inside: string): Piece {
 
 function resolvePieces(
   pieces: readonly Piece[],
-  resolve: ResolveVariable,
+  { resolve, steps }: PatternContext,
   fold: (text: string) => string,
 ): number[] | undefined {
   const tokens: number[] = [];
   for (const piece of pieces) {
     if ('length' in piece) {
+      steps.spend(piece.length);
       for (const token of piece) tokens.push(token);
       continue;
     }
     const value = resolve(piece.variable) ?? piece.fallback;
     if (value === undefined) return undefined;
+    steps.spend(value.length);
     for (const code of wildcardTokens(fold(value), { wildcards: false })) tokens.push(code);
   }
   return tokens;

@@ -1,4 +1,6 @@
+import { makeRoom } from '../../base/make_room.ts';
 import { parsePolicy, type Policy, type PolicyRules } from './document.ts';
+import { checkNewPolicy } from './new_policy.ts';
 
 const maxPolicies = 512;
 
@@ -15,11 +17,14 @@ export class Policies {
   }
 
   /**
-   * Compiles a new policy for a bucket.
+   * Compiles a new policy for a bucket. It is checked for more mistakes than a policy that is already stored, because
+   * refusing a stored one would close its bucket to everybody.
    * @throws PolicyError with the reason.
    */
   read(text: string, bucket: string): Policy {
-    return parsePolicy(text, { ...this.#rules, bucket });
+    const policy = this.#parse(text, bucket);
+    checkNewPolicy(policy, text);
+    return policy;
   }
 
   /**
@@ -29,12 +34,13 @@ export class Policies {
   of(text: string, bucket: string): Policy {
     const known = this.#compiled.get(text);
     if (known !== undefined) return known;
-    const policy = this.read(text, bucket);
-    if (this.#compiled.size >= maxPolicies) {
-      const oldest = this.#compiled.keys().next();
-      if (oldest.done !== true) this.#compiled.delete(oldest.value);
-    }
+    const policy = this.#parse(text, bucket);
+    makeRoom(this.#compiled, maxPolicies);
     this.#compiled.set(text, policy);
     return policy;
+  }
+
+  #parse(text: string, bucket: string): Policy {
+    return parsePolicy(text, { ...this.#rules, bucket });
   }
 }

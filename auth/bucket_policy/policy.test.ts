@@ -8,6 +8,7 @@ import { isPublicPolicy } from './public_policy.ts';
 const rules = {
   bucket: 'photos',
   actions: new Set(['s3:getobject', 's3:getobjectacl', 's3:putobject', 's3:listbucket']),
+  objectActions: new Set(['s3:getobject', 's3:getobjectacl', 's3:putobject']),
   knownKey: (key: string) => /^(aws|s3):/.test(key),
 };
 const plain = {

@@ -95,7 +95,8 @@ describe('Checksums', () => {
 
   it('refuses to combine SHA and knows which types go with which algorithm', () => {
     expect(() => checksums.combine('SHA256', [])).toThrow(RangeError);
-    expect(defaultChecksumType('CRC32')).toBe('FULL_OBJECT');
+    expect(defaultChecksumType('CRC32')).toBe('COMPOSITE');
+    expect(defaultChecksumType('CRC64NVME')).toBe('FULL_OBJECT');
     expect(defaultChecksumType('SHA1')).toBe('COMPOSITE');
     expect(isChecksumTypeAllowed('CRC64NVME', 'COMPOSITE')).toBe(false);
     expect(isChecksumTypeAllowed('CRC32C', 'COMPOSITE')).toBe(true);

@@ -3,6 +3,7 @@ import { crc32, crc32c } from '@node-rs/crc32';
 import type { ChecksumAlgorithm, ChecksumType } from '../backend.ts';
 import { CrcCombiner, CRC32, CRC32C, CRC64NVME, type CrcPolynomial } from './crc_combine.ts';
 import { Crc64Nvme } from './crc64nvme.ts';
+import { Md5Pool, type Md5 } from './md5_pool.ts';
 
 /** Running computation of a checksum. Pass the data in order, then call `digest` once. */
 export interface Checksummer {
@@ -17,22 +18,31 @@ export const CHECKSUM_BYTES: Readonly<Record<ChecksumAlgorithm, number>> = {
   CRC32: 4,
   CRC32C: 4,
   CRC64NVME: 8,
+  MD5: 16,
   SHA1: 20,
   SHA256: 32,
+  SHA512: 64,
 };
 
 const POLYNOMIALS: Readonly<Partial<Record<ChecksumAlgorithm, CrcPolynomial>>> = { CRC32, CRC32C, CRC64NVME };
 
-/** S3's checksum algorithms. One instance per process is enough, because it holds no state of any stream. */
+/** S3's checksum algorithms, and MD5 for ETags. Streams of one instance can share the work of MD5. */
 export class Checksums {
   readonly #crc64: Crc64Nvme;
+  readonly #md5: Md5Pool;
 
-  private constructor(crc64: Crc64Nvme) {
+  private constructor(crc64: Crc64Nvme, md5: Md5Pool) {
     this.#crc64 = crc64;
+    this.#md5 = md5;
   }
 
   static async load(): Promise<Checksums> {
-    return new Checksums(await Crc64Nvme.load());
+    return new Checksums(await Crc64Nvme.load(), await Md5Pool.load());
+  }
+
+  /** Begins an MD5. End it with `digest` or `close`, because the memory for fast ones is limited. */
+  createMd5(): Md5 {
+    return this.#md5.create();
   }
 
   create(algorithm: ChecksumAlgorithm): Checksummer {
@@ -43,16 +53,14 @@ export class Checksums {
         return new RunningCrc32(algorithm, crc32c);
       case 'CRC64NVME':
         return new RunningCrc64(this.#crc64);
-      case 'SHA1':
-        return new RunningHash(algorithm, 'sha1');
-      case 'SHA256':
-        return new RunningHash(algorithm, 'sha256');
+      default:
+        return new RunningHash(algorithm);
     }
   }
 
   /**
    * Computes the checksum of concatenated pieces of data from the checksums of the pieces.
-   * @throws RangeError for SHA1 and SHA256, whose checksums can't be combined
+   * @throws RangeError for hashes, whose checksums can't be combined
    */
   combine(
     algorithm: ChecksumAlgorithm,
@@ -78,11 +86,11 @@ export class Checksums {
 
 /** Returns the checksum type that S3 uses for a multipart object if the client names only the algorithm. */
 export function defaultChecksumType(algorithm: ChecksumAlgorithm): ChecksumType {
-  return POLYNOMIALS[algorithm] === undefined ? 'COMPOSITE' : 'FULL_OBJECT';
+  return algorithm === 'CRC64NVME' ? 'FULL_OBJECT' : 'COMPOSITE';
 }
 
 /**
- * Returns whether S3 allows this checksum type for the algorithm. SHA checksums can only be `COMPOSITE`, because that
+ * Returns whether S3 allows this checksum type for the algorithm. Hashes can only be `COMPOSITE`, because that
  * of an object can't be computed from those of its parts. CRC64NVME exists only for whole objects.
  */
 export function isChecksumTypeAllowed(algorithm: ChecksumAlgorithm, type: ChecksumType): boolean {
@@ -131,9 +139,9 @@ class RunningHash implements Checksummer {
   readonly algorithm: ChecksumAlgorithm;
   readonly #hash: ReturnType<typeof createHash>;
 
-  constructor(algorithm: ChecksumAlgorithm, name: 'sha1' | 'sha256') {
+  constructor(algorithm: 'MD5' | 'SHA1' | 'SHA256' | 'SHA512') {
     this.algorithm = algorithm;
-    this.#hash = createHash(name);
+    this.#hash = createHash(algorithm.toLowerCase());
   }
 
   update(data: Uint8Array): void {

@@ -1,17 +1,11 @@
 import { readFile } from 'node:fs/promises';
+import { webAssembly } from '../../base/webassembly.ts';
 
-/** Exports of the module that is built from `assembly/crc64nvme.ts`. */
+/** Exports of the modules that are built from `assembly/crc64nvme.ts`. */
 interface Crc64Exports {
   readonly memory: { readonly buffer: ArrayBuffer };
   readonly prepare: () => void;
   readonly update: (state: bigint, length: number) => bigint;
-}
-
-/**
- * Part of the WebAssembly API that is used here. Node provides it, but only the browser type declarations describe it.
- */
-interface WebAssemblyApi {
-  instantiate(bytes: Uint8Array): Promise<{ readonly instance: { readonly exports: unknown } }>;
 }
 
 const WINDOW_OFFSET = 65_536;
@@ -33,12 +27,16 @@ export class Crc64Nvme {
     this.#window = new Uint8Array(exports.memory.buffer, WINDOW_OFFSET, WINDOW_BYTES);
   }
 
-  /** Reads and compiles the WebAssembly file next to this one. */
-  static async load(): Promise<Crc64Nvme> {
-    const bytes = await readFile(new URL('./crc64nvme.wasm', import.meta.url));
-    const { WebAssembly } = globalThis as unknown as { readonly WebAssembly: WebAssemblyApi };
-    const { instance } = await WebAssembly.instantiate(bytes);
-    return new Crc64Nvme(instance.exports as Crc64Exports);
+  /**
+   * Reads and compiles the WebAssembly file next to this one that suits the processor. `simd: false` takes the slower
+   * one, which runs on every processor.
+   */
+  static async load({ simd = true }: { readonly simd?: boolean } = {}): Promise<Crc64Nvme> {
+    const read = (name: string) => readFile(new URL(name, import.meta.url));
+    let bytes = await read(simd ? './crc64nvme_simd.wasm' : './crc64nvme.wasm');
+    if (!webAssembly.validate(bytes)) bytes = await read('./crc64nvme.wasm');
+    const { exports } = new webAssembly.Instance(await webAssembly.compile(bytes), {});
+    return new Crc64Nvme(exports as unknown as Crc64Exports);
   }
 
   /** Continues a checksum with `data`. `previous` is the checksum of the data before it, or 0n at the start. */

@@ -3,6 +3,7 @@ import type { Operation } from '../../s3db/database.ts';
 import type { Clock } from '../../base/clock.ts';
 import type {
   ContentId,
+  ContentRange,
   DataStore,
   Locator,
   ReadContentOptions,
@@ -18,6 +19,7 @@ import { WriteMemory } from './write/write_memory.ts';
 import { Epochs } from './epochs.ts';
 import type { Codec, CodeShape } from './erasure/codec.ts';
 import { CodecFactory } from './erasure/codec_factory.ts';
+import { encodeInline, inlineContent, readSmall, sealBytes } from './inline_content.ts';
 import { decodeLocator, encodeLocator } from './locator.ts';
 import type { ContentLayout } from './locator.ts';
 import type { Pace } from '../../base/pace.ts';
@@ -56,6 +58,8 @@ export interface DistributedDataStoreOptions {
   readonly membersVersion?: () => number;
   /** Reads the members row and updates `nodes` and `membersVersion`. */
   readonly refreshMembers?: () => Promise<unknown>;
+  /** Maximum size of new content that is stored in the metadata instead of in shards. Default: 0. */
+  readonly inlineBytes?: number;
   /** Time limits for epochs. See `EpochsOptions`. */
   readonly epochs?: { readonly rollMs?: number; readonly leaseMs?: number; readonly lingerMs?: number };
 }
@@ -126,8 +130,18 @@ export class DistributedDataStore implements DataStore {
     body: AsyncIterable<Uint8Array>,
     options: WriteContentOptions = {},
   ): Promise<WrittenContent> {
-    const { clock, logger } = this.#options;
-    const { layout, missing, conditions } = await writeContent(body, {
+    const { clock, logger, inlineBytes = 0 } = this.#options;
+    const { sizeBytes: announcedBytes = 0, signal } = options;
+    let rest = body;
+    const limitBytes = inlineBytes === 0 ? 0 : inlineBytes + sealBytes;
+    if (limitBytes > 0 && announcedBytes <= limitBytes) {
+      const small = await readSmall(body, { limitBytes, signal });
+      if (small instanceof Uint8Array && small.length > 0) {
+        return { locator: encodeInline(id, small), sizeBytes: small.length, conditions: [], operations: [] };
+      }
+      rest = small instanceof Uint8Array ? nothing() : small;
+    }
+    const { layout, missing, conditions } = await writeContent(rest, {
       id,
       codec: this.#codecOfClass.get(options.storageClass ?? '') ?? this.#codec,
       sizeBytes: options.sizeBytes,
@@ -150,13 +164,13 @@ export class DistributedDataStore implements DataStore {
   /** @throws ContentMissingError, ContentDamagedError, UnavailableError, InvalidLocatorError, RangeError */
   async read(locator: Locator, options: ReadContentOptions = {}): Promise<AsyncIterable<Uint8Array>> {
     options.signal?.throwIfAborted();
-    const content = decodeLocator(locator);
-    const range = options.range ?? { offset: 0, lengthBytes: content.sizeBytes };
-    if (range.offset < 0 || range.lengthBytes < 0 || range.offset + range.lengthBytes > content.sizeBytes) {
-      throw new RangeError(
-        `a range of ${range.lengthBytes} bytes from offset ${range.offset} is not within content of ${content.sizeBytes} bytes`,
-      );
+    const inline = inlineContent(locator);
+    if (inline !== undefined) {
+      const { offset, lengthBytes } = rangeWithin(inline.length, options.range);
+      return lengthBytes === 0 ? nothing() : once(inline.subarray(offset, offset + lengthBytes));
     }
+    const content = decodeLocator(locator);
+    const range = rangeWithin(content.sizeBytes, options.range);
     if (range.lengthBytes === 0) return nothing();
     return readContent({
       content,
@@ -181,6 +195,7 @@ export class DistributedDataStore implements DataStore {
   async remove(locator: Locator): Promise<readonly Operation[]> {
     const content = decodeLocator(locator);
     const { contentId } = content;
+    if (content.placement.length === 0) return [];
     this.#epochs.doubt();
     const { clock } = this.#options;
     const slowNodes = this.#slowNodes.removals;
@@ -262,6 +277,25 @@ export class DistributedDataStore implements DataStore {
     const byId = new Map(this.#options.nodes().map((node) => [node.id, node]));
     return content.placement.map((id) => (id === null ? undefined : byId.get(id)));
   }
+}
+
+/**
+ * Returns the range to read; by default, all of the content.
+ * @throws RangeError
+ */
+function rangeWithin(
+  sizeBytes: number,
+  range: ContentRange = { offset: 0, lengthBytes: sizeBytes },
+): ContentRange {
+  const { offset, lengthBytes } = range;
+  if (offset >= 0 && lengthBytes >= 0 && offset + lengthBytes <= sizeBytes) return range;
+  throw new RangeError(
+    `a range of ${lengthBytes} bytes from offset ${offset} is not within content of ${sizeBytes} bytes`,
+  );
+}
+
+async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
+  yield bytes;
 }
 
 async function* nothing(): AsyncGenerator<Uint8Array, void, undefined> {

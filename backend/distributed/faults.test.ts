@@ -103,9 +103,7 @@ it(
                 return undefined;
               });
             heal(cluster);
-            await expect
-              .poll(() => cluster.nodes.every((node) => node.active === 0), { timeout: 3000 })
-              .toBe(true);
+            await expect.poll(() => cluster.nodes.every((node) => node.active === 0)).toBe(true);
             if (written === undefined) {
               // Only a node that refused the delete, or answered after its deadline, may still have a shard.
               const held = cluster.nodes

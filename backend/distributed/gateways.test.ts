@@ -25,7 +25,10 @@ import { MemoryNode } from './testing/memory_node.ts';
 
 const minPartBytes = 5 * 1024 * 1024;
 
-/** Five gateways, each with its own engine, cache and epochs, on the same metadata and the same five nodes. */
+/**
+ * Five gateways, each with its own engine, cache and epochs, on the same metadata and the same five nodes. Their caches
+ * never expire, although deleted content is removed at once.
+ */
 describe('five gateways at once', () => {
   let directory: string;
   let state: LocalState;
@@ -55,7 +58,6 @@ describe('five gateways at once', () => {
           region,
           logger: quietLogger,
           gcDelayMs: 0,
-          contentCacheMs: 0,
         });
       }),
     );
@@ -80,7 +82,7 @@ describe('five gateways at once', () => {
       for (const engine of gateways) await engine.collectGarbage();
       return nodes.reduce((sum, node) => sum + node.shards.size, 0);
     };
-    await expect.poll(left, { timeout: 10_000 }).toBe(count);
+    await expect.poll(left).toBe(count);
   }
 
   it('write one key: all are answered, one is left, and every gateway reads the same one', async () => {
@@ -94,6 +96,22 @@ describe('five gateways at once', () => {
       for (const engine of gateways) expect(await keysOf(engine, bucket)).toEqual(['k']);
     }
     await expectShards(5);
+  });
+
+  it('have cached what another one replaces, deletes and removes: they answer with what is there now', async () => {
+    const where = { bucket, key: 'k' };
+    for (let round = 0; round < 5; round += 1) {
+      const content = patternOf(20_000, round + 1);
+      await put(gateway(round), where, content);
+      // The second read is served from the cache.
+      for (const engine of [...gateways, ...gateways])
+        expect((await get(engine, where)).equals(content)).toBe(true);
+      await expectShards(5);
+    }
+    await gateway(0).deleteObject({ ...where, authorize: anyone });
+    await expectShards(0);
+    const reads = await Promise.allSettled(gateways.map((engine) => get(engine, where)));
+    expect(codesOf(reads)).toEqual(gateways.map(() => 'NoSuchKey'));
   });
 
   it('write one key that must not exist: one of them does', async () => {

@@ -2,6 +2,7 @@ import { decode, encode } from 'cborg';
 
 import type { ContentId, Locator } from '../data_store.ts';
 import { checkShape } from './erasure/codec.ts';
+import { inlineId } from './inline_content.ts';
 import type { Geometry } from './stripes.ts';
 
 /** Decoded locator: how and where content is stored. FORMAT.md describes the encoding. */
@@ -22,7 +23,7 @@ const version = 1;
 /** Format number of stripes without compression or encryption. Other kinds would get their own number. */
 const formatPlain = 0;
 
-/** Encodes a locator. The result is smaller than a kilobyte, whatever the size of the content. */
+/** Encodes the locator of content in shards. It is smaller than a kilobyte, whatever the size of the content. */
 export function encodeLocator(content: ContentLayout): Locator {
   return encode([
     version,
@@ -37,8 +38,13 @@ export function encodeLocator(content: ContentLayout): Locator {
   ]);
 }
 
-/** @throws InvalidLocatorError */
+/**
+ * Returns where the shards of content are. Content in the locator itself has none, like empty content.
+ * @throws InvalidLocatorError
+ */
 export function decodeLocator(locator: Locator): ContentLayout {
+  const id = inlineId(locator);
+  if (id !== undefined) return withoutShards(id);
   let value: unknown;
   try {
     value = decode(locator);
@@ -80,6 +86,10 @@ export function decodeLocator(locator: Locator): ContentLayout {
     }
   }
   return content;
+}
+
+function withoutShards(contentId: ContentId): ContentLayout {
+  return { contentId, sizeBytes: 0, data: 1, parity: 0, blockSizeBytes: 0, layout: 0, placement: [] };
 }
 
 function count(value: unknown, name: string): number {

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { open } from 'node:fs/promises';
+import { withoutByteOrderMark } from '../../base/files/text_file.ts';
 import { KeyringError } from './errors.ts';
 import { Keyring } from './keyring.ts';
 
@@ -57,7 +58,7 @@ async function readPrivateFile(file: string): Promise<string> {
       ? new KeyringError(
           'missing',
           file,
-          'there is no such file. A store that has encrypted content needs the file that it had; for a new one: (umask 077; openssl rand -base64 32 > FILE)',
+          'there is no such file. Copy that of another gateway, or the one that this store had; for a new store: (umask 077; openssl rand -base64 32 > FILE)',
         )
       : new KeyringError('unreadable', file, `can't be read (${code})`);
   });
@@ -72,7 +73,7 @@ async function readPrivateFile(file: string): Promise<string> {
       );
     }
     if (size > maxTextBytes) throw new KeyringError('malformed', file, 'is too big for a key file');
-    return await handle.readFile('utf8');
+    return withoutByteOrderMark(await handle.readFile('utf8'));
   } catch (error) {
     throw error instanceof KeyringError
       ? error

@@ -14,7 +14,8 @@ import {
   uploadParts,
 } from '../../tests/contract/requests.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import type { VersionSummary } from '../backend.ts';
+import type { Authorize, VersionSummary } from '../backend.ts';
+import { BackendError } from '../errors.ts';
 import type { Engine } from './engine.ts';
 import { openFixture, type Fixture } from './testing/fixture.ts';
 
@@ -181,6 +182,59 @@ describe('while another gateway changes the bucket,', () => {
     await engine.collectGarbage();
     await rival.completeMultipartUpload({ ...upload, parts });
     expect((await get(engine, upload)).toString()).toBe('part');
+  });
+});
+
+describe('what is stored after a policy was removed', () => {
+  const secret = 'secret';
+  const byPolicy: Authorize = ({ settings }) => {
+    if (!settings.has('policy')) throw new BackendError('AccessDenied', 'no policy');
+  };
+
+  /** Returns a bucket whose policy is removed, and in which the secret is stored, before the next read of `table`. */
+  async function bucketThatCloses(table: 'objects' | 'versions'): Promise<string> {
+    const bucket = await newBucket(engine);
+    const change = (settings: Record<string, string | undefined>): Promise<void> =>
+      rival.updateBucketSettings({ bucket, authorize: anyone, change: () => settings });
+    await change({ policy: 'anybody may read', versioning: 'Enabled' });
+    await put(rival, { bucket, key: 'k' }, 'public');
+    const close = async (read: { readonly table: string }): Promise<void> => {
+      if (read.table !== table) return;
+      fixture.state.onGet = () => Promise.resolve();
+      fixture.state.onScan = () => undefined;
+      await change({ policy: undefined });
+      await put(rival, { bucket, key: 'k' }, secret);
+    };
+    fixture.state.onGet = (read) => close({ table: read });
+    fixture.state.onScan = close;
+    return bucket;
+  }
+
+  it('is not shown by a read that was allowed by that policy', async () => {
+    const where = async (table: 'objects' | 'versions') => ({
+      bucket: await bucketThatCloses(table),
+      authorize: byPolicy,
+    });
+    await refusal(engine.getObject({ ...(await where('objects')), key: 'k' }), 'AccessDenied');
+    await refusal(engine.headObject({ ...(await where('objects')), key: 'k' }), 'AccessDenied');
+    const page = { prefix: '', maxKeys: 10 };
+    await refusal(engine.listObjects({ ...(await where('objects')), ...page }), 'AccessDenied');
+    await refusal(engine.listObjectVersions({ ...(await where('versions')), ...page }), 'AccessDenied');
+  });
+
+  it('needs no second look for callers who could change the policy', async () => {
+    const bucket = await newBucket(engine);
+    await put(engine, { bucket, key: 'k' }, 'x');
+    const reads = async (controls: boolean): Promise<number> => {
+      let count = 0;
+      fixture.state.onGet = (table) => {
+        if (table === 'buckets') count += 1;
+        return Promise.resolve();
+      };
+      await engine.headObject({ bucket, key: 'k', authorize: anyone, controlsAccess: () => controls });
+      return count;
+    };
+    expect([await reads(true), await reads(false)]).toEqual([1, 2]);
   });
 });
 

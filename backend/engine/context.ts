@@ -7,6 +7,7 @@ import type { MasterKeys } from '../encryption/master_keys.ts';
 import type { StartCheck } from '../encryption/start_check.ts';
 import type { Vault } from '../frames/vault.ts';
 import type { GlobalState } from '../global_state.ts';
+import type { RunningReads } from './content/running_reads.ts';
 import type { ContentRowCache } from './rows/content_row_cache.ts';
 import type { LifecycleRules } from '../lifecycle/rules.ts';
 import type { LockClock } from './lock_clock.ts';
@@ -37,6 +38,7 @@ export interface EngineContext {
   readonly protection: ProtectionContext;
   readonly checksums: Checksums;
   readonly contents: ContentRowCache;
+  readonly reads: RunningReads;
   readonly settingTexts: SettingTextCache;
   readonly lockClock: LockClock;
   readonly lifecycleRules: LifecycleRules;

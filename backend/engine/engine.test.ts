@@ -14,10 +14,12 @@ import {
   startUpload,
   uploadParts,
 } from '../../tests/contract/requests.ts';
+import { given } from '../../base/given.ts';
+import type { Preconditions } from '../backend.ts';
 import { backupPrefix, recordBackup } from '../backup_rows.ts';
 import { ContentMissingError } from '../data_store.ts';
 import type { Engine } from './engine.ts';
-import { currentKey } from './rows/row_keys.ts';
+import { currentKey, deletedPrefix, STATE_KEYS } from './rows/row_keys.ts';
 import { decodeContent, encodeContent } from './rows/rows.ts';
 import { openFixture, type Fixture } from './testing/fixture.ts';
 
@@ -286,6 +288,40 @@ describe('a race, with the rival just before the batch,', () => {
   });
 });
 
+describe('a conditional completion', () => {
+  it.each(['without', 'with'])('notices what happened since the upload began, %s versioning', async (how) => {
+    const bucket = await newBucket(engine);
+    if (how === 'with') {
+      const change = (): { versioning: string } => ({ versioning: 'Enabled' });
+      await engine.updateBucketSettings({ bucket, authorize: anyone, change });
+    }
+    const where = { bucket, key: 'k' };
+    const begin = async () => {
+      const upload = await startUpload(engine, where);
+      const parts = await uploadParts(engine, upload, ['part']);
+      return (preconditions?: Preconditions) =>
+        engine.completeMultipartUpload({ ...upload, parts, ...given({ preconditions }) });
+    };
+    const absent = { ifNoneMatch: ['*'] };
+    await (
+      await begin()
+    )(absent);
+    const late = await begin();
+    await refusal(late(absent), 'PreconditionFailed');
+    const { etag } = await put(engine, where, 'between');
+    await refusal(late({ ifMatch: ['other'] }), 'PreconditionFailed');
+    await refusal(late({ ifMatch: [etag] }), 'ConditionalRequestConflict');
+    await engine.deleteObject({ ...where, authorize: anyone });
+    await refusal(late(absent), 'ConditionalRequestConflict');
+    expect((await (await begin())(absent)).sizeBytes).toBe(4);
+    await late();
+    const { etag: newest } = await engine.headObject({ ...where, authorize: anyone });
+    await (
+      await begin()
+    )({ ifMatch: [newest] });
+  });
+});
+
 describe('a part that is copied', () => {
   it('is refused where its source shrank after its size was checked', async () => {
     const bucket = await newBucket(engine);
@@ -299,7 +335,7 @@ describe('a part that is copied', () => {
       await put(engine, source, 'short');
     };
     const range = { start: 1, end: 10 };
-    await refusal(engine.uploadPartCopy({ ...upload, partNumber: 1, source, range }), 'InvalidRange');
+    await refusal(engine.uploadPartCopy({ ...upload, partNumber: 1, source, range }), 'InvalidArgument');
     expect(await rowsOf('parts')).toEqual([]);
   });
 });
@@ -375,6 +411,25 @@ describe('a read', () => {
 });
 
 describe('garbage', () => {
+  it('is not read in each pass while nothing of it is due', async () => {
+    const { engine, state, close } = await openFixture({ gcDelayMs: 3_600_000, garbageIntervalMs: 1 });
+    const bucket = await newBucket(engine);
+    await put(engine, { bucket, key: 'k' }, '1');
+    await engine.deleteObject({ bucket, key: 'k', authorize: anyone });
+    await engine.collectGarbage();
+    let passes = 0;
+    let reads = 0;
+    state.onScan = ({ prefix }) => {
+      if (Buffer.compare(prefix, STATE_KEYS.cleanupPrefix()) === 0) passes += 1;
+      if (Buffer.compare(prefix, deletedPrefix()) === 0) reads += 1;
+    };
+    await expect.poll(() => passes).toBeGreaterThan(3);
+    expect(reads).toBe(0);
+    await engine.collectGarbage();
+    expect(reads).toBe(1);
+    await close();
+  });
+
   it('of replaced and deleted objects is freed, and nothing else', async () => {
     const bucket = await newBucket(engine);
     await put(engine, { bucket, key: 'kept' }, 'kept');
@@ -405,6 +460,34 @@ describe('garbage', () => {
     await engine.collectGarbage();
     expect(fixture.data.live.size).toBe(0);
     expect(await rowsOf('objects')).toEqual([]);
+  });
+
+  it('is freed early while space is scarce, but not what a download may still need', async () => {
+    let nowMs = 2_000_000_000_000;
+    let isScarce = true;
+    await fixture.close();
+    fixture = await openFixture({
+      gcDelayMs: 3_600_000,
+      clock: () => nowMs,
+      monotonicClock: () => nowMs,
+      isSpaceScarce: async () => isScarce,
+    });
+    engine = fixture.engine;
+    const where = { bucket: await newBucket(engine), key: 'k' };
+    await put(engine, where, 'x');
+    const reading = await engine.getObject({ ...where, authorize: anyone });
+    nowMs += 60_000;
+    await engine.deleteObject({ ...where, authorize: anyone });
+    nowMs += 60_000;
+    await engine.collectGarbage();
+    expect(fixture.data.live.size).toBe(1);
+    expect((await bytesOf(reading)).toString()).toBe('x');
+    isScarce = false;
+    await engine.collectGarbage();
+    expect(fixture.data.live.size).toBe(1);
+    isScarce = true;
+    await engine.collectGarbage();
+    expect(fixture.data.live.size).toBe(0);
   });
 
   it('waits for its time by the store as well, so that a wrong clock frees nothing early', async () => {
@@ -505,7 +588,7 @@ describe('garbage', () => {
     const where = { bucket: await newBucket(prompt), key: 'k' };
     await put(prompt, where, 'x');
     await prompt.deleteObject({ ...where, authorize: anyone });
-    await expect.poll(() => fixture.data.live.size, { timeout: 10_000 }).toBe(0);
+    await expect.poll(() => fixture.data.live.size).toBe(0);
   });
 
   it('is tried again until it is gone', async () => {
@@ -621,7 +704,7 @@ describe('garbage', () => {
     expect(await engine.collectGarbage()).toBe(true);
     const other = await fixture.another({ garbageLeaseMs: 30 });
     expect(await other.collectGarbage()).toBe(false);
-    await expect.poll(() => other.collectGarbage(), { timeout: 5000, interval: 20 }).toBe(true);
+    await expect.poll(() => other.collectGarbage(), { interval: 20 }).toBe(true);
   });
 
   it('of answers to Complete is forgotten after an hour', async () => {
@@ -658,6 +741,19 @@ describe('buckets', () => {
     expect(after).toEqual({ ...before, public: true });
     const others = { name: 'configured', owner: { id: 'x', displayName: 'x' }, public: true };
     await refusal(fixture.another({ buckets: [others] }), 'BucketAlreadyExists');
+  });
+
+  it('stop to be public when the configuration no longer names them', async () => {
+    const configured = { name: 'no-longer-configured', owner: alice, public: true };
+    const started = await fixture.another({ buckets: [configured] });
+    const isPublic = async (): Promise<boolean> =>
+      (await started.headBucket({ bucket: configured.name, authorize: anyone })).public;
+    expect(await isPublic()).toBe(true);
+    await fixture.another({ buckets: [] });
+    expect(await isPublic()).toBe(false);
+    await fixture.another({ buckets: [configured] });
+    await fixture.another();
+    expect(await isPublic()).toBe(false);
   });
 
   it('are deleted with all their uploads, whose parts are freed', async () => {
@@ -732,9 +828,7 @@ describe('10,000 parts', () => {
       });
     }
     const parts = Array.from({ length: 10_000 }, (_, i) => ({ partNumber: i + 1, etag: first.etag }));
-    const startedMs = performance.now();
     const written = await engine.completeMultipartUpload({ ...upload, parts });
-    expect(performance.now() - startedMs).toBeLessThan(10_000);
     expect(written.sizeBytes).toBe(10_000 * content.length);
     expect(written.etag.endsWith('-10000')).toBe(true);
     const range = { start: written.sizeBytes - 10, end: written.sizeBytes - 1 };

@@ -16,6 +16,7 @@ import { abortMultipartUpload } from './uploads/abort_upload.ts';
 import {
   createBucket,
   deleteBucket,
+  endPublicAccess,
   ensureBucket,
   headBucket,
   listBuckets,
@@ -23,6 +24,7 @@ import {
 } from './buckets/buckets.ts';
 import { updateBucketSettings } from './buckets/update_bucket_settings.ts';
 import { completeMultipartUpload } from './uploads/complete_upload.ts';
+import { RunningReads } from './content/running_reads.ts';
 import { ContentRowCache } from './rows/content_row_cache.ts';
 import type { EngineContext } from './context.ts';
 import { copyObject } from './objects/copy_object.ts';
@@ -81,12 +83,22 @@ export interface EngineOptions {
   readonly contentCacheBytes?: number;
   /** Time for which cached content rows are used. Default: forever, which is right if content never moves. */
   readonly contentCacheMs?: number;
+  /**
+   * Returns whether free space is so scarce that deleted content is freed before `gcDelayMs` has passed, as soon as no
+   * read that is under way in this process can need it. Only for a store with a single gateway. Absent: never.
+   */
+  readonly isSpaceScarce?: () => Promise<boolean>;
   /** Time after which other gateways take over from a garbage collector that no longer answers. */
   readonly garbageLeaseMs?: number;
   /**
    * Interval between two garbage collections. Default: a tenth of `gcDelayMs`, but at least 5 s and at most a minute.
    */
   readonly garbageIntervalMs?: number;
+  /**
+   * Whether this engine collects garbage, executes lifecycle rules, rotates keys and runs `workers`. Default true. False is
+   * for an engine beside another one in the same process.
+   */
+  readonly runsBackgroundJobs?: boolean;
   /** Settings for the execution of lifecycle rules. */
   readonly lifecycle?: LifecycleOptions;
   /** Storage classes that new objects can use besides STANDARD. */
@@ -179,6 +191,8 @@ export async function openEngineAndContext(
   });
   await checkKeys(context, options);
   for (const bucket of options.buckets ?? []) await ensureBucket(context, bucket);
+  // Only the filesystem backend has buckets in its configuration. A cluster may have too many to read them at each start.
+  if (options.type === 'filesystem') await endPublicAccess(context, options.buckets ?? []);
   const { keys } = context.protection;
   const delayMs =
     options.encryption?.rotationDelayMs ?? (options.type === 'filesystem' ? 0 : defaultRotationDelayMs);
@@ -186,7 +200,7 @@ export async function openEngineAndContext(
   const rotating = rotation === undefined || options.encryption?.rotates === false ? [] : [rotation];
   const more = (options.workers ?? []).map((open) => open(context));
   const workers = [garbage, lifecycle, ...rotating, ...more];
-  for (const worker of workers) worker.start();
+  if (options.runsBackgroundJobs !== false) for (const worker of workers) worker.start();
   const behind = { garbage, lifecycle, rotation, workers };
   return { engine: new ObjectEngine(options.type, context, behind), context };
 }
@@ -220,6 +234,7 @@ async function openContext(
       options.contentCacheBytes ?? defaultContentCacheBytes,
       options.contentCacheMs,
     ),
+    reads: new RunningReads(options.monotonicClock ?? (() => performance.now())),
     settingTexts: new SettingTextCache(settingTextsBytes),
     lockClock: new LockClock({
       wall: options.clock ?? Date.now,
@@ -247,6 +262,7 @@ async function openContext(
     context,
     delayMs: options.gcDelayMs,
     keepForBackupBytes: options.keepForBackupBytes,
+    isSpaceScarce: options.isSpaceScarce,
     leaseMs: options.garbageLeaseMs ?? defaultGarbageLeaseMs,
     ...given({ intervalMs: options.garbageIntervalMs }),
   });

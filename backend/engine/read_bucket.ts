@@ -1,5 +1,5 @@
 import type { Condition } from '../../s3db/database.ts';
-import type { Authorize, ExistingObject } from '../backend.ts';
+import type { BucketRequest, ExistingObject, ExistingUpload } from '../backend.ts';
 import { loadSettings, type LoadedBucket } from './bucket_settings.ts';
 import { refuse, type EngineContext } from './context.ts';
 import { bucketKey } from './rows/row_keys.ts';
@@ -14,11 +14,10 @@ export interface ReadRow<Row> {
   readonly row: Row;
 }
 
+type Request = Pick<BucketRequest, 'bucket' | 'authorize' | 'controlsAccess'>;
+
 /** @throws BackendError NoSuchBucket, or what `authorize` throws */
-export async function readBucket(
-  context: EngineContext,
-  request: { readonly bucket: string; readonly authorize: Authorize },
-): Promise<ReadRow<LoadedBucket>> {
+export async function readBucket(context: EngineContext, request: Request): Promise<ReadRow<LoadedBucket>> {
   return authorized(await findBucket(context, request.bucket), request);
 }
 
@@ -39,13 +38,14 @@ export async function findBucket(
 
 function authorized(
   bucket: ReadRow<LoadedBucket> | undefined,
-  request: { readonly bucket: string; readonly authorize: Authorize },
+  request: Request,
   object?: ExistingObject,
+  upload?: ExistingUpload,
 ): ReadRow<LoadedBucket> {
   if (bucket === undefined) {
     refuse('NoSuchBucket', 'The specified bucket does not exist', { BucketName: request.bucket });
   }
-  request.authorize(bucket.row, object);
+  request.authorize(bucket.row, object, upload);
   return bucket;
 }
 
@@ -54,15 +54,23 @@ function authorized(
  * again between the two reads, the new bucket's permissions must not apply to the old one's data. So `bucketIds`
  * returns the bucket IDs that the rows contain, and if one isn't the bucket's ID, everything is read again. `read` gets
  * a promise of the bucket, in case it needs the bucket.
+ *
+ * The rows may be newer than the bucket's row. If a policy is removed and a secret stored between the two, the old
+ * policy must not reveal it. A write notices this when it commits. A read sets `isAnswer`; then the bucket's row is
+ * confirmed afterwards, except for callers who control the access to the bucket.
  */
 export async function readWithBucket<Read>(
   context: EngineContext,
-  request: { readonly bucket: string; readonly authorize: Authorize },
+  request: Request,
   inside: {
     readonly read: (bucket: Promise<LoadedBucket | undefined>) => Promise<Read>;
     readonly bucketIds: (read: Read) => Iterable<Uint8Array>;
     /** Returns the object that the request refers to, for `authorize`. */
     readonly object?: (read: Read) => ExistingObject | undefined;
+    /** Returns the upload that the request refers to, for `authorize`. */
+    readonly upload?: (read: Read) => ExistingUpload | undefined;
+    /** Whether the rows are read to answer with them, and not for a batch that requires the bucket to be unchanged. */
+    readonly isAnswer?: boolean;
   },
 ): Promise<{ bucket: ReadRow<LoadedBucket>; read: Read }> {
   for (let reads = 0; reads < maxReads; reads++) {
@@ -74,9 +82,22 @@ export async function readWithBucket<Read>(
     const ownRows = [...inside.bucketIds(read)].every(
       (id) => found === undefined || Buffer.compare(id, found.row.id) === 0,
     );
-    if (ownRows) return { bucket: authorized(found, request, inside.object?.(read)), read };
+    if (!ownRows) continue;
+    const bucket = authorized(found, request, inside.object?.(read), inside.upload?.(read));
+    if (inside.isAnswer !== true || (await isConfirmed(context, request, bucket))) return { bucket, read };
   }
   return refuse('SlowDown', 'The bucket keeps changing. Please try again.');
+}
+
+/** Returns whether what was read after the bucket's row may be shown to the caller: the row hasn't changed since. */
+export async function isConfirmed(
+  context: EngineContext,
+  request: Request,
+  bucket: ReadRow<LoadedBucket>,
+): Promise<boolean> {
+  if (request.controlsAccess?.(bucket.row) === true) return true;
+  const bytes = await context.state.get('buckets', bucket.key);
+  return bytes !== undefined && Buffer.compare(bytes, bucket.bytes) === 0;
 }
 
 export function bucketUnchanged(bucket: ReadRow<unknown>): Condition {

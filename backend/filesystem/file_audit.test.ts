@@ -54,7 +54,7 @@ describe('the audit of a content directory', () => {
   it('removes all that was approved, pass by pass', async () => {
     audit.start();
     await audit.approve();
-    await expect.poll(filesLeft, { timeout: 20_000 }).toBe(300);
-    await expect.poll(() => state.exists('state', auditApprovedKey), { timeout: 5000 }).toBe(false);
+    await expect.poll(filesLeft).toBe(300);
+    await expect.poll(() => state.exists('state', auditApprovedKey)).toBe(false);
   });
 });

@@ -1,3 +1,4 @@
+import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
   mkdtemp,
@@ -13,11 +14,13 @@ import {
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { ContentDamagedError, type Locator } from '../data_store.ts';
 import { FileDataStore } from './file_data_store.ts';
 
+const run = promisify(execFile);
 const blockBytes = 4096;
 let directory: string;
 let data: FileDataStore;
@@ -129,6 +132,31 @@ describe('FileDataStore', () => {
     await writeFile(join(directory, 'tmp', 'left'), 'x');
     data = await FileDataStore.open(directory);
     expect(await readdir(join(directory, 'tmp'))).toEqual([]);
+  });
+
+  it('writes again after a moment without free file descriptors', async () => {
+    const store = new URL('file_data_store.ts', import.meta.url).href;
+    const program = `
+      import { closeSync, openSync } from 'node:fs';
+      import { FileDataStore } from '${store}';
+      const data = await FileDataStore.open(${JSON.stringify(join(directory, 'few'))});
+      const write = (id) => data.write(new Uint8Array(32).fill(id), [Buffer.from('text')], {}).then(() => 'written', (error) => error.code);
+      const results = [await write(1)];
+      const taken = [];
+      try {
+        for (;;) taken.push(openSync('/dev/null'));
+      } catch {}
+      // With one free descriptor, the file can be opened; with none, not even that.
+      for (const free of [0, 1, taken.length]) {
+        for (const descriptor of taken.splice(0, free)) closeSync(descriptor);
+        results.push(await write(2 + free));
+      }
+      console.log(results.join());`;
+    const command = 'ulimit -n 100; exec "$0" --input-type=module --eval "$1"';
+    const { stdout } = await run('sh', ['-c', command, process.execPath, program]);
+    expect(stdout.trim().split(',').at(0)).toBe('written');
+    expect(stdout).toContain('EMFILE');
+    expect(stdout.trim().split(',').at(-1)).toBe('written');
   });
 
   it('tells content of earlier starts from content of this one', async () => {

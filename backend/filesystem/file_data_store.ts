@@ -18,13 +18,17 @@ import {
 import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
 import { OwnedStream } from '../../base/owned_stream.ts';
 import { defaultBlockBytes, readBlocks, writeBlocks } from './block_file.ts';
-import { makeDirectory, makeEmptyDirectory } from '../../base/files/durable_directories.ts';
+import type { DiskSpace } from './disk_space.ts';
+import { makeEmptyDirectory } from '../../base/files/durable_directories.ts';
+import { makePrivateDirectory } from '../../base/files/private_directory.ts';
 import { hasCode, isNoDescriptor, isNoSpace } from '../../base/files/system_errors.ts';
 
 type LineageFile = Awaited<ReturnType<typeof openLineageFile>>;
 
 const LOCATOR_VERSION = 1;
 const contentIdBytes = 32;
+/** Number of bytes of a body after which the free space is checked again. */
+const checkEveryBytes = 8 * 1024 * 1024;
 const fanDirectories = Array.from({ length: 256 }, (_, i) => i.toString(16).padStart(2, '0'));
 
 /** Information in the name of a content file. */
@@ -49,32 +53,44 @@ export class FileDataStore implements DataStore {
   readonly #run: number;
   readonly #blockBytes: number;
   readonly #lineage: LineageFile;
+  readonly #space: DiskSpace | undefined;
   #writes = 0;
   #failure: Error | undefined;
   #closed = false;
 
   private constructor(
     directory: string,
-    options: { readonly run: number; readonly blockBytes: number; readonly lineage: LineageFile },
+    options: {
+      readonly run: number;
+      readonly blockBytes: number;
+      readonly lineage: LineageFile;
+      readonly space: DiskSpace | undefined;
+    },
   ) {
     this.#directory = directory;
     this.#lineage = options.lineage;
     this.#run = options.run;
+    this.#space = options.space;
     this.#blockBytes = options.blockBytes;
   }
 
-  /** Opens the store. The caller must ensure that no other process has the directory open. */
+  /**
+   * Opens the store. The caller must ensure that no other process has the directory open.
+   * @param options.space refuses writes before the disk is full
+   */
   static async open(
     directory: string,
-    options: { readonly blockBytes?: number } = {},
+    options: { readonly blockBytes?: number; readonly space?: DiskSpace } = {},
   ): Promise<FileDataStore> {
     const absolute = resolve(directory);
-    await makeDirectory(absolute);
+    await makePrivateDirectory(absolute);
+    await syncDirectory(dirname(absolute));
     await makeEmptyDirectory(join(absolute, 'tmp'));
     await makeFan(absolute);
     const run = await countStart(absolute);
     const lineage = await openLineageFile(absolute);
-    return new FileDataStore(absolute, { run, lineage, blockBytes: options.blockBytes ?? defaultBlockBytes });
+    const { blockBytes = defaultBlockBytes, space } = options;
+    return new FileDataStore(absolute, { run, lineage, blockBytes, space });
   }
 
   /** Error of the disk after which nothing is written any more; undefined while it works. */
@@ -109,15 +125,30 @@ export class FileDataStore implements DataStore {
     this.#assertUsable();
     if (id.length !== contentIdBytes) throw new RangeError(`a content id has 32 bytes, not ${id.length}`);
     options.signal?.throwIfAborted();
+    await this.#space?.requireRoom();
     const temporary = join(this.#directory, 'tmp', hexOf(id));
     try {
-      const place = await this.#writeFile(temporary, body, { id, ...options });
+      const place = await this.#writeFile(temporary, this.#whileRoom(body), { id, ...options });
       await this.#publish(temporary, place);
       this.#writes += 1;
       return { locator: encodePlace(place), sizeBytes: place.sizeBytes, conditions: [], operations: [] };
     } catch (error) {
       await removeIfThere(temporary);
-      throw isNoSpace(error) ? new UnavailableError('the disk is full', { cause: error }) : error;
+      if (!isNoSpace(error)) throw error;
+      throw this.#space?.refuse(error) ?? new UnavailableError('the disk is full', { cause: error });
+    }
+  }
+
+  /** Passes the body on until the disk is full. */
+  async *#whileRoom(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    let sinceCheckBytes = 0;
+    for await (const piece of body) {
+      sinceCheckBytes += piece.length;
+      if (sinceCheckBytes >= checkEveryBytes) {
+        sinceCheckBytes = 0;
+        await this.#space?.requireRoom();
+      }
+      yield piece;
     }
   }
 

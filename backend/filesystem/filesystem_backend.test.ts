@@ -33,7 +33,7 @@ async function report(): Promise<AuditReport> {
     return row === undefined ? undefined : decodeReport(row);
   };
   // The previous start's audit can end in the same millisecond in which the backend is opened again.
-  await expect.poll(async () => (await read())?.finishedMs, { timeout: 10_000 }).toBeGreaterThan(openedMs);
+  await expect.poll(async () => (await read())?.finishedMs).toBeGreaterThan(openedMs);
   return (await read())!;
 }
 
@@ -85,7 +85,7 @@ describe('the filesystem backend', () => {
     await restart();
     const written = await put(backend, { bucket, key: 'new' }, 'new');
     expect(written.sizeBytes).toBe(3);
-    await expect.poll(contentFiles, { timeout: 10_000 }).not.toContain(orphan);
+    await expect.poll(contentFiles).not.toContain(orphan);
     expect(await contentFiles()).toHaveLength(101);
     expect((await get(backend, { bucket, key: 'k7' })).toString()).toBe('kept');
     expect((await get(backend, { bucket, key: 'new' })).toString()).toBe('new');
@@ -101,7 +101,7 @@ describe('the filesystem backend', () => {
     });
     expect(await contentFiles()).toContain(orphan);
     await opened.audit.approve();
-    await expect.poll(contentFiles, { timeout: 10_000 }).not.toContain(orphan);
+    await expect.poll(contentFiles).not.toContain(orphan);
     await expect.poll(async () => (await report()).awaitingApproval).toEqual([]);
     expect(await contentFiles()).toHaveLength(1);
   });
@@ -155,7 +155,7 @@ describe('the filesystem backend', () => {
     expect(await haltedBy()).toBe('');
     expect((await report()).awaitingApproval).toHaveLength(1);
     await opened.audit.approve();
-    await expect.poll(contentFiles, { timeout: 10_000 }).toEqual([]);
+    await expect.poll(contentFiles).toEqual([]);
   });
 
   it('takes over a directory of an older version, whose metadata it has', async () => {
@@ -167,7 +167,7 @@ describe('the filesystem backend', () => {
     expect(await report()).toMatchObject({ shards: 101, orphans: 1, deleted: 0, awaitingApproval: [] });
     expect(await contentFiles()).toContain(orphan);
     await restart();
-    await expect.poll(contentFiles, { timeout: 10_000 }).toHaveLength(100);
+    await expect.poll(contentFiles).toHaveLength(100);
   });
 
   it('leaves no file of what was deleted', async () => {

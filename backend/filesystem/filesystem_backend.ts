@@ -10,6 +10,8 @@ import type { LifecycleOptions } from '../engine/background/lifecycle_worker.ts'
 import type { GlobalState } from '../global_state.ts';
 import { Lineage } from '../lineage.ts';
 import { LocalState } from './local_state.ts';
+import type { Disk } from '../../base/files/free_space.ts';
+import { DiskSpace } from './disk_space.ts';
 import { FileDataStore } from './file_data_store.ts';
 import { FileAudit } from './file_audit.ts';
 import { ServedBuckets } from './served_buckets.ts';
@@ -65,20 +67,31 @@ export async function openFilesystemBackend(options: FilesystemBackendOptions): 
 }
 
 /** Opens the filesystem backend, together with what operators need: the audit of the content files, and warnings. */
-export async function openAuditedBackend(options: FilesystemBackendOptions): Promise<{
+export async function openAuditedBackend(
+  options: FilesystemBackendOptions,
+  ports: { readonly measureDisk?: (directory: string) => Promise<Disk> } = {},
+): Promise<{
   readonly engine: Engine;
   readonly audit: Pick<FileAudit, 'approve' | 'resume'>;
   /** Metadata of the backend. The engine owns it and closes it. */
   readonly state: GlobalState;
-  /** Returns the buckets whose directories are missing, one per line. */
-  readonly warnings: () => readonly string[];
+  /** Returns the buckets whose directories are missing, and whether the disk is full, one per line. */
+  readonly warnings: () => Promise<readonly string[]>;
+  /** Free space of the disk with the content. */
+  readonly space: Pick<DiskSpace, 'refusals'>;
   /** Returns the errors of the disk because of which writes are refused, one per line. */
   readonly failures: () => readonly string[];
 }> {
   const state = await LocalState.open(join(options.basePath, 'state'), { logger: options.logger });
   const closing: (() => Promise<void>)[] = [() => state.close()];
   try {
-    const data = await FileDataStore.open(join(options.basePath, 'fs'));
+    const directory = join(options.basePath, 'fs');
+    const space = new DiskSpace({
+      directory,
+      logger: options.logger,
+      ...given({ measure: ports.measureDisk }),
+    });
+    const data = await FileDataStore.open(directory, { space });
     const { logger, clock = Date.now } = options;
     const lineage = new Lineage({ state, clock: { nowMs: clock }, randomBytes, logger });
     const audit = new FileAudit({ state, data, lineage, logger, clock });
@@ -90,6 +103,7 @@ export async function openAuditedBackend(options: FilesystemBackendOptions): Pro
       region: options.region,
       logger: options.logger,
       gcDelayMs: options.gcDelayMs ?? defaultGcDelayMs,
+      isSpaceScarce: () => space.isScarce(),
       buckets: options.buckets ?? [],
       storageClasses: options.storageClasses ?? [],
       ...given({ encryption: options.encryption, compressionLevel: options.compressionLevel }),
@@ -104,7 +118,11 @@ export async function openAuditedBackend(options: FilesystemBackendOptions): Pro
       engine: trees.size === 0 ? engine : new ServedBuckets(engine, context, trees),
       audit,
       state,
-      warnings: () => [...trees.values()].flatMap(({ warning }) => warning ?? []),
+      warnings: async () => [
+        ...(await space.warnings()),
+        ...[...trees.values()].flatMap(({ warning }) => warning ?? []),
+      ],
+      space,
       failures: () =>
         [state.failure, data.failure]
           .filter((failure) => failure !== undefined)

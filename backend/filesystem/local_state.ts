@@ -1,5 +1,5 @@
-import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { applyBatches } from '../../s3db/tables/batch_round.ts';
 import type { Batch, ScanPage, ScanRequest } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
@@ -55,7 +55,7 @@ export class LocalState implements GlobalState {
    * @throws RebuildSpaceError
    */
   static async open(directory: string, options: LocalStateOptions = {}): Promise<LocalState> {
-    await mkdir(dirname(directory), { recursive: true });
+    await makeDirectory(dirname(directory));
     const level = await openRebuiltTables(directory, options);
     try {
       const clock = new StoredClock(await readStoredTime(level), options.clocks ?? machineClocks);

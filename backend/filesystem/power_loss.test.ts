@@ -37,8 +37,9 @@ it('a power loss takes no acknowledged batch of the metadata', async () => {
 
 it('a power loss takes no content that was written', async () => {
   const [directory, left] = [join(base, 'data'), join(base, 'left')];
-  const data = await FileDataStore.open(directory);
+  await mkdir(directory);
   const loss = await PowerLoss.watch(directory);
+  const data = await FileDataStore.open(directory);
   const content = randomBytes(10_000);
   let locator: Uint8Array;
   try {
@@ -58,13 +59,13 @@ it('a power loss takes no content that was written', async () => {
 it('a power loss takes no object of a served directory, and brings no deleted one back', async () => {
   const [tree, left] = [join(base, 'tree'), join(base, 'left')];
   await mkdir(tree);
+  const loss = await PowerLoss.watch(tree);
   const { engine } = await openAuditedBackend({
     basePath: join(base, 'data'),
     region: 'eu-test-1',
     logger: quietLogger,
     buckets: [{ name: 'served', owner: alice, public: true, pathname: tree }],
   });
-  const loss = await PowerLoss.watch(tree);
   const at = (key: string) => ({ bucket: 'served', key, authorize: anyone });
   try {
     await put(engine, at('new/file'), 'new');
@@ -87,4 +88,26 @@ it('a power loss takes no object of a served directory, and brings no deleted on
   for (const { parentPath, name } of files)
     expect(await readFile(join(parentPath, name), 'utf8')).toBe('hidden');
   expect(await readdir(left)).not.toContain('deleted');
+});
+
+it('a power loss after the first writes of a new store takes none of its directories', async () => {
+  const left = join(base, 'left');
+  const disk = join(base, 'disk');
+  await mkdir(disk);
+  const loss = await PowerLoss.watch(disk);
+  const basePath = join(disk, 'srv/s3d');
+  const { engine } = await openAuditedBackend({ basePath, region: 'eu-test-1', logger: quietLogger });
+  const users = await LocalState.open(join(basePath, 'users'));
+  try {
+    await engine.createBucket({ bucket: 'bucket', owner: alice, region: 'eu-test-1' });
+    await put(engine, { bucket: 'bucket', key: 'k' }, 'content');
+    await users.set('users', Buffer.from('alice'), Buffer.from('key'));
+    await loss.copy(left);
+  } finally {
+    loss.stop();
+    await engine.close();
+    await users.close();
+  }
+  // LevelDB syncs its own files, which PowerLoss can't see.
+  expect((await readdir(join(left, 'srv/s3d'))).toSorted()).toEqual(['fs', 'state', 'users']);
 });

@@ -3,8 +3,14 @@ import { BackendError } from '../errors.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { refuse } from '../engine/context.ts';
 import type { Engine } from '../engine/engine.ts';
-import { ingestFrom, refuseOntoItself, sourceRequest } from '../engine/objects/copy_object.ts';
+import {
+  ingestFrom,
+  metadataOfCopy,
+  refuseOntoItself,
+  sourceRequest,
+} from '../engine/objects/copy_object.ts';
 import { readBucket } from '../engine/read_bucket.ts';
+import { refuseSourceRange } from '../engine/uploads/upload_part.ts';
 import { translateErrors } from '../engine/translate_errors.ts';
 import { translateFileErrors } from './served_directory/file_errors.ts';
 import type { ServedDirectory } from './served_directory/served_directory.ts';
@@ -101,7 +107,7 @@ export class ServedBuckets implements Engine {
     return ingestFrom(read.body, (stream) =>
       this.putObject({
         ...request,
-        metadata: request.metadata ?? read.metadata,
+        metadata: metadataOfCopy(request, read.metadata),
         body: { stream, sizeBytes: read.sizeBytes, checksum: { algorithm, value: () => undefined } },
       }),
     );
@@ -134,13 +140,13 @@ export class ServedBuckets implements Engine {
     await this.#engine.listParts({ ...request, partNumberMarker: 0, maxParts: 0 });
     const { sizeBytes } = await this.#headSource(source, request.signal);
     if (range !== undefined && (range.start > range.end || range.end >= sizeBytes)) {
-      refuseSourceRange(sizeBytes);
+      refuseSourceRange(range, sizeBytes);
     }
     const read = await this.#openSource(source, request.signal, range);
     const lengthBytes = read.range === undefined ? read.sizeBytes : read.range.end - read.range.start + 1;
     return ingestFrom(read.body, (stream) => {
       // The file may have been replaced by a shorter one since its size was checked.
-      if (range !== undefined && read.range?.end !== range.end) refuseSourceRange(read.sizeBytes);
+      if (range !== undefined && read.range?.end !== range.end) refuseSourceRange(range, read.sizeBytes);
       return this.#engine.uploadPart({ ...request, body: { stream, sizeBytes: lengthBytes } });
     });
   }
@@ -195,8 +201,9 @@ export class ServedBuckets implements Engine {
     if (!this.#trees.has(request.bucket)) return request;
     return {
       ...request,
-      authorize: (bucket: api.Bucket, object?: api.ExistingObject) => {
-        request.authorize(bucket, object);
+      authorize: (...found: Parameters<api.Authorize>) => {
+        const [bucket] = found;
+        request.authorize(...found);
         const decided = ownership?.(bucket) ?? { owner };
         if (decided.acl !== undefined || decided.owner.id !== bucket.owner.id) refuseAcl();
       },
@@ -250,10 +257,6 @@ export class ServedBuckets implements Engine {
   #run<Answer>(operation: () => Promise<Answer>): Promise<Answer> {
     return translateErrors(this.#context, () => translateFileErrors(operation));
   }
-}
-
-function refuseSourceRange(sizeBytes: number): never {
-  return refuse('InvalidRange', `Range specified is not valid for source object of size: ${sizeBytes}`);
 }
 
 function refuseAcl(): never {

@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { UnavailableError } from '../../s3db/errors.ts';
-import { alice, anyone, newBucket, put } from '../../tests/contract/requests.ts';
+import { alice, anyone, bob, newBucket, put } from '../../tests/contract/requests.ts';
 import { openFixture, type Fixture } from '../engine/testing/fixture.ts';
 import type { NotificationRule } from './configuration.ts';
 import { DeliveryWorker, type DeliveryOptions } from './delivery_worker.ts';
@@ -35,7 +35,7 @@ let muteAnswers: boolean;
 /** Number of requests to `/mute` that the worker has given up. */
 let cancelled: number;
 /** For what takes milliseconds, but may take much longer on a busy machine. */
-const patiently = { timeout: 20_000 };
+const patiently = { timeout: 60_000 };
 const workers: DeliveryWorker[] = [];
 
 beforeEach(async () => {
@@ -109,8 +109,8 @@ function deliver(options: Partial<DeliveryOptions> = {}): DeliveryWorker {
   return worker;
 }
 
-async function bucketWith(rules: Partial<NotificationRule>[]): Promise<string> {
-  const bucket = await newBucket(fixture.engine);
+async function bucketWith(rules: Partial<NotificationRule>[], owner = alice): Promise<string> {
+  const bucket = await newBucket(fixture.engine, owner);
   const full = rules.map((rule, at) => ({
     id: `rule-${at}`,
     kind: 'queue',
@@ -232,6 +232,24 @@ describe('event notifications', () => {
     await vi.waitFor(async () => expect(await waiting()).toBe(0), patiently);
     expect(received.map(({ record }) => record.s3.object['key']).sort()).toEqual(
       ['k10', 'k11', 'k7', 'k8', 'k9'].sort(),
+    );
+  });
+
+  it('of one account do not displace those of others', async () => {
+    const busy = await bucketWith([{}]);
+    const quiet = await bucketWith([{}], bob);
+    for (let i = 0; i < 3; i++) await put(fixture.engine, { bucket: quiet, key: `quiet${i}` }, 'x');
+    for (let i = 0; i < 12; i++) await put(fixture.engine, { bucket: busy, key: `busy${i}` }, 'x');
+    answerWith = () => 503;
+    const worker = deliver({ maxQueued: 8 });
+    await vi.waitFor(async () => expect(await waiting()).toBe(8), patiently);
+    await worker.close();
+    received = [];
+    answerWith = () => 200;
+    deliver();
+    await vi.waitFor(async () => expect(await waiting()).toBe(0), patiently);
+    expect(received.map(({ record }) => record.s3.object['key']).sort()).toEqual(
+      ['busy10', 'busy11', 'busy7', 'busy8', 'busy9', 'quiet0', 'quiet1', 'quiet2'].sort(),
     );
   });
 

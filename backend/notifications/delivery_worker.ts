@@ -16,7 +16,10 @@ export interface DeliveryOptions {
   readonly logger: Logger;
   /** Name of this process in the lease row. */
   readonly holder: string;
-  /** Maximum number of queued events per destination. Beyond it, the oldest are dropped. */
+  /**
+   * Maximum number of queued events per destination. Beyond it, the oldest events of the accounts with the most events
+   * are dropped.
+   */
   readonly maxQueued: number;
   /** Age after which an undelivered event is dropped, if delivery was also tried for at least `patienceMs`. */
   readonly retentionMs: number;

@@ -3,7 +3,9 @@ import type { Logger } from '../../base/logger.ts';
 import { abortable } from '../../base/waiting.ts';
 import type { GlobalState } from '../global_state.ts';
 import { scanPages } from '../state_rows.ts';
+import type { ScanPage } from '../../s3db/database.ts';
 import type { Destination } from './destination.ts';
+import { accountOfEvent } from './event_json.ts';
 import { decodeQueued, eventIdOf, queuePrefix, timeOfQueueKey } from './queue_rows.ts';
 
 const rowsPerPage = 64;
@@ -192,28 +194,61 @@ export class DestinationQueue {
   }
 
   /**
-   * Counts the queued events and drops the oldest ones above the limit.
+   * Counts the queued events and drops those above the limit.
    * @param options.expire whether to drop expired events too, because their delivery was tried for long enough
    */
   async trim(signal: AbortSignal, options: { readonly expire: boolean }): Promise<void> {
-    const { state, clock, retentionMs, maxQueued } = this.#options;
+    const { clock, retentionMs, maxQueued } = this.#options;
     const oldestMs = options.expire ? clock() - retentionMs : Number.NEGATIVE_INFINITY;
-    const prefix = queuePrefix(this.destination.name);
     let queued = 0;
     let dropped = 0;
-    const young: Uint8Array[] = [];
-    for await (const page of scanPages(state, { table: 'state', prefix, limit: rowsPerCount })) {
+    for await (const { items } of this.#pages()) {
       if (signal.aborted) return;
-      const expired: Uint8Array[] = [];
-      for (const { key } of page.items) (timeOfQueueKey(key) < oldestMs ? expired : young).push(key);
-      queued += page.items.length;
-      // `young` holds the events that are kept so far, oldest first. Drop the oldest ones above the limit.
-      const surplus = young.splice(0, Math.max(0, young.length - maxQueued));
-      await this.#forget([...expired, ...surplus]);
-      dropped += expired.length + surplus.length;
+      const expired = items.filter(({ key }) => timeOfQueueKey(key) < oldestMs).map(({ key }) => key);
+      await this.#forget(expired);
+      queued += items.length;
+      dropped += expired.length;
     }
+    if (queued - dropped > maxQueued) dropped += await this.#dropSurplus(signal);
     this.#reportDropped(dropped);
     this.#observe({ dropped, queued: queued - dropped });
+  }
+
+  /**
+   * Drops the oldest events of the accounts that have the most. So an account with many events doesn't displace those of
+   * others.
+   * @returns the number of dropped events.
+   */
+  async #dropSurplus(signal: AbortSignal): Promise<number> {
+    const surplus = new Map<string, number>();
+    for await (const { items } of this.#pages()) {
+      if (signal.aborted) return 0;
+      for (const { value } of items) {
+        const account = accountOfEvent(decodeQueued(value));
+        surplus.set(account, (surplus.get(account) ?? 0) + 1);
+      }
+    }
+    const share = fairShare([...surplus.values()], this.#options.maxQueued);
+    for (const [account, count] of surplus) surplus.set(account, Math.max(0, count - share));
+    let dropped = 0;
+    for await (const { items } of this.#pages()) {
+      if (signal.aborted) return dropped;
+      const oldest = items.filter(({ value }) => {
+        const account = accountOfEvent(decodeQueued(value));
+        const left = surplus.get(account) ?? 0;
+        surplus.set(account, left - 1);
+        return left > 0;
+      });
+      await this.#forget(oldest.map(({ key }) => key));
+      dropped += oldest.length;
+    }
+    return dropped;
+  }
+
+  /** Yields the queued events, oldest first. */
+  #pages(): AsyncIterable<ScanPage> {
+    const prefix = queuePrefix(this.destination.name);
+    return scanPages(this.#options.state, { table: 'state', prefix, limit: rowsPerCount });
   }
 
   #reportDropped(dropped: number): void {
@@ -234,4 +269,15 @@ export class DestinationQueue {
   #observe(observation: Omit<QueueObservation, 'destination'>): void {
     this.#options.observe?.({ destination: this.destination.name, ...observation });
   }
+}
+
+/** Returns the largest number that each account can have at most, so that all together have at most `total`. */
+function fairShare(counts: readonly number[], total: number): number {
+  let left = total;
+  for (const [at, count] of counts.toSorted((a, b) => a - b).entries()) {
+    const share = Math.floor(left / (counts.length - at));
+    if (count > share) return share;
+    left -= count;
+  }
+  return Infinity;
 }

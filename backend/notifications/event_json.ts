@@ -43,6 +43,14 @@ export function eventJson(
   });
 }
 
+/** Returns the account that owns the bucket of an event, from the event's message. */
+export function accountOfEvent(message: string): string {
+  const { Records } = JSON.parse(message) as {
+    Records: readonly { s3: { bucket: { ownerIdentity: { principalId: string } } } }[];
+  };
+  return Records[0]?.s3.bucket.ownerIdentity.principalId ?? '';
+}
+
 /** Returns a text that is greater for later changes of the same key. */
 function sequencer(atMs: number): string {
   return atMs.toString(16).toUpperCase().padStart(16, '0');

@@ -63,12 +63,12 @@ describe('what buckets hold', () => {
     await put(engine, { bucket, key: 'b' }, 'x');
     expect(await usageOf(bucket)).toEqual({ bytes: 8, versions: 2 });
     fold();
-    await vi.waitFor(async () => expect(await kinds()).toEqual(['total']));
+    await vi.waitFor(async () => expect(await kinds()).toEqual(['total']), { timeout: 60_000 });
     expect(await usageOf(bucket)).toEqual({ bytes: 8, versions: 2 });
     await engine.deleteObject({ bucket, key: 'a', authorize: anyone });
     expect(await usageOf(bucket)).toEqual({ bytes: 1, versions: 1 });
     await engine.deleteObject({ bucket, key: 'b', authorize: anyone });
-    await vi.waitFor(async () => expect(await kinds()).toEqual([]));
+    await vi.waitFor(async () => expect(await kinds()).toEqual([]), { timeout: 60_000 });
   });
 
   it('stays exact while many write and several fold at once', async () => {
@@ -86,7 +86,7 @@ describe('what buckets hold', () => {
     await Promise.all(writers);
     const page = await engine.listObjects({ bucket, prefix: '', maxKeys: 1000, authorize: anyone });
     const bytes = page.objects.reduce((sum, object) => sum + object.sizeBytes, 0);
-    await vi.waitFor(async () => expect(await kinds()).toEqual(['total']));
+    await vi.waitFor(async () => expect(await kinds()).toEqual(['total']), { timeout: 60_000 });
     expect(await usageOf(bucket)).toEqual({ bytes, versions: page.objects.length });
   });
 });

@@ -33,15 +33,17 @@ export class UsageWorker implements EngineWorker {
   readonly #loop: LeasedLoop;
 
   constructor(options: UsageWorkerOptions) {
+    const { intervalMs = 1000, leaseMs = 15_000 } = options;
     this.#options = options;
     this.#loop = new LeasedLoop({
       name: 'the usage worker',
       turn: (run) => this.#pass(run),
-      pauseMs: options.intervalMs ?? 1000,
+      pauseMs: intervalMs,
+      heldElsewhereMs: Math.max(intervalMs, leaseMs / 3),
       failure: 'updating the usage totals of buckets failed; will retry',
       state: options.state,
       key: USAGE_LEASE_KEY,
-      leaseMs: options.leaseMs ?? 15_000,
+      leaseMs,
       holder: options.holder,
       logger: options.logger,
       randomBytes: (count) => options.randomBytes(count),

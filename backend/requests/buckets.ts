@@ -49,6 +49,25 @@ export interface ExistingObject {
   readonly tags?: Tags;
 }
 
+/** Encryption that was requested for an object, as shown to clients. Encryption at rest isn't shown. */
+export type ObjectEncryption =
+  | { readonly type: 'AES256' }
+  | { readonly type: 'aws:kms'; readonly keyId: string; readonly bucketKey: boolean }
+  | { readonly type: 'customer' };
+
+/** Multipart upload in progress, with the fields on which access decisions can depend. */
+export interface ExistingUpload {
+  /** Account that will own the object. */
+  readonly owner: Owner;
+  /** ACL for the object. If absent, only the owner will have access. */
+  readonly acl?: string;
+  readonly tags?: Tags;
+  readonly lock?: ObjectLock;
+  readonly storageClass: string;
+  readonly encryption?: ObjectEncryption;
+  readonly websiteRedirectLocation?: string;
+}
+
 /** Object tags: at most ten, ordered by the UTF-8 bytes of their keys. */
 export type Tags = ReadonlyMap<string, string>;
 
@@ -70,10 +89,10 @@ export interface ObjectLock {
 
 /**
  * Checks whether the request is allowed. Gets the exact bucket row that the request will use and, for a request about
- * one existing object, that object. Throws `BackendError` (AccessDenied) to refuse. Called before anything is revealed
- * or changed, and again each time the rows are read again.
+ * one existing object or upload, that object or upload. Throws `BackendError` (AccessDenied) to refuse. Called before
+ * anything is revealed or changed, and again each time the rows are read again.
  */
-export type Authorize = (bucket: Bucket, object?: ExistingObject) => void;
+export type Authorize = (bucket: Bucket, object?: ExistingObject, upload?: ExistingUpload) => void;
 
 export interface UpdateBucketSettingsRequest extends BucketRequest {
   /**
@@ -103,6 +122,17 @@ export interface RequestOrigin {
 export interface BucketRequest {
   readonly bucket: string;
   readonly authorize: Authorize;
+  /**
+   * Returns whether the caller may change who has access to the bucket. For all others, a read confirms after it has
+   * read the object that the bucket's settings are still those by which it was allowed. Default: false.
+   */
+  readonly controlsAccess?: (bucket: Bucket) => boolean;
+  /**
+   * Reads the caller's rights again. Called before content is committed, because it may have taken long to arrive.
+   * Returns whether they have changed; then `authorize` decides by the new ones and is called again.
+   * @throws if the caller's key no longer exists
+   */
+  readonly renewCaller?: () => Promise<boolean>;
   readonly origin?: RequestOrigin;
   readonly signal?: AbortSignal;
 }

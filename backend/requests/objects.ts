@@ -4,6 +4,7 @@ import type {
   ExistingObject,
   Tags,
   Retention,
+  ObjectEncryption,
   ObjectLock,
   Authorize,
   DecideOwnership,
@@ -27,7 +28,7 @@ export interface ObjectMetadata {
   readonly user: Readonly<Record<string, string>>;
 }
 
-export type ChecksumAlgorithm = 'CRC32' | 'CRC32C' | 'CRC64NVME' | 'SHA1' | 'SHA256';
+export type ChecksumAlgorithm = 'CRC32' | 'CRC32C' | 'CRC64NVME' | 'MD5' | 'SHA1' | 'SHA256' | 'SHA512';
 export type ChecksumType = 'FULL_OBJECT' | 'COMPOSITE';
 
 export interface Checksum {
@@ -67,12 +68,6 @@ export type EncryptionRequest =
       /** Key of 32 bytes. It is never stored. */
       readonly key: Uint8Array;
     };
-
-/** Encryption that was requested for an object, as shown to clients. Encryption at rest isn't shown. */
-export type ObjectEncryption =
-  | { readonly type: 'AES256' }
-  | { readonly type: 'aws:kms'; readonly keyId: string; readonly bucketKey: boolean }
-  | { readonly type: 'customer' };
 
 /**
  * Parsed conditional headers. ETags have no quotes; `*` matches any. Times are in milliseconds, rounded to whole
@@ -221,6 +216,8 @@ export interface CopyObjectRequest extends BucketRequest {
   readonly source: ObjectSource;
   /** New metadata (`x-amz-metadata-directive: REPLACE`). Absent: copy the source's metadata. */
   readonly metadata?: ObjectMetadata;
+  /** Redirect of the copy, if `metadata` is absent. The source's is never copied. */
+  readonly websiteRedirectLocation?: string;
   readonly checksumAlgorithm?: ChecksumAlgorithm;
   readonly preconditions?: Preconditions;
   /** Default: STANDARD, whatever class the source has. */

@@ -1,4 +1,4 @@
-import type { Owner, Tags, ObjectLock, DecideOwnership, BucketRequest } from './buckets.ts';
+import type { Owner, Tags, ObjectLock, ObjectEncryption, DecideOwnership, BucketRequest } from './buckets.ts';
 import type {
   ObjectMetadata,
   ChecksumAlgorithm,
@@ -6,7 +6,6 @@ import type {
   Checksum,
   IncomingBody,
   EncryptionRequest,
-  ObjectEncryption,
   Preconditions,
   ObjectSource,
 } from './objects.ts';
@@ -63,6 +62,8 @@ export interface PartWritten {
 export interface ListPartsRequest extends UploadRequest {
   readonly partNumberMarker: number;
   readonly maxParts: number;
+  /** The client's own encryption key (SSE-C). Without it, the parts have no checksums if the upload has such a key. */
+  readonly customerKey?: Uint8Array;
 }
 
 export interface PartSummary {
@@ -78,6 +79,7 @@ export interface PartPage {
   readonly owner: Owner;
   readonly initiator: Owner;
   readonly storageClass: string;
+  readonly encryption?: ObjectEncryption;
   readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly type: ChecksumType };
   readonly next?: number;
 }

@@ -1,5 +1,13 @@
-import type { Batch, Condition, Operation, ScanPage, ScanRequest } from '../../s3db/database.ts';
-import { ConditionFailedError } from '../../s3db/errors.ts';
+import {
+  essential,
+  isEssential,
+  type Batch,
+  type Condition,
+  type Operation,
+  type ScanPage,
+  type ScanRequest,
+} from '../../s3db/database.ts';
+import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
 import type { GlobalState, Table } from '../global_state.ts';
 
 /** GlobalState that keeps all rows in memory. */
@@ -7,6 +15,8 @@ export class MemoryState implements GlobalState {
   readonly rows = new Map<string, Uint8Array>();
   /** If set, every call fails with this error. */
   failure: Error | undefined;
+  /** Whether the disk is nearly full, so that only essential batches are accepted. */
+  isNearlyFull = false;
 
   async get(table: Table, key: Uint8Array): Promise<Uint8Array | undefined> {
     this.#check();
@@ -14,7 +24,7 @@ export class MemoryState implements GlobalState {
   }
 
   async set(table: Table, key: Uint8Array, value: Uint8Array): Promise<void> {
-    await this.batch({ conditions: [], operations: [{ type: 'put', table, key, value }] });
+    await this.batch({ conditions: [essential], operations: [{ type: 'put', table, key, value }] });
   }
 
   async delete(table: Table, key: Uint8Array): Promise<void> {
@@ -46,6 +56,7 @@ export class MemoryState implements GlobalState {
 
   async batch(batch: Batch): Promise<void> {
     this.#check();
+    if (this.isNearlyFull && !isEssential(batch)) throw new UnavailableError('the disk is nearly full');
     batch.conditions.forEach((condition, i) => {
       if (!this.#holds(condition)) throw new ConditionFailedError(i);
     });

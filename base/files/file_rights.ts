@@ -1,4 +1,4 @@
-import type { FileHandle } from 'node:fs/promises';
+import { chmod, type FileHandle } from 'node:fs/promises';
 import { hasCode } from './system_errors.ts';
 
 /** Owner, group and permissions of a file. */
@@ -48,6 +48,20 @@ export async function inheritGroup(
   const own = await rightsOf(file);
   if (own.gid === directory.gid) return false;
   return changeOwner(file, { uid: own.uid, gid: directory.gid });
+}
+
+/**
+ * Changes the permissions of a file or directory. Returns false if this process or the file system does not allow it, for
+ * example because the file belongs to another user.
+ */
+export async function changeMode(path: string, mode: number): Promise<boolean> {
+  try {
+    await chmod(path, mode);
+    return true;
+  } catch (error) {
+    if (hasCode(error, 'EPERM', 'EROFS', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS')) return false;
+    throw error;
+  }
 }
 
 /** Changes owner and group. Returns false if this process or the file system does not allow it. */

@@ -24,7 +24,7 @@ it.each([1, 3, 5000])('writes %d pieces durably, one behind the other', async (c
 });
 
 it.runIf(process.platform === 'linux')(
-  'has the system sync what it writes durably, in one call',
+  'has the system sync what it writes durably, in one call (needs Linux)',
   async () => {
     const path = join(directory, 'file');
     const file = await new NodeFileSystem().open(path, 'create');

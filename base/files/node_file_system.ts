@@ -4,6 +4,7 @@ import { DirectoryLockedError } from '../level/lock_holder.ts';
 import { destroyLevel, holdLevelLock, isLevelFull } from '../level/level_store.ts';
 import { freeSpaceOf } from './free_space.ts';
 import type { DirectoryLock, File, FileSystem } from './file_system.ts';
+import { createDirectories } from './create_directories.ts';
 import { syncDirectory } from './durable_files.ts';
 import { hasCode } from './system_errors.ts';
 
@@ -18,7 +19,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async makeDirectory(name: string): Promise<void> {
-    const first = await fs.promises.mkdir(name, { recursive: true, mode: 0o700 });
+    const first = await createDirectories(name, 0o700);
     // The new directories must be durable too, so sync the parent of each one.
     for (let made = name; first !== undefined; made = path.dirname(made)) {
       await this.syncDirectory(path.dirname(made));

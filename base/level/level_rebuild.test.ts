@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { rmSync } from 'node:fs';
 import {
   chmod,
   cp,
@@ -155,6 +156,15 @@ describe('openRebuilt', () => {
     await expect(openRebuilt(directory, LevelStore.open.bind(LevelStore))).rejects.toThrow(LevelDamagedError);
     expect(await readdir(parent)).toEqual(['state']);
     expect(await readFile(table)).toEqual(bytes);
+  });
+
+  it('keeps the old Level when its copy can not be read back', async () => {
+    await writeOld();
+    const opening = openRebuilt(directory, LevelStore.open.bind(LevelStore), {
+      onProgress: ({ ended }) => ended && rmSync(join(`${directory}.rebuilding`, 'CURRENT')),
+    });
+    await expect(opening).rejects.toThrow("can't be read back");
+    await expectRebuilt();
   });
 });
 

@@ -1,9 +1,10 @@
-import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
+import { rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { LevelMemory } from './level_memory.ts';
 import { DirectoryLockedError, lockHolder } from './lock_holder.ts';
 import { syncDirectory } from '../files/durable_files.ts';
+import { makePrivateDirectory } from '../files/private_directory.ts';
 import { hasCode } from '../files/system_errors.ts';
 
 /**
@@ -43,6 +44,7 @@ export class LevelStore {
    * @throws DirectoryLockedError
    */
   static async open(directory: string, options: LevelStoreOptions = {}): Promise<LevelStore> {
+    await makePrivateDirectory(directory);
     if (!(await hasLevel(directory))) await markNew(directory);
     const writeBufferSize = options.writeBufferBytes ?? 4 * 1024 * 1024;
     const level = await openUnlocked(
@@ -241,7 +243,6 @@ export async function holdLevelLock(directory: string): Promise<{ readonly relea
 const markName = 'LEVELSTORE';
 
 async function markNew(directory: string): Promise<void> {
-  await mkdir(directory, { recursive: true });
   await writeFile(join(directory, markName), '');
   await syncDirectory(directory);
 }

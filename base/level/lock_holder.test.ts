@@ -11,7 +11,7 @@ import { Log } from '../../wal/log.ts';
 const store = new URL('level_store.ts', import.meta.url).href;
 const log = new URL('../../wal/log.ts', import.meta.url).href;
 
-describe.runIf(process.platform === 'linux')('the process that holds a lock', () => {
+describe.runIf(process.platform === 'linux')('the process that holds a lock (needs Linux)', () => {
   let directory: string;
   let holder: ChildProcess | undefined;
 

@@ -16,7 +16,7 @@ import { type Identity, type IdentityFiles, loadIdentity } from './identity.ts';
 const run = promisify(execFile);
 
 function isInstalled(command: string, ...args: string[]): boolean {
-  return spawnSync(command, args, { stdio: 'ignore', timeout: 20_000 }).status === 0;
+  return spawnSync(command, args, { stdio: 'ignore', timeout: 60_000 }).status === 0;
 }
 
 let directory: string;
@@ -46,7 +46,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-describe.skipIf(!isInstalled('openssl', 'version'))('openssl', () => {
+describe.skipIf(!isInstalled('openssl', 'version'))('openssl (needs to be installed)', () => {
   test.each(['sslserver', 'sslclient'])('verifies the certificate strictly as %s', async (purpose) => {
     const { stdout } = await run('openssl', [
       'verify',
@@ -137,7 +137,7 @@ describe('TLS', () => {
   });
 
   test.skipIf(!isInstalled('python3', '-c', 'import ssl'))(
-    'Python connects, as strictly as it can',
+    'Python connects, as strictly as it can (needs python3)',
     async () => {
       const script =
         'import ssl,socket,sys\n' +
@@ -160,7 +160,7 @@ describe('TLS', () => {
   );
 
   test.skipIf(!isInstalled('aws', '--version'))(
-    'aws-cli connects by AWS_CA_BUNDLE, and not without',
+    'aws-cli connects by AWS_CA_BUNDLE, and not without (needs aws-cli)',
     async () => {
       const env = {
         ...process.env,
@@ -204,7 +204,7 @@ describe('the HTTP/3 library', () => {
       },
     );
     server.listen(port, '127.0.0.1');
-    await once(server, 'listening', { signal: AbortSignal.timeout(5000) });
+    await once(server, 'listening', { signal: AbortSignal.timeout(60_000) });
     try {
       const attempt = async (ca: string, servername: string) => {
         const session = await connectAsync(`127.0.0.1:${port}`, {

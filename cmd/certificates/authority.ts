@@ -26,7 +26,7 @@ interface CertificateRequest {
   readonly privateKeyPem?: string;
 }
 
-const dayMs = 24 * 60 * 60 * 1000;
+export const dayMs = 24 * 60 * 60 * 1000;
 const authorityLifetimeMs = 3652 * dayMs;
 /** Validity of a host's certificate. Apple's TLS accepts at most 825 days. */
 const certificateLifetimeMs = 730 * dayMs;

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { loadClusterSecret } from './cluster_secret.ts';
 import { ensureDevelopmentCertificates } from './ensure.ts';
 import { CertificateError } from './errors.ts';
+import type { UsedCertificates, ValidityPeriod } from './expiry.ts';
 import { hostFiles, hostsOf } from './hosts.ts';
 import { loadIdentity, type Identity } from './identity.ts';
 import type { Config } from '../config/config.ts';
@@ -20,6 +21,8 @@ export interface ClusterIdentity {
    * new ones.
    */
   certificate(host: string, peers?: readonly string[]): Promise<Identity>;
+  /** Certificates that `certificate` has read last, of each file. */
+  readonly used: UsedCertificates;
 }
 
 /**
@@ -37,13 +40,17 @@ export async function openIdentity(
     const { clusterId, secret } = options.make
       ? await makeIdentity(config)
       : await loadClusterSecret(config.cluster.secret_file);
+    const periods = new Map<string, ValidityPeriod>();
     return {
       clusterId,
       secret,
+      used: () => [...periods.values()],
       serverName: (peer) => certificateName(peer, clusterId),
-      certificate: (host, peers = []) => {
+      certificate: async (host, peers = []) => {
         const names = peers.map((peer) => certificateName(peer, clusterId));
-        return explain(loadIdentity(filesOf(flags, config, host), { nowMs: Date.now(), names }));
+        const found = await explain(loadIdentity(filesOf(flags, config, host), { nowMs: Date.now(), names }));
+        for (const period of found.periods) periods.set(period.file, period);
+        return found;
       },
     };
   } catch (error) {

@@ -323,6 +323,14 @@ describe('the cluster secret', () => {
     expect((await refusalOf(loadClusterSecret(file))).message).toMatch(/mode 0604.*chmod 600/);
   });
 
+  test('can be read by its group, but not changed', async () => {
+    const file = join(directory, 'cluster.secret');
+    await ensureClusterSecret(file);
+    await chmod(file, 0o660);
+    await loadClusterSecret(file);
+    expect((await stat(file)).mode & 0o777).toBe(0o640);
+  });
+
   test('names a command that closes it, whatever the file is called', async () => {
     const file = join(directory, "the cluster's secret");
     await ensureClusterSecret(file);
@@ -374,6 +382,13 @@ describe('loadIdentity', () => {
     expect(await refusalOf(loadIdentity(files, { nowMs: nowMs - dayMs }))).toMatchObject({
       code: 'not-yet-valid',
     });
+  });
+
+  test('keeps the group from changing a key', async () => {
+    const files = await identityFiles();
+    await chmod(files.keyFile, 0o660);
+    await loadIdentity(files, { nowMs });
+    expect((await stat(files.keyFile)).mode & 0o777).toBe(0o640);
   });
 
   test('refuses a key of another certificate, and one that everybody can read', async () => {

@@ -9,6 +9,7 @@ import {
 } from './authority.ts';
 import { ensureClusterSecret } from './cluster_secret.ts';
 import { CertificateError } from './errors.ts';
+import { renewBeforeMs } from './expiry.ts';
 import { createOnce, ensureDirectory, readIfPresent, replaceFile, requirePrivate } from './files.ts';
 import { certificateNames, hostFiles, type HostRoles } from './hosts.ts';
 import { type IdentityFiles, isNamed } from './identity.ts';
@@ -38,8 +39,6 @@ interface EnsuredCertificates {
 
 /** Number of attempts if other processes write the certificate at the same time. */
 const maxAttempts = 8;
-/** A certificate is renewed when less than this is left of its validity. */
-const renewBeforeMs = 30 * 24 * 60 * 60 * 1000;
 
 /**
  * Creates the missing files of a cluster's secret, CA and certificates. Existing ones are kept.
@@ -47,7 +46,7 @@ const renewBeforeMs = 30 * 24 * 60 * 60 * 1000;
  * The process can be killed at any time, and several processes can run this at once: a key file appears complete under
  * its final name, written by one of them, and the others continue with that key. Certificates that two processes create
  * for one key are equally valid. A certificate is renewed with its old key if it lacks a name, was signed by an earlier
- * CA or ends within 30 days. Certificates of other issuers are never changed.
+ * CA or ends within 60 days. Certificates of other issuers are never changed.
  *
  * A host without `ca.key` can't sign certificates, so all its files must have been copied there.
  * @throws CertificateError for files that can't be read or parsed, or that can't be created without `ca.key`

@@ -1,8 +1,10 @@
 import { randomBytes } from 'node:crypto';
-import { link, mkdir, open, readFile, rename, stat, unlink } from 'node:fs/promises';
+import { link, open, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { rightsOf, takeRights } from '../../base/files/file_rights.ts';
+import { changeMode, rightsOf, takeRights } from '../../base/files/file_rights.ts';
+import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { syncDirectory } from '../../base/files/durable_files.ts';
+import { readTextFile } from '../../base/files/text_file.ts';
 import { shellQuote } from '../config/command_line.ts';
 import { CertificateError } from './errors.ts';
 
@@ -16,7 +18,7 @@ function errorCode(error: unknown): string | undefined {
  */
 export async function readIfPresent(file: string): Promise<string | undefined> {
   try {
-    return await readFile(file, 'utf8');
+    return await readTextFile(file);
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return undefined;
     throw new CertificateError('unreadable', file, `can't be read (${errorCode(error) ?? String(error)})`);
@@ -33,20 +35,25 @@ export async function readRequired(file: string, hint: string): Promise<string> 
   return text;
 }
 
+const groupWrites = 0o020;
+
 /**
- * Checks that only the owner and the group of the file have access to it.
+ * Checks that only the owner of the file can change it, and that only the owner and the group can read it. If the group
+ * can write to it, this permission is removed: Kubernetes adds it to all files of a volume with `fsGroup`.
  * @throws CertificateError `exposed`
  */
 export async function requirePrivate(file: string): Promise<void> {
   const { mode } = await stat(file);
-  if ((mode & 0o007) !== 0) {
-    const shown = (mode & 0o777).toString(8).padStart(4, '0');
-    throw new CertificateError(
-      'exposed',
-      file,
-      `is open to everybody on this machine (mode ${shown}); run: chmod 600 ${shellQuote(file)}`,
-    );
-  }
+  const isOpen = (mode & 0o007) !== 0;
+  if (!isOpen && (mode & groupWrites) === 0) return;
+  if (!isOpen && (await changeMode(file, mode & 0o777 & ~groupWrites))) return;
+  const shown = (mode & 0o777).toString(8).padStart(4, '0');
+  throw new CertificateError(
+    'exposed',
+    file,
+    `${isOpen ? 'is open to everybody on this machine' : 'can be changed by its group'} (mode ${shown}); ` +
+      `run: chmod 600 ${shellQuote(file)}`,
+  );
 }
 
 /**
@@ -64,11 +71,11 @@ async function writing<T>(file: string, write: () => Promise<T>): Promise<T> {
 }
 
 /**
- * Creates a directory and its parents if they are missing.
+ * Creates a directory and its parents durably if they are missing.
  * @throws CertificateError `unwritable`
  */
 export async function ensureDirectory(directory: string): Promise<void> {
-  await writing(directory, () => mkdir(directory, { recursive: true }));
+  await writing(directory, () => makeDirectory(directory));
 }
 
 async function writeTemporary(file: string, text: string, mode: number): Promise<string> {

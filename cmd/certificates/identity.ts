@@ -2,6 +2,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { isIssuedByS3d } from './authority.ts';
 import { CertificateError } from './errors.ts';
+import type { ValidityPeriod } from './expiry.ts';
 import { readRequired, requirePrivate } from './files.ts';
 
 /** Paths of the files that identify a host. */
@@ -21,10 +22,11 @@ export interface Identity {
   readonly ca: string;
   /** End of the certificate's validity in milliseconds since 1970. */
   readonly expiresAtMs: number;
+  /** Validity of the certificate and of the CA. */
+  readonly periods: readonly ValidityPeriod[];
 }
 
 const hint = "make it with 's3d certs'";
-const maxCertificatesPerFile = 16;
 
 /**
  * Parses a PEM file.
@@ -32,7 +34,7 @@ const maxCertificatesPerFile = 16;
  */
 function parseCertificates(file: string, pem: string): [X509Certificate, ...X509Certificate[]] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
-  const [first, ...rest] = blocks.slice(0, maxCertificatesPerFile).map((block) => {
+  const [first, ...rest] = blocks.map((block) => {
     try {
       return new X509Certificate(block);
     } catch {
@@ -113,6 +115,19 @@ export function isNamed(certificate: X509Certificate, name: string): boolean {
 }
 
 /**
+ * Returns the validity of the certificate in a file that ends last. While one CA replaces another, the file of the CA has
+ * both.
+ */
+function periodOf(file: string, certificates: readonly X509Certificate[]): ValidityPeriod {
+  const [last] = certificates.toSorted((a, b) => b.validToDate.getTime() - a.validToDate.getTime());
+  return {
+    file,
+    startsAtMs: last?.validFromDate.getTime() ?? 0,
+    expiresAtMs: last?.validToDate.getTime() ?? 0,
+  };
+}
+
+/**
  * Reads a host's certificate and key and the cluster's CA, and checks that they match and are valid now. So a wrong
  * file stops the start with a clear message, instead of causing failed handshakes later. Without `names`, only S3
  * clients verify the certificate. It may then come from any issuer that these clients trust, instead of the cluster's
@@ -155,5 +170,12 @@ export async function loadIdentity(
       `isn't made out to ${missing.join(', ')}; ${hint} again`,
     );
   }
-  return { cert, key, ca, expiresAtMs: certificate.validToDate.getTime() };
+  const expiresAtMs = certificate.validToDate.getTime();
+  return {
+    cert,
+    key,
+    ca,
+    expiresAtMs,
+    periods: [periodOf(certFile, [certificate]), periodOf(caFile, current)],
+  };
 }

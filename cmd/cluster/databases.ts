@@ -3,15 +3,18 @@ import { DatabaseClient } from '../../s3db/client/client.ts';
 import type { Database } from '../../s3db/database.ts';
 import { NearDatabase } from '../../s3db/client/near_database.ts';
 import { LaneLink } from '../../s3db/client/lane_link.ts';
+import { selectDriver } from '../../transport/drivers/select.ts';
 import { S3dbServer } from '../../s3db/server/server.ts';
 import type { S3dbServerOptions } from '../../s3db/server/server_options.ts';
 import { formatAddress } from '../../base/address.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { DatabaseStatus } from './database_status.ts';
 import { dial } from './dial.ts';
-import { openListeners, reloadListener, s3Listener } from '../process/listener_failure.ts';
-import { hostOf, type DbConfig } from '../config/roles.ts';
+import { openListeners, s3Listener } from '../process/listener_failure.ts';
+import { reloadListener } from '../process/reload_listener.ts';
+import type { DbConfig } from '../config/roles.ts';
 import { databaseDriver } from './transport_driver.ts';
+import { trustedAuthority } from './trusted_authority.ts';
 
 /** Maximum time to wait for a leader at the start. A replica of a new cluster waits for all others. */
 const readyMs = 120_000;
@@ -32,10 +35,6 @@ export async function startDatabases(
   const servers = await Promise.all(context.roles.dbs.map((db) => openReplica(context, registry, db)));
   await Promise.all(servers.map((server) => server.ready(readyMs)));
   return servers;
-}
-
-export function databaseUrl(server: S3dbServer): string {
-  return `https://${formatAddress(server)}`;
 }
 
 /**
@@ -68,15 +67,15 @@ async function dialDatabases(
   context: ProcessContext,
   databases: readonly DbConfig[],
 ): Promise<DatabaseClient> {
-  const { config, roles, identity, logger } = context;
-  const { ca } = await identity.certificate(hostOf(roles, config));
+  const { config, logger } = context;
+  const authority = await trustedAuthority(context, 'databases');
   const links = databases.map((db) => {
     const peer = dial(context, {
       driver: databaseDriver(config),
       host: db.host,
       port: db.raft_port,
       peer: `db-${db.id}`,
-      ca,
+      authority,
       onState: (state) => logger.info({ db: db.id, state }, 'database replica changed its state'),
     });
     return new LaneLink(formatAddress(db), peer);
@@ -85,34 +84,43 @@ async function dialDatabases(
 }
 
 async function openReplica(context: ProcessContext, registry: Registry, db: DbConfig): Promise<S3dbServer> {
-  const { config, identity, shutdown, logger, fatal, roles } = context;
+  const { config, identity, shutdown, logger, fatal, roles, threads } = context;
   const self = `db-${db.id}`;
+  const outer = selectDriver(databaseDriver(config));
+  const driver = threads === undefined ? outer : threads.servers.beside(outer);
+  const tls = await identity.certificate(db.host, [self]);
   const options: S3dbServerOptions = {
     ...addressOf(db),
     directory: db.path,
     peers: config.db.map(addressOf),
     preferredLeaders: config.db.filter((one) => one.leader).map((one) => one.id),
     registry,
-    tls: await identity.certificate(db.host, [self]),
+    tls,
     region: config.region,
     credentials: { accessKeyId: db.access_key_id, secretAccessKey: db.secret_access_key },
-    transport: { driver: databaseDriver(config), clusterId: identity.clusterId, secret: identity.secret },
+    transport: { driver, clusterId: identity.clusterId, secret: identity.secret },
     logger,
     onFatal: fatal,
   };
   const own = { name: `database ${db.id}`, host: db.host, flag: roles.development };
+  const table = `[[db]] id ${db.id}`;
+  const added = 'a [[db]] table';
   const listeners = [
     // A second process with the same config fails when it opens the database ports. The error should name `port`
     // instead, because changing it with `-port` also moves the database ports.
     ...(roles.development ? [s3Listener(config)] : []),
-    { ...own, port: db.port, key: `port of [[db]] id ${db.id}` },
-    { ...own, port: db.raft_port, key: `raft_port of [[db]] id ${db.id}` },
+    { ...own, port: db.port, key: config.embeds_database === true ? added : `port of ${table}` },
+    { ...own, port: db.raft_port, key: config.embeds_database === true ? added : `raft_port of ${table}` },
   ];
   const server = await openListeners(config, listeners, () => S3dbServer.open(options));
   shutdown.add(`database ${db.id}`, () => server.close());
-  reloadListener(context, `database ${db.id}`, async () =>
-    server.reloadCertificates(await identity.certificate(db.host, [self])),
-  );
+  reloadListener(context, {
+    name: `database ${db.id}`,
+    current: tls,
+    read: () => identity.certificate(db.host, [self]),
+    use: (next) => server.reloadCertificates(next),
+    position: config.db.findIndex(({ id }) => id === db.id),
+  });
   return server;
 }
 
@@ -127,12 +135,12 @@ function addressOf(db: DbConfig): {
 
 async function clientOptions(context: ProcessContext): Promise<{
   readonly endpoints: readonly { id: number; host: string; port: number; servername: string }[];
-  readonly options: { ca: string; region: string; accessKeyId: string; secretAccessKey: string };
+  readonly options: { ca: () => string; region: string; accessKeyId: string; secretAccessKey: string };
 }> {
-  const { config, roles, identity } = context;
+  const { config, identity } = context;
   const [db] = config.db;
   if (db === undefined) throw new Error('a distributed backend without [[db]]');
-  const { ca } = await identity.certificate(hostOf(roles, config));
+  const authority = await trustedAuthority(context, 'status of databases');
   return {
     endpoints: config.db.map(({ id, host, port }) => ({
       id,
@@ -141,7 +149,7 @@ async function clientOptions(context: ProcessContext): Promise<{
       servername: identity.serverName(`db-${id}`),
     })),
     options: {
-      ca,
+      ca: () => authority.ca,
       region: config.region,
       accessKeyId: db.access_key_id,
       secretAccessKey: db.secret_access_key,

@@ -3,6 +3,7 @@ import type { DriverName } from '../../transport/drivers/select.ts';
 import { dialPeer, type DialedPeer } from '../../transport/peer.ts';
 import type { PeerState } from '../../transport/transport.ts';
 import type { ProcessContext } from '../process/context.ts';
+import type { TrustedAuthority } from './trusted_authority.ts';
 
 /** Process to connect to, and how. */
 interface Dialed {
@@ -11,21 +12,22 @@ interface Dialed {
   readonly port: number;
   /** ID of the process that must answer, such as `node-2` or `db-1`. Its certificate must prove this ID. */
   readonly peer: string;
-  /** CA certificates as PEM. No others are trusted. */
-  readonly ca: string;
+  readonly authority: TrustedAuthority;
   readonly onState: (state: PeerState) => void;
 }
 
 /** Connects to another process of the cluster. The cluster's secret authenticates both sides. */
-export function dial({ roles, identity, logger }: ProcessContext, dialed: Dialed): DialedPeer {
-  const { ca, ...place } = dialed;
+export function dial({ roles, identity, logger, mainThread }: ProcessContext, dialed: Dialed): DialedPeer {
+  const { authority, ...place } = dialed;
   const [own] = roles.nodes;
   return dialPeer({
     ...place,
+    ...(mainThread?.peers.has(dialed.peer) === true ? { driver: mainThread.driver } : {}),
     self: own === undefined ? 'gateway' : `node-${own.id}`,
     clusterId: identity.clusterId,
     secret: identity.secret,
-    tls: { ca },
+    // Each new connection reads the CA from this object, which changes on SIGHUP.
+    tls: authority,
     logger,
   });
 }

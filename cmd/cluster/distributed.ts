@@ -56,6 +56,7 @@ export async function openDistributed(
   const holder = roles.development || first === undefined ? 'gateway' : `gateway-${first.id}`;
   const membership: { registry?: MemberRegistry } = {};
   const data = await DistributedDataStore.open({
+    inlineBytes: config.objects.inline,
     rs: config.rs,
     storageClasses: new Map(config.storage_classes.map(({ name, data, parity }) => [name, { data, parity }])),
     nodes: () => nodes.members,
@@ -84,6 +85,7 @@ export async function openDistributed(
           }
         : {}),
       lifecycle: { debugDayMs: config.lifecycle.debug_day },
+      runsBackgroundJobs: context.mainThread === undefined,
       // The old copy of a moved shard is deleted after the garbage collection delay. Cached locators must expire before
       // that.
       contentCacheMs: config.gc.delay / 2,
@@ -97,7 +99,7 @@ export async function openDistributed(
 
   const registry = await openMembership(context, { state, nodes });
   membership.registry = registry;
-  startRepair(context, { data, state, nodes, own, registry, holder });
+  if (context.mainThread === undefined) startRepair(context, { data, state, nodes, own, registry, holder });
   return { backend, nodes, database, state, registry, usages };
 }
 

@@ -1,5 +1,4 @@
 import { withTimeout } from '../../base/waiting.ts';
-import { decodeLocator } from '../../backend/distributed/locator.ts';
 import { isEmptying, type MemberSet } from '../../backend/distributed/members/members.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import {
@@ -8,10 +7,9 @@ import {
   rebalanceLeft,
   type RebalanceRow,
 } from '../../backend/distributed/repair/rebalance_row.ts';
-import { decodeRepairRow, repairPrefix } from '../../backend/distributed/repair/repair_rows.ts';
+import { sampleRepairs } from '../../backend/distributed/repair/repair_sample.ts';
 import { pendingComparisons } from '../../backend/distributed/repair/scan_cursor.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
-import { scanPages } from '../../backend/state_rows.ts';
 import { readWarnings, viewAudit } from '../../admin/audit_view.ts';
 import {
   nothingToMove,
@@ -45,7 +43,8 @@ export function distributedView(sources: ViewSources): ClusterView {
     databases: sources.databases,
     nodes: kept(() => viewNodes(sources)),
     repair: kept(() => viewRepair(sources)),
-    obstacles: () => findObstacles(sources),
+    // Everybody may ask for these, and each answer needs a read of the database.
+    obstacles: kept(() => findObstacles(sources)),
     warnings: kept(() => readWarnings(sources.state, { hasNodes: true })),
   };
 }
@@ -65,7 +64,8 @@ async function viewNodes(sources: ViewSources): Promise<readonly NodeView[]> {
   return Promise.all(
     sources.members().members.map(async ({ id, host, port, weight, state }) => {
       const node = nodes.get(id);
-      const seen = node === undefined ? ({ state: 'down' } as const) : await viewNode(node);
+      const absent = { state: state === 'removed' ? 'removed' : 'down' } as const;
+      const seen = node === undefined ? absent : await viewNode(node);
       return { id, host, port, weight, membership: state, ...seen };
     }),
   );
@@ -101,10 +101,6 @@ async function findObstacles(sources: ViewSources): Promise<string[]> {
   return obstacles;
 }
 
-/** Maximum number of rows of the repair queue to count. If there are more, the totals are lower bounds. */
-const maxRepairRows = 10_000;
-const rowsPerPage = 1000;
-
 /**
  * Summarizes the repair queue and the content that must be moved: how much there is, why, and how long it will take.
  */
@@ -112,52 +108,37 @@ async function viewRepair(sources: ViewSources): Promise<RepairView> {
   // Read the running comparisons before the repair queue. A comparison fills the queue before it ends, so its findings
   // are never missed.
   const comparing = await pendingComparisons(sources.state);
-  const seen = new Set<string>();
   const bySpare: number[] = [];
   const shortOn = new Map<string, number>();
   let bytes = 0;
   let movedBytes = 0;
-  let rows = 0;
-  for await (const page of scanPages(sources.state, {
-    table: 'state',
-    prefix: repairPrefix,
-    limit: rowsPerPage,
-  })) {
-    for (const item of page.items) {
-      rows++;
-      const row = decodeRepairRow(item.value);
-      const content = decodeLocator(row.locator);
-      const name = Buffer.from(content.contentId).toString('base64');
-      // Content may have several rows. The first one is the most urgent.
-      if (seen.has(name)) continue;
-      seen.add(name);
-      const spare = Math.max(content.parity - row.missing.length, 0);
-      while (bySpare.length <= spare) bySpare.push(0);
-      bySpare[spare] = (bySpare[spare] ?? 0) + 1;
-      bytes += Math.ceil(content.sizeBytes / content.data) * row.missing.length;
-      // Rebuilding one shard reads K others, so it transfers as much as the content's size.
-      movedBytes += content.sizeBytes;
-      for (const index of row.missing) {
-        const why = reasonOf(sources, content.placement[index] ?? null);
-        shortOn.set(why, (shortOn.get(why) ?? 0) + 1);
-      }
+  for (const { content, missing, weight } of await sampleRepairs(sources.state)) {
+    const spare = Math.max(content.parity - missing.length, 0);
+    while (bySpare.length <= spare) bySpare.push(0);
+    bySpare[spare] = (bySpare[spare] ?? 0) + weight;
+    bytes += Math.ceil(content.sizeBytes / content.data) * missing.length * weight;
+    // Rebuilding one shard reads K others, so it transfers as much as the content's size.
+    movedBytes += content.sizeBytes * weight;
+    for (const index of missing) {
+      const why = reasonOf(sources, content.placement[index] ?? null);
+      shortOn.set(why, (shortOn.get(why) ?? 0) + weight);
     }
-    if (rows >= maxRepairRows) break;
   }
+  const objects = bySpare.map(Math.round);
   const found = await sources.state.get('state', rebalanceKey);
   const row = found === undefined ? undefined : decodeRebalanceRow(found);
   const reasons = [
-    ...[...shortOn].map(([why, count]) => `${count} shards ${why}`),
+    ...[...shortOn].map(([why, count]) => `${Math.round(count)} shards ${why}`),
     ...(row === undefined || row.at === undefined ? [] : reasonsToMove(row)),
   ];
   return {
-    objects: seen.size,
-    bytes,
+    objects: objects.reduce((sum, count) => sum + count, 0),
+    bytes: Math.round(bytes),
     etaSeconds: Math.ceil(movedBytes / sources.repairRate),
-    bySpare,
+    bySpare: objects,
     reasons,
     comparing,
-    rebalance: viewRebalance(row, sources.members()),
+    rebalance: viewRebalance(row, sources),
     audit: await viewAudit(sources.state),
   };
 }
@@ -179,15 +160,21 @@ function reasonsToMove(row: RebalanceRow): string[] {
   );
 }
 
-function viewRebalance(row: RebalanceRow | undefined, set: MemberSet): RebalanceView {
-  const emptying = set.members.some(isEmptying);
-  if (row === undefined) return { ...nothingToMove, active: emptying };
+function viewRebalance(row: RebalanceRow | undefined, sources: ViewSources): RebalanceView {
+  const emptying = sources.members().members.filter(isEmptying);
+  const isKnown = emptying.every(({ id }) => row?.reasons.some(({ node }) => node === id) ?? false);
+  if (row === undefined || !isKnown) {
+    // The process that moves shards hasn't seen this change of the members yet.
+    return { ...nothingToMove, active: emptying.length > 0, counting: emptying.length > 0 };
+  }
   const left = rebalanceLeft(row, Date.now());
   return {
-    active: emptying || row.at !== undefined || row.waiting > 0 || !row.fenced,
+    active: emptying.length > 0 || row.at !== undefined || row.waiting > 0 || !row.fenced,
+    counting: row.at !== undefined && left.objects === 0,
     objectsLeft: left.objects,
     bytesLeft: left.bytes,
-    etaSeconds: left.etaSeconds,
+    // The speed is known only after the first moves.
+    etaSeconds: left.etaSeconds === 0 ? Math.ceil(left.bytes / sources.repairRate) : left.etaSeconds,
     movedObjects: row.movedObjects,
     movedBytes: row.movedBytes,
     waiting: row.waiting,

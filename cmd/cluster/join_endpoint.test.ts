@@ -41,7 +41,7 @@ describe('who asks for the config of a cluster', () => {
 
   function desk(tls = true): ReturnType<typeof joinEndpoint> {
     const context: unknown = {
-      config: { tls, region: 'r', file: join(directory, 'c.toml') },
+      config: { tls, host: '127.0.0.1', region: 'r', file: join(directory, 'c.toml') },
       identity: cluster,
       clock: Date.now,
     };

@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { parse } from 'smol-toml';
+import { readConfigText } from '../config/config_text.ts';
 import { authenticate } from '../../auth/authenticate.ts';
 import { AuthError } from '../../auth/errors.ts';
 import { staticCredentials } from '../../auth/static_credentials.ts';
@@ -8,6 +8,7 @@ import type { MemberRegistry } from '../../backend/distributed/members/member_re
 import { signedRequest } from '../../admin/authenticate.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
 import type { ProcessContext } from '../process/context.ts';
+import { adminUsesTls } from '../config/roles.ts';
 import { joinCredential, joinService } from '../certificates/join_credential.ts';
 
 /** Names of the settings in a config file that apply only to the host of that file. */
@@ -19,7 +20,7 @@ const ownKeys: readonly string[] = ['host', 'base_path', 'nodes', 'buckets'];
  */
 export function joinEndpoint(context: ProcessContext, registry: MemberRegistry): JoinEndpoint | undefined {
   const { config, identity, clock } = context;
-  if (!config.tls) return undefined;
+  if (!adminUsesTls(config)) return undefined;
   const credential = joinCredential(identity);
   const credentials = staticCredentials([
     { ...credential, accountId: '-', displayName: '-', admin: false, policy: [] },
@@ -33,14 +34,16 @@ export function joinEndpoint(context: ProcessContext, registry: MemberRegistry):
           region: config.region,
           service: joinService,
         });
-        return found.kind === 'signed' ? {} : { refusal: "the cluster's secret is needed here" };
+        return found.kind === 'signed' && !found.presigned
+          ? {}
+          : { refusal: "the cluster's secret is needed here" };
       } catch (error) {
         if (error instanceof AuthError) return { refusal: error.message };
         throw error;
       }
     },
     config: async () => {
-      const raw = parse(await readFile(config.file, 'utf8'));
+      const raw = parse(await readConfigText(config.file));
       const shared = Object.entries(raw).filter(([key]) => !ownKeys.includes(key));
       const members = registry.current.members.filter((member) => member.state !== 'removed');
       return {

@@ -4,9 +4,9 @@ import type { DialedPeer } from '../../transport/peer.ts';
 import { ShardClient } from '../../shards/shard_client.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { dial } from './dial.ts';
-import { hostOf } from '../config/roles.ts';
 import type { OwnNode } from './shard_nodes.ts';
 import { transportDriver } from './transport_driver.ts';
+import { trustedAuthority, type TrustedAuthority } from './trusted_authority.ts';
 
 /**
  * Deadline for the transfer of a whole shard. It is long because a slow client may delay an upload. If a node makes no
@@ -28,23 +28,23 @@ interface Connection {
 export class LiveNodes {
   readonly #context: ProcessContext;
   readonly #own: ReadonlyMap<number, OwnNode>;
-  readonly #ca: string;
+  readonly #authority: TrustedAuthority;
   readonly #connections = new Map<number, Connection>();
   #nodes: readonly ShardNode[] = [];
   #version = 0;
 
   private constructor(
     context: ProcessContext,
-    parts: { readonly own: ReadonlyMap<number, OwnNode>; readonly ca: string },
+    parts: { readonly own: ReadonlyMap<number, OwnNode>; readonly authority: TrustedAuthority },
   ) {
     this.#context = context;
     this.#own = parts.own;
-    this.#ca = parts.ca;
+    this.#authority = parts.authority;
   }
 
   static async open(context: ProcessContext, own: ReadonlyMap<number, OwnNode>): Promise<LiveNodes> {
-    const { ca } = await context.identity.certificate(hostOf(context.roles, context.config));
-    const nodes = new LiveNodes(context, { own, ca });
+    const authority = await trustedAuthority(context, 'shard nodes');
+    const nodes = new LiveNodes(context, { own, authority });
     context.shutdown.add('connections to shard nodes', () => nodes.close());
     return nodes;
   }
@@ -102,7 +102,7 @@ export class LiveNodes {
       host: member.host,
       port: member.port,
       peer: `node-${member.id}`,
-      ca: this.#ca,
+      authority: this.#authority,
       onState: (state) => logger.info({ node: member.id, state }, 'shard node changed its state'),
     });
     const connection = {

@@ -146,7 +146,7 @@ test('an empty disk is noticed, also where the database answers later', async ()
   const second = await start();
   await put(second.store);
   state.failure = undefined;
-  await expect.poll(() => reasons(), { timeout: 10_000 }).toContain('it started with an empty disk');
+  await expect.poll(() => reasons()).toContain('it started with an empty disk');
   await stop(second);
 });
 

@@ -12,11 +12,13 @@ import { Pace } from '../../base/pace.ts';
 import { defaultTiming } from '../../backend/distributed/ports.ts';
 import { Rebalancer } from '../../backend/distributed/repair/rebalancer.ts';
 import { RemovalQueue } from '../../backend/distributed/repair/removal_queue.ts';
+import { RepairCleanup } from '../../backend/distributed/repair/repair_cleanup.ts';
 import { RepairScanner } from '../../backend/distributed/repair/repair_scanner.ts';
 import { RepairWorker } from '../../backend/distributed/repair/repair_worker.ts';
 import { RetiredSweep } from '../../backend/distributed/repair/retired_sweep.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { Lineage } from '../../backend/lineage.ts';
+import type { Config } from '../config/config.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { LiveNodes } from './live_nodes.ts';
 import type { OwnNode } from './shard_nodes.ts';
@@ -31,12 +33,17 @@ const auditedShardsPerSecond = 5000;
  */
 const longestAuditIntervalMs = 5000;
 
+/** Parts of a process that repair needs. The benchmarks have no others. */
+interface RepairContext extends Pick<ProcessContext, 'shutdown' | 'logger'> {
+  readonly config: Pick<Config, 'repair' | 'gc'>;
+}
+
 interface KeptParts {
   readonly data: DistributedDataStore;
   readonly state: GlobalState;
-  readonly nodes: LiveNodes;
+  readonly nodes: Pick<LiveNodes, 'members'>;
   readonly own: ReadonlyMap<number, OwnNode>;
-  readonly registry: MemberRegistry;
+  readonly registry: Pick<MemberRegistry, 'current' | 'change'>;
   readonly holder: string;
 }
 
@@ -45,7 +52,7 @@ interface KeptParts {
  * unnoticed damage, moves shards to the nodes that the current member set selects for them, and deletes shards that no
  * metadata references. These jobs are stopped before the engine is closed.
  */
-export function startRepair(context: ProcessContext, parts: KeptParts): void {
+export function startRepair(context: RepairContext, parts: KeptParts): void {
   const { config, shutdown, logger } = context;
   const { data, state, nodes, registry, holder } = parts;
   const contents = new EngineContentIndex(state);
@@ -82,6 +89,8 @@ export function startRepair(context: ProcessContext, parts: KeptParts): void {
   });
   const worker = RepairWorker.open({ ...ports, repairer, scanner, rebalancer, randomBytes, holder });
   shutdown.add('repair worker', () => worker.close());
+  const cleanup = RepairCleanup.open({ ...ports, randomBytes, holder });
+  shutdown.add('cleanup of the repair queue', () => cleanup.close());
 
   const lineage = new NodeLineage({
     ...ports,

@@ -1,4 +1,6 @@
 import type { NodeDisk } from '../../backend/distributed/repair/node_position.ts';
+import type { Driver } from '../../transport/driver.ts';
+import { selectDriver, type DriverName } from '../../transport/drivers/select.ts';
 import { listenTransport, type ListenOptions, type ReloadableServer } from '../../transport/server.ts';
 import { shardHandlers } from '../../shards/shard_server.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
@@ -8,7 +10,8 @@ import { Upkeep } from '../../shards/store/upkeep.ts';
 import { clockHandlers } from './clock_skew.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { UsageError } from '../errors.ts';
-import { openListeners, reloadListener } from '../process/listener_failure.ts';
+import { openListeners } from '../process/listener_failure.ts';
+import { reloadListener } from '../process/reload_listener.ts';
 import { transportDriver } from './transport_driver.ts';
 import type { NodeConfig } from '../config/roles.ts';
 
@@ -54,7 +57,7 @@ async function openOwnNode(context: ProcessContext, node: NodeConfig): Promise<O
   const opened = diskOf(store);
   const upkeep = startUpkeep(context, { node, store });
   add('upkeep', () => upkeep.stop());
-  if (!context.roles.development) {
+  if (!context.roles.development || context.threads !== undefined) {
     const server = await listen(context, { node, store });
     add('transport', () => server.close());
   }
@@ -142,6 +145,13 @@ function startUpkeep(
   });
 }
 
+/** Returns the driver for the connections of other processes, and of this process's gateway threads. */
+function listeningDriver({ config, roles, threads }: ProcessContext): DriverName | Driver {
+  const driver = transportDriver(config);
+  if (threads === undefined) return driver;
+  return roles.development ? threads.servers.driver : threads.servers.beside(selectDriver(driver));
+}
+
 async function listen(
   context: ProcessContext,
   served: { node: NodeConfig; store: ShardStore },
@@ -149,14 +159,15 @@ async function listen(
   const { identity, logger, clock } = context;
   const { node, store } = served;
   const self = `node-${node.id}`;
+  const tls = await identity.certificate(node.host, [self]);
   const options: ListenOptions = {
-    driver: transportDriver(context.config),
+    driver: listeningDriver(context),
     host: node.host,
     port: node.port,
     self,
     clusterId: identity.clusterId,
     secret: identity.secret,
-    tls: await identity.certificate(node.host, [self]),
+    tls,
     handlers: [shardHandlers(store), clockHandlers(clock)],
     logger,
   };
@@ -173,8 +184,15 @@ async function listen(
     ],
     () => listenTransport(options),
   );
-  reloadListener(context, `transport of node ${node.id}`, async () =>
-    server.reloadCertificates(await identity.certificate(node.host, [self])),
-  );
+  reloadListener(context, {
+    name: `transport of node ${node.id}`,
+    current: tls,
+    read: () => identity.certificate(node.host, [self]),
+    use: (next) => server.reloadCertificates(next),
+    position: Math.max(
+      context.config.nodes.findIndex(({ id }) => id === node.id),
+      0,
+    ),
+  });
   return server;
 }

@@ -3,7 +3,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { AdminClient } from './admin_client.ts';
 import { isHelpFlag, parseCommand } from '../config/arguments.ts';
 import { parseBytes } from '../../base/byte_sizes.ts';
+import { visibleText } from '../../base/visible_text.ts';
 import { completeCommands } from '../config/command_line.ts';
+import { readEnvironment } from '../config/environment.ts';
 import { loadConfig } from '../config/load.ts';
 import { databaseCommand } from './database/command.ts';
 import { exitCodes, UsageError } from '../errors.ts';
@@ -20,7 +22,7 @@ s3d admin node weight N W                             its share of the shards, 1
 s3d admin bucket quota NAME [-max-bytes B] [-max-objects N] [-clear]
                                                       show, set or take away how much a bucket may hold (B: 10GiB)
 s3d admin audit status|resume|approve                 orphans: after a restore, or when there are suspiciously many
-s3d admin db status|join|leave|transfer|snapshot|backup|restore|recover
+s3d admin db status|join|leave|transfer|snapshot|backup|verify|restore|recover
                                                       the metadata database: s3d admin db help
 ${userUsage}
 
@@ -45,7 +47,8 @@ const pollMs = 2000;
  * Runs `s3d admin ...`, which sends requests to an admin listener.
  * @returns the exit code
  */
-export async function adminCommand(argv: readonly string[], print: (line: string) => void): Promise<number> {
+export async function adminCommand(argv: readonly string[], write: (line: string) => void): Promise<number> {
+  const print = (line: string): void => write(visibleText(line));
   const asksForHelp = argv.some(isHelpFlag);
   if (argv[0] === 'db') {
     return databaseCommand(asksForHelp || argv.length === 1 ? ['help'] : argv.slice(1), (line) =>
@@ -58,9 +61,12 @@ export async function adminCommand(argv: readonly string[], print: (line: string
   }
   const { values, positionals } = parseCommand(argv, { name: 'admin', options, usage });
   const [area, verb, ...rest] = positionals;
-  const config = await loadConfig(values.config ?? process.env['CONFIG'] ?? defaultConfig(), {
-    basePath: values['base-path'],
-  });
+  const config = await loadConfig(
+    values.config ?? readEnvironment(process.env, 'CONFIG')?.value ?? defaultConfig(),
+    {
+      basePath: values['base-path'],
+    },
+  );
   const client = new AdminClient(config, values.url);
   const id = (): number => numberOf(rest[0], 'the id of a node');
   switch (`${area ?? ''} ${verb ?? ''}`) {
@@ -130,7 +136,9 @@ async function waitRemoved(client: AdminClient, id: number, print: (line: string
     const line =
       repair === null
         ? 'the metadata database does not answer'
-        : `${repair.rebalance.objects_left} objects left, ${repair.rebalance.eta_s} s`;
+        : repair.rebalance.counting === true
+          ? 'counting the objects that must be moved'
+          : `${repair.rebalance.objects_left} objects left, ${repair.rebalance.eta_s} s`;
     if (line !== last) print(line);
     last = line;
     await delay(pollMs);

@@ -1,7 +1,9 @@
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { adminService } from '../../admin/authenticate.ts';
 import { formatAddress } from '../../base/address.ts';
+import { readTextFile } from '../../base/files/text_file.ts';
 import type { Config } from '../config/config.ts';
+import { adminUsesTls } from '../config/roles.ts';
 import { UsageError } from '../errors.ts';
 import { callAdmin } from './https_call.ts';
 
@@ -13,7 +15,7 @@ export class AdminClient {
   constructor(config: Config, url: string | undefined) {
     this.#config = config;
     const address = formatAddress({ host: loopbackOf(config.host), port: config.port + 1000 });
-    this.#url = new URL(url ?? `${config.tls ? 'https' : 'http'}://${address}`);
+    this.#url = new URL(url ?? `${adminUsesTls(config) ? 'https' : 'http'}://${address}`);
   }
 
   async get<T>(path: string): Promise<T> {
@@ -30,18 +32,23 @@ export class AdminClient {
       throw new UsageError(`${this.#config.file}: auth: no [[auth]] has admin = true, and this needs one`);
     }
     const secure = this.#url.protocol === 'https:';
-    const call = callAdmin({
+    const call = {
       url: this.#url,
       method,
       path,
       body,
-      service: 's3',
       region: this.#config.region,
       accessKeyId: auth.access_key_id,
       secretAccessKey: auth.secret_access_key,
-      ca: secure ? await readFile(join(this.#config.base_path, 'certs', 'ca.pem'), 'utf8') : undefined,
+      ca: secure ? await readTextFile(join(this.#config.base_path, 'certs', 'ca.pem')) : undefined,
+    };
+    const answer = callAdmin({ ...call, service: adminService }).catch((error: unknown) => {
+      // During an upgrade of the cluster, this program may reach gateways that know only the service name of S3.
+      const isOlder = error instanceof UsageError && error.message.includes('expecting "s3"');
+      if (!isOlder) throw error;
+      return callAdmin({ ...call, service: 's3' });
     });
-    return call.catch((error: unknown) => {
+    return answer.catch((error: unknown) => {
       const isUnknownKey = error instanceof UsageError && error.message.endsWith('(401)');
       throw isUnknownKey ? new UsageError(`${error.message}; the key is from ${this.#config.file}`) : error;
     });
@@ -49,7 +56,7 @@ export class AdminClient {
 }
 
 /** Replaces a wildcard address by the loopback address, because clients can't verify a certificate for a wildcard. */
-function loopbackOf(host: string): string {
+export function loopbackOf(host: string): string {
   if (host === '0.0.0.0') return '127.0.0.1';
   return host === '::' ? '::1' : host;
 }

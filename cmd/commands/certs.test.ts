@@ -1,12 +1,13 @@
 import { X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { appendFile, cp, mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { writeTestConfig, type TestConfig } from '../../tests/cluster/test_config.ts';
+import { loadIdentity } from '../certificates/identity.ts';
 import { loadClusterSecret } from '../certificates/cluster_secret.ts';
 import { parseFlags } from '../config/flags.ts';
 import { UsageError } from '../errors.ts';
-import { makeCertificates } from './certs.ts';
+import { certsCommand, makeCertificates } from './certs.ts';
 
 let config: TestConfig;
 beforeEach(async () => {
@@ -41,6 +42,14 @@ test('a node of the config that moves to a new host gets a certificate for it', 
   expect(await certs('-node', '4', '-host', '127.0.0.1')).toMatch(/^nothing to do: .*$/);
 });
 
+test('without [[db]], the certificate has the name of the database that development mode adds', async () => {
+  const development = await writeTestConfig({ nodes: 5, databases: 0 });
+  await makeCertificates(parseFlags(['-config', development.file], {}));
+  const certificate = new X509Certificate(await readFile(join(development.basePath, 'certs/127.0.0.1.pem')));
+  expect(certificate.subjectAltName).toContain('DNS:db-1.');
+  await development.remove();
+});
+
 test('a certificate that gets the name of another node keeps those that it has', async () => {
   await certs('-node', '5', '-host', 'new.test');
   await certs('-node', '6', '-host', 'new.test');
@@ -53,4 +62,61 @@ test('a certificate that gets the name of another node keeps those that it has',
 test('a host that can not stand in a certificate is refused', async () => {
   await expect(certs('-node', '5', '-host', 'new test')).rejects.toThrow(UsageError);
   await expect(certs('-node', '5')).rejects.toThrow('give its address with -host');
+});
+
+/** Runs `s3d certs bundle` and returns the directory with the files for the host. */
+async function bundle(host: string): Promise<string> {
+  const output = await certsCommand(['bundle', host, '-config', config.file], {});
+  const directory = join(config.basePath, 'bundles', host);
+  expect(output).toContain(`made ${directory}`);
+  return directory;
+}
+
+test('a bundle has what one host needs, and no key of another', async () => {
+  await certs('-node', '5', '-host', 'new.test');
+  for (let times = 0; times < 2; times++) {
+    const directory = await bundle('new.test');
+    const files = await readdir(directory, { recursive: true });
+    expect(files.toSorted()).toEqual([
+      ...['certs', 'certs/ca.pem', 'certs/new.test.key', 'certs/new.test.pem', 'cluster.secret'],
+    ]);
+    for (const secret of ['certs/new.test.key', 'cluster.secret'])
+      expect((await stat(join(directory, secret))).mode & 0o777).toBe(0o600);
+  }
+  await expect(bundle('nowhere.test')).rejects.toThrow('the hosts of');
+  await expect(certsCommand(['bundle'], {})).rejects.toThrow(UsageError);
+});
+
+test('the CA and all keys can be replaced while the cluster runs', async () => {
+  await certs();
+  const directory = join(config.basePath, 'certs');
+  const host = join(config.directory, 'host');
+  await cp(directory, host, { recursive: true });
+  const { clusterId } = await loadClusterSecret(join(config.basePath, 'cluster.secret'));
+  const files = {
+    certFile: join(host, '127.0.0.1.pem'),
+    keyFile: join(host, '127.0.0.1.key'),
+    caFile: join(host, 'ca.pem'),
+  };
+  const load = (): Promise<{ readonly key: string }> =>
+    loadIdentity(files, { nowMs: Date.now(), names: [`node-1.${clusterId}.s3d`] });
+  const before = await load();
+
+  // Each step is one of docs/OPERATIONS.md, "Replacing all keys".
+  await mkdir(join(directory, 'old'));
+  for (const name of await readdir(directory))
+    if (name !== 'old') await rename(join(directory, name), join(directory, 'old', name));
+  await certs();
+  const newCa = await readFile(join(directory, 'ca.pem'), 'utf8');
+  await appendFile(join(directory, 'ca.pem'), await readFile(join(directory, 'old/ca.pem')));
+  await cp(join(directory, 'ca.pem'), files.caFile);
+  expect(await load()).toMatchObject({ key: before.key });
+
+  await cp(join(await bundle('127.0.0.1'), 'certs'), host, { recursive: true });
+  expect((await load()).key).not.toBe(before.key);
+  await writeFile(files.caFile, newCa);
+  await load();
+  await cp(join(directory, 'old'), host, { recursive: true });
+  await writeFile(files.caFile, newCa);
+  await expect(load()).rejects.toThrow("isn't signed by the CA");
 });

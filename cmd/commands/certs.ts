@@ -1,16 +1,39 @@
+import { s3dCommand } from '../config/command_line.ts';
 import type { Config } from '../config/config.ts';
+import { withEmbeddedDatabase } from '../config/embedded_database.ts';
 import { loadConfig } from '../config/load.ts';
 import { isHost } from '../config/consistency.ts';
 import { UsageError } from '../errors.ts';
-import type { Flags } from '../config/flags.ts';
+import { parseFlags, type Flags } from '../config/flags.ts';
+import { bundleCertificates } from './certs_bundle.ts';
 import { certificateDirectory, makeIdentity } from '../certificates/cluster_identity.ts';
 
 export const certsUsage = `s3d certs [-config FILE] [-base-path DIR]
-  makes the CA, the certificates and the cluster secret that the config needs, where they are missing
+  makes the CA, the certificates and the cluster secret that the config needs, where they are missing, and renews
+  certificates that lack a name or end within 60 days
 s3d certs [-config FILE] [-base-path DIR] -node N -host ADDRESS
   also makes the certificate of a node that is to join, or to move to another host
+s3d certs bundle HOST [-config FILE] [-base-path DIR]
+  collects what one host needs, without the keys of other hosts, in DIR/bundles/HOST
+To use new certificates: copy them to the host, then kill -HUP PID.
 
 FILE is config/server.toml if it isn't given`;
+
+/**
+ * Runs `s3d certs ...`.
+ * @returns the output
+ */
+export async function certsCommand(
+  argv: readonly string[],
+  env: Readonly<Record<string, string | undefined>>,
+): Promise<string> {
+  const [verb, host, ...rest] = argv;
+  if (verb !== 'bundle') return makeCertificates(parseFlags(argv, env));
+  if (host === undefined || host.startsWith('-')) {
+    throw new UsageError(`certs bundle: the name or address of a host expected\n${certsUsage}`);
+  }
+  return bundleCertificates(host, parseFlags(rest, env));
+}
 
 /**
  * Runs `s3d certs`: creates the certificates and secrets that a config needs and that are missing. With `-node N -host
@@ -19,7 +42,10 @@ FILE is config/server.toml if it isn't given`;
  */
 export async function makeCertificates(flags: Flags): Promise<string> {
   const { node, host } = flags;
-  const config = await loadConfig(flags.configFile, node === -1 ? flags : { basePath: flags.basePath });
+  const config = withEmbeddedDatabase(
+    flags,
+    await loadConfig(flags.configFile, node === -1 ? flags : { basePath: flags.basePath }),
+  );
   const { written, foreign } = await makeIdentity(
     withNode(config, flags),
     node === -1 ? {} : { keepNamesOf: host },
@@ -32,7 +58,7 @@ export async function makeCertificates(flags: Flags): Promise<string> {
     ...written.map((file) => `made ${file}`),
     written.length === 0
       ? `nothing to do: ${directory} has what ${config.file} needs${isMoved ? `, and node ${node} at ${host}` : ''}`
-      : `copy ${directory} without ca.key, and ${config.cluster.secret_file}, to the same places on each host`,
+      : `copy to each host what this collects: ${s3dCommand('certs', 'bundle', 'HOST', '-config', config.file, ...(flags.basePath === undefined ? [] : ['-base-path', flags.basePath]))}`,
     ...(isMoved
       ? [
           `${config.file} has node ${node} at ${known.host}: to start it at ${host}, set its host to that in the config there`,

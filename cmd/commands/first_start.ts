@@ -1,10 +1,11 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { givenValue } from '../config/arguments.ts';
 import { configFlag, s3dCommand } from '../config/command_line.ts';
+import { hasFilesystemStore } from '../config/backend.ts';
 import type { Config } from '../config/config.ts';
 import { UsageError } from '../errors.ts';
 import type { Flags } from '../config/flags.ts';
+import type { Roles } from '../config/roles.ts';
 
 /** Returns whether the command line or the environment names a config file. */
 export function isConfigNamed(
@@ -27,7 +28,7 @@ export function requireConfig(
   const backend = flags.backend === 'distributed' ? ['-backend', 'distributed'] : [];
   // `s3d init -backend distributed` writes this file.
   const other = existsSync('cluster.toml')
-    ? `to use cluster.toml: ${s3dCommand('-backend', 'distributed', '-config', 'cluster.toml')}`
+    ? `to use cluster.toml: ${s3dCommand('-config', 'cluster.toml')}`
     : 'to use a config that you have: -config FILE';
   throw new UsageError(
     [
@@ -39,18 +40,27 @@ export function requireConfig(
 }
 
 /**
- * Checks that the filesystem backend isn't started by default with a config for the distributed backend. That would
- * open a second, empty store in the same folder. A store that an earlier version created in this way continues to work.
- * @throws UsageError if the backend wasn't selected, the config has shard nodes, and there is no filesystem store yet
+ * Checks that the backend uses all tables of the config. A new store is refused, because it would lack something that
+ * its operator asked for. A store that an earlier version made with this config continues to work.
+ * @returns a warning about tables that are ignored, for an existing store
+ * @throws UsageError for a new store
  */
-export function requireBackend(flags: Flags, config: Config): void {
-  if (flags.isBackendNamed || config.nodes.length === 0 || existsSync(join(config.base_path, 'state')))
-    return;
+export function requireUsedTables(config: Config, roles: Roles): string | undefined {
+  if (!roles.gateway) return undefined;
+  const { backend, file } = config;
+  const isFilesystem = backend === 'filesystem';
+  const candidates = isFilesystem ? (['nodes', 'db'] as const) : (['buckets'] as const);
+  const ignored = candidates.filter((key) => config[key].length > 0).map((key) => `[[${key}]]`);
+  if (ignored.length === 0) return undefined;
+  const problem = `${file} has ${ignored.join(' and ')}, which the ${backend} backend doesn't use`;
+  const isExisting = isFilesystem
+    ? hasFilesystemStore(config.base_path)
+    : [...roles.nodes, ...roles.dbs].some(({ path }) => existsSync(path));
+  if (isExisting) return `${problem}; it serves the store that exists already`;
+  const other = isFilesystem
+    ? `to start the distributed backend: ${s3dCommand('-backend', 'distributed', ...configFlag(file))}`
+    : 'only the filesystem backend serves a directory as a bucket';
   throw new UsageError(
-    [
-      `${config.file} has [[nodes]], which are for the distributed backend`,
-      `to start that: ${s3dCommand('-backend', 'distributed', ...configFlag(config.file))}`,
-      'to store objects as files on this machine instead: add -backend filesystem',
-    ].join('\n'),
+    [problem, other, `to use the ${backend} backend: remove them from the config`].join('\n'),
   );
 }

@@ -1,4 +1,4 @@
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
@@ -6,20 +6,15 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { runS3d } from '../../tests/cluster/run_s3d.ts';
 import { writeTestConfig, type TestConfig } from '../../tests/cluster/test_config.ts';
 
 const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));
 
 /** Runs `s3d` to its end. */
-async function s3d(...args: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }> {
-  return new Promise((resolve) => {
-    execFile(binary, args, { timeout: 60_000, killSignal: 'SIGKILL' }, (error, stdout, stderr) => {
-      resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr });
-    });
-  });
-}
+const s3d = (...args: readonly string[]) => runS3d(args);
 
-describe('a node with require_mark', { timeout: 120_000 }, () => {
+describe('a node with require_mark', { timeout: 400_000 }, () => {
   let config: TestConfig;
   let disk: string;
   beforeAll(async () => {

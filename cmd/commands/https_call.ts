@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import assert from 'node:assert/strict';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
@@ -35,7 +36,16 @@ export async function callAdmin(call: SignedCall): Promise<unknown> {
       method,
       service,
       region,
-      ...(text === '' ? {} : { body: text, headers: { 'content-type': 'application/json' } }),
+      ...(text === ''
+        ? {}
+        : {
+            body: text,
+            headers: {
+              'content-type': 'application/json',
+              // The library adds this header only for S3.
+              'x-amz-content-sha256': createHash('sha256').update(text).digest('hex'),
+            },
+          }),
     },
     { accessKeyId, secretAccessKey },
   );

@@ -1,9 +1,10 @@
-import { execFile, execFileSync } from 'node:child_process';
-import { mkdir, mkdtemp, readFile, readdir, rm, stat } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { mkdir, mkdtemp, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { runS3d } from '../../tests/cluster/run_s3d.ts';
 import { ServerProcess } from '../../tests/cluster/server_process.ts';
 import { freePortBlock } from '../../tests/cluster/test_config.ts';
 import { loadConfig } from '../config/load.ts';
@@ -19,7 +20,7 @@ function isInstalled(program: string): boolean {
   }
 }
 
-describe('a first start in an empty folder', { timeout: 90_000 }, () => {
+describe('a first start in an empty folder', { timeout: 400_000 }, () => {
   let parent: string;
   let folder: string;
   const servers: ServerProcess[] = [];
@@ -33,12 +34,7 @@ describe('a first start in an empty folder', { timeout: 90_000 }, () => {
     await rm(parent, { recursive: true });
   });
 
-  const s3d = (...args: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }> =>
-    new Promise((resolve) => {
-      execFile(binary, args, { cwd: folder, timeout: 20_000 }, (error, stdout, stderr) => {
-        resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr });
-      });
-    });
+  const s3d = (...args: readonly string[]) => runS3d(args, { cwd: folder });
 
   /** Runs the command that `s3d init` printed, as a shell does it. */
   const start = async (printed: string): Promise<ServerProcess> => {
@@ -95,41 +91,62 @@ describe('a first start in an empty folder', { timeout: 90_000 }, () => {
 
   test('init for the distributed backend makes a config for one process', async () => {
     const { stdout } = await s3d('init', '-backend', 'distributed', '-host', '0.0.0.0');
-    expect(stdout).toMatch(/^ {2}.*s3d'? -backend distributed -config /m);
+    expect(stdout).toMatch(/^ {2}.*s3d'? -config /m);
     const config = await loadConfig(join(folder, 'cluster.toml'));
-    expect(config).toMatchObject({ host: '0.0.0.0', base_path: join(folder, 'data') });
+    expect(config).toMatchObject({
+      backend: 'distributed',
+      host: '0.0.0.0',
+      base_path: join(folder, 'data'),
+    });
     expect([config.nodes.length, config.db.length]).toEqual([5, 1]);
   });
 
-  test('a config for the distributed backend does not start as an empty filesystem store', async () => {
+  test('a new store is refused if its backend ignores a part of the config', async () => {
     await s3d('init', '-backend', 'distributed');
-    const { code, stderr } = await s3d('-config', 'cluster.toml');
-    expect(code).toBe(78);
-    expect(stderr).toContain('has [[nodes]], which are for the distributed backend');
+    const file = join(folder, 'cluster.toml');
+    const text = await readFile(file, 'utf8');
+    await writeFile(file, text.replace('backend = "distributed"\n', ''));
+    const asFilesystem = await s3d('-config', 'cluster.toml', '-backend', 'filesystem');
+    expect(asFilesystem.code).toBe(78);
+    expect(asFilesystem.stderr).toContain(
+      "has [[nodes]] and [[db]], which the filesystem backend doesn't use",
+    );
+    await writeFile(file, `${text}\n[[buckets]]\nname = "downloads"\n`);
+    const withBucket = await s3d('-config', 'cluster.toml');
+    expect(withBucket.code).toBe(78);
+    expect(withBucket.stderr).toContain("has [[buckets]], which the distributed backend doesn't use");
     expect(await readdir(folder)).toEqual(['cluster.toml']);
   });
 
-  test.skipIf(!isInstalled('aws'))('the printed commands work as printed, also after a restart', async () => {
-    const { stdout } = await s3d('init', '-port', String(await freePortBlock()));
-    let lines: string[] = [];
-    for (const round of ['first start', 'restart']) {
-      const server = await start(stdout);
-      const printed = server.stdout.filter((line) => line.startsWith('  '));
-      // The secret is shown once, and not in the log of each later start.
-      if (round === 'restart') expect(printed).toEqual([]);
-      else lines = printed;
-      const env = {
-        ...process.env,
-        AWS_CONFIG_FILE: join(parent, 'none'),
-        AWS_EC2_METADATA_DISABLED: 'true',
-      };
-      // From another folder, as in a second terminal.
-      const output = execFileSync('sh', ['-e', '-c', lines.join('\n')], { cwd: '/', env, encoding: 'utf8' });
-      expect(output, round).toMatch(/hello\.txt\nhello\n$/);
-      expect(await server.kill('SIGTERM')).toEqual({ code: 0, signal: null });
-    }
-    expect((await readdir(folder)).sort()).toEqual(['config', 'data']);
-  });
+  test.skipIf(!isInstalled('aws'))(
+    'the printed commands work as printed, also after a restart (needs aws-cli)',
+    async () => {
+      const { stdout } = await s3d('init', '-port', String(await freePortBlock()));
+      const { auth } = await loadConfig(join(folder, 'config/server.toml'));
+      const secret = auth[0]?.secret_access_key ?? '';
+      expect(secret).toHaveLength(40);
+      for (const round of ['first start', 'restart']) {
+        const server = await start(stdout);
+        const lines = server.stdout.filter((line) => line.startsWith('  '));
+        // The output of a service is kept in a log, where a secret doesn't belong.
+        expect(server.stdout.join('\n')).not.toContain(secret);
+        const env = {
+          ...process.env,
+          AWS_CONFIG_FILE: join(parent, 'none'),
+          AWS_EC2_METADATA_DISABLED: 'true',
+        };
+        // From another folder, as in a second terminal.
+        const output = execFileSync('sh', ['-e', '-c', lines.join('\n')], {
+          cwd: '/',
+          env,
+          encoding: 'utf8',
+        });
+        expect(output, round).toMatch(/hello\.txt\nhello\n$/);
+        expect(await server.kill('SIGTERM')).toEqual({ code: 0, signal: null });
+      }
+      expect((await readdir(folder)).sort()).toEqual(['config', 'data']);
+    },
+  );
 
   test('s3d alone starts what init has made, and s3d admin finds it', async () => {
     await s3d('init', '-port', String(await freePortBlock()));

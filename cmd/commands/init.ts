@@ -57,10 +57,7 @@ export async function initCommand(argv: readonly string[]): Promise<string> {
     await unlink(file);
     throw error;
   }
-  const start = s3dCommandAnywhere(
-    ...(isDistributed ? ['-backend', 'distributed'] : []),
-    ...configFlag(file),
-  );
+  const start = s3dCommandAnywhere(...configFlag(file));
   return [
     `made ${file}`,
     'It holds the secret access key: keep it private. Start s3d with:',
@@ -76,6 +73,8 @@ function configText(flags: Flags): string {
   const basePath = resolve(flags.basePath ?? 'data');
   const top = `# The config of s3d on this host. s3d reads it when it starts.
 version = "1.0"
+# "filesystem": each object is a file. "distributed": objects are cut into shards for several disks or hosts.
+${line('backend', flags.backend ?? 'filesystem')}
 # Clients must sign their requests for this region.
 region = "us-east-1"
 
@@ -123,6 +122,10 @@ path = "shards/node-${id}/"
 [rs]
 data = 3
 parity = 2
+
+# Objects up to this size are stored in the metadata, which is quicker. The databases need disk space for them.
+[objects]
+inline = "4KiB"
 
 # The metadata database. Its key is used by s3d alone.
 ${keyTable('db')}

@@ -1,7 +1,8 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { parseAddress } from '../../base/address.ts';
+import { readTextFile } from '../../base/files/text_file.ts';
 import { parseCommand } from '../config/arguments.ts';
 import { loadClusterSecret } from '../certificates/cluster_secret.ts';
 import { CertificateError } from '../certificates/errors.ts';
@@ -67,7 +68,7 @@ export async function joinCommand(argv: readonly string[]): Promise<string> {
   }
   // Check the new config now, so that the user sees errors immediately.
   await loadConfig(values.config);
-  const start = s3dCommand('-backend', 'distributed', '-config', values.config, '-node', String(node));
+  const start = s3dCommand('-config', values.config, '-node', String(node));
   return `made ${values.config}; start the node, and it joins: ${start}`;
 }
 
@@ -87,7 +88,7 @@ async function fetchConfig(
       service: joinService,
       region: of.region,
       ...credential,
-      ca: await readFile(caFile, 'utf8'),
+      ca: await readTextFile(caFile),
     });
     return (answer as { readonly config: Fetched }).config;
   } catch (error) {

@@ -28,6 +28,8 @@ interface RepairStatus {
   readonly comparing?: readonly string[];
   readonly rebalance: {
     readonly active: boolean;
+    /** True while the number of objects to move isn't known yet. */
+    readonly counting?: boolean;
     readonly objects_left: number;
     readonly bytes_left: number;
     readonly eta_s: number;
@@ -108,6 +110,9 @@ function shortness(repair: RepairStatus, nodes: StatusAnswer['nodes']): string[]
 function moves({ rebalance, reasons, objects }: RepairStatus): string[] {
   if (!rebalance.active) return ['every object is where it belongs'];
   const waiting = rebalance.waiting === 0 ? '' : `, ${rebalance.waiting} wait for a node`;
+  if (rebalance.counting === true) {
+    return [`objects are moved: ${rebalance.objects_moved} done, the others are being counted`];
+  }
   const ending =
     rebalance.objects_left === 0 && rebalance.waiting === 0 ? '; waiting for uploads under way to end' : '';
   return [

@@ -1,23 +1,26 @@
+import { resolve } from 'node:path';
+import { formatAddress } from '../../base/address.ts';
 import type { Logger } from '../../base/logger.ts';
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { Ballast } from '../process/ballast.ts';
 import { collectYoungBuffers } from '../process/buffer_collection.ts';
-import { exportLine } from '../config/command_line.ts';
+import { configFlag, s3dCommandAnywhere } from '../config/command_line.ts';
 import type { Config } from '../config/config.ts';
 import { loadConfig } from '../config/load.ts';
 import type { ProcessContext } from '../process/context.ts';
+import { exposeGarbageCollector } from '../process/garbage_collector.ts';
+import { configWarnings } from '../process/config_warnings.ts';
 import { refuseExampleKeys } from '../process/credentials.ts';
-import { databaseUrl, startDatabases } from '../cluster/databases.ts';
-import { startDistributed } from '../cluster/distributed.ts';
 import { requireMarks } from '../cluster/required_marks.ts';
 import { withEmbeddedDatabase } from '../config/embedded_database.ts';
 import { exitCodes, UsageError } from '../errors.ts';
-import { requireBackend } from './first_start.ts';
-import { startFilesystem } from '../gateway/filesystem.ts';
+import { clientEnvironment } from './env.ts';
+import { requireUsedTables } from './first_start.ts';
 import type { Flags } from '../config/flags.ts';
-import { certificateDirectory, openIdentity } from '../certificates/cluster_identity.ts';
+import { expiryMetric, watchExpiry } from '../certificates/expiry.ts';
+import { openIdentity } from '../certificates/cluster_identity.ts';
+import { GatewayThreads } from '../process/gateway_threads.ts';
+import { releaseIdleMemory } from '../process/idle_memory.ts';
 import { Reloads } from '../process/reloads.ts';
 import { exitWithin, Shutdown } from '../process/shutdown.ts';
 import { openLogger } from '../process/logger.ts';
@@ -39,40 +42,55 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   const roles = chooseRoles(flags, config);
   refuseExampleKeys(config, roles);
   await requireMarks(roles.nodes);
-  if (roles.gateway && flags.backend === 'filesystem') requireBackend(flags, config);
-  const isNewStore = !existsSync(config.base_path);
-  const logger = openLogger(flags.logLevel);
+  const unused = requireUsedTables(config, roles);
+  const logger = openLogger(flags.logLevel, { isShared: config.gateways > 1 });
+  for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);
+  if (unused !== undefined) logger.warn({ backend: config.backend }, unused);
+  if (flags.oldVariables.length > 0) {
+    logger.info(
+      { variables: flags.oldVariables },
+      'these environment variables have an effect; other programs may use their names too, so prefer S3D_...',
+    );
+  }
   const shutdown = new Shutdown(logger);
   const ending = Promise.withResolvers<Error | NodeJS.Signals>();
   const reloads = new Reloads(logger);
   const stopSignals = watchSignals(ending.resolve, logger);
-  const stopCollecting = collectYoungBuffers();
+  const collectGarbage = exposeGarbageCollector();
+  const stopCollecting = collectYoungBuffers(collectGarbage);
+  const stopReleasing = releaseIdleMemory(collectGarbage);
   const ballast = new Ballast(dataDirectories(config, roles), logger);
   // A signal to reload must not end the process while it starts or stops.
   const stopReload = watchReload(reloads);
   try {
-    await ballast.drop();
-    const context: ProcessContext = {
-      flags,
-      config,
-      roles,
-      identity: await openIdentity(flags, config, {
-        make: roles.development || flags.backend === 'filesystem',
-      }),
-      logger,
-      shutdown,
-      clock: Date.now,
-      fatal: ending.resolve,
-      onReload: (name, reload) => reloads.add(name, reload),
-    };
-    const starting = start(context);
-    // The start may wait for other processes for minutes. A signal or the failure of a part ends this wait.
+    const starting = (async () => {
+      await ballast.drop();
+      const context: ProcessContext = {
+        flags,
+        config,
+        roles,
+        identity: await openIdentity(flags, config, {
+          make: roles.development || config.backend === 'filesystem',
+        }),
+        logger,
+        shutdown,
+        clock: Date.now,
+        fatal: ending.resolve,
+        onReload: (name, reload) => reloads.add(name, reload),
+        threads: GatewayThreads.of(config, roles),
+      };
+      const addresses = await start(context);
+      const stopWatching = watchExpiry(context.identity.used, context);
+      shutdown.add('certificate watch', async () => stopWatching());
+      return addresses;
+    })();
+    // The start may wait for other processes for minutes, or for a disk. A signal or the failure of a part ends this wait.
     const started = await Promise.race([starting, ending.promise.then(() => undefined)]);
     if (started === undefined) {
       starting.catch((error: unknown) => logger.debug({ err: error }, 'the start was aborted'));
     } else {
       started.lines.forEach(print);
-      if (roles.gateway) firstSteps(config, { roles, url: started.url, isNewStore }).forEach(print);
+      if (roles.gateway) firstSteps({ config, roles, flags }, started.url).forEach(print);
       print(`s3d ready ${started.url}`);
       ballast.keep();
     }
@@ -92,6 +110,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
     stopSignals();
     stopReload();
     stopCollecting();
+    stopReleasing();
     ballast.close();
     logger.flush();
     exitWithin(exitMs, (held) => {
@@ -107,49 +126,63 @@ function dataDirectories(config: Config, { nodes, dbs }: Roles): string[] {
   return [config.base_path, ...nodes.map(({ path }) => path), ...dbs.map(({ path }) => path)];
 }
 
+/**
+ * Starts the roles. Their modules are loaded here, because a process should have in its memory only what its roles need:
+ * a database replica, for example, nothing of the S3 API.
+ */
 async function start(context: ProcessContext): Promise<{ url: string; lines: readonly string[] }> {
-  const { roles, flags, config } = context;
-  if (!roles.gateway) {
-    const [database] = await startDatabases(context, createRegistry());
-    if (database === undefined) throw new Error('no database was chosen');
-    const url = databaseUrl(database);
-    return { url, lines: [`database ${url}, one of ${config.db.length}`] };
-  }
-  if (flags.backend === 'filesystem') {
-    return startFilesystem(context);
+  const { roles, config } = context;
+  if (roles.gateway && config.backend === 'filesystem') {
+    return import('../gateway/filesystem.ts').then(({ startFilesystem }) => startFilesystem(context));
   }
   const registry = createRegistry();
-  const databases = await startDatabases(context, registry);
-  return startDistributed(context, databases, registry);
+  if (!roles.gateway) expiryMetric(registry, context.identity.used);
+  const databases = await import('../cluster/databases.ts').then(({ startDatabases }) =>
+    startDatabases(context, registry),
+  );
+  if (roles.gateway) {
+    return import('../cluster/distributed.ts').then(({ startDistributed }) =>
+      startDistributed(context, databases, registry),
+    );
+  }
+  const [database] = databases;
+  if (database === undefined) throw new Error('no database was chosen');
+  const url = `https://${formatAddress(database)}`;
+  return { url, lines: [`database ${url}, one of ${config.db.length}`] };
 }
 
 /**
  * Returns the commands for the first steps with aws-cli. They work as printed, even if paths or access keys contain
- * special characters. Because they contain the secret access key, later starts print them only to a terminal, not into
- * the log of a service.
+ * special characters. Only the public example pair is printed. An operator's own secret would otherwise stay in the log
+ * of a service, so a command reads it from the config.
  */
 function firstSteps(
-  config: Config,
-  start: { readonly roles: Roles; readonly url: string; readonly isNewStore: boolean },
+  { config, roles, flags }: Pick<ProcessContext, 'config' | 'roles' | 'flags'>,
+  url: string,
 ): string[] {
-  const { roles, url, isNewStore } = start;
   const [auth] = config.auth;
   const isOneProcess = roles.development || roles.nodes.length === 0;
   if (auth === undefined || !isOneProcess || !isLoopback(config.host)) return [];
   const isPublic = isExampleKey({ accessKeyId: auth.access_key_id, secretAccessKey: auth.secret_access_key });
-  if (!isNewStore && !isPublic && !process.stdout.isTTY) return [];
-  const variables = [
-    { AWS_ACCESS_KEY_ID: auth.access_key_id, AWS_SECRET_ACCESS_KEY: auth.secret_access_key },
-    { AWS_DEFAULT_REGION: config.region, AWS_ENDPOINT_URL: url },
-    ...(config.tls ? [{ AWS_CA_BUNDLE: join(certificateDirectory(config), 'ca.pem') }] : []),
-  ];
+  const lines = isPublic
+    ? clientEnvironment(config, url)
+    : [`eval "$(${s3dCommandAnywhere('env', ...configFlag(config.file), ...overrides(flags))})"`];
   return [
     'try it:',
-    ...variables.map((group) => `  ${exportLine(group)}`),
+    ...lines.map((line) => `  ${line}`),
     '  aws s3 mb s3://first',
     '  echo hello | aws s3 cp - s3://first/hello.txt',
     '  aws s3 ls s3://first',
     '  aws s3 cp s3://first/hello.txt -',
+  ];
+}
+
+/** Returns the flags that replace an address or path of the config. */
+function overrides({ host, port, basePath }: Flags): string[] {
+  return [
+    ...(host === undefined ? [] : ['-host', host]),
+    ...(port === undefined ? [] : ['-port', String(port)]),
+    ...(basePath === undefined ? [] : ['-base-path', resolve(basePath)]),
   ];
 }
 

@@ -1,4 +1,5 @@
 import { given } from '../../base/given.ts';
+import { repeatedName } from '../../base/repeated_name.ts';
 import { UsageError } from '../errors.ts';
 import type { AdminClient } from './admin_client.ts';
 
@@ -104,12 +105,18 @@ function newUser(asked: Asked): object {
   };
 }
 
-function policyOf(text: string | undefined): unknown {
+function policyOf(text = ''): unknown {
+  let policy: unknown;
   try {
-    return JSON.parse(text ?? '') as unknown;
+    policy = JSON.parse(text);
   } catch {
     throw new UsageError(`admin: -policy expects JSON, such as [{"bucket":"*","actions":["s3:*"]}]`);
   }
+  const repeated = repeatedName(text);
+  if (repeated !== undefined) {
+    throw new UsageError(`admin: -policy has the field '${repeated}' twice in one object`);
+  }
+  return policy;
 }
 
 function printUser(user: ListedUser, print: (line: string) => void): void {

@@ -1,5 +1,6 @@
 import { parseArgs, type ParseArgsOptionsConfig } from 'node:util';
 import { UsageError } from '../errors.ts';
+import { readEnvironment } from './environment.ts';
 
 /** Replaces flags like `-config` by `--config`, which mean the same. A value like `-1` stays. */
 export function withLongFlags(argv: readonly string[]): string[] {
@@ -11,7 +12,10 @@ export function isHelpFlag(arg: string): boolean {
   return ['-h', '-help', '--help'].includes(arg);
 }
 
-/** Returns a flag's value from the command line, or else from its environment variable. Undefined if neither is set. */
+/**
+ * Returns a flag's value from the command line, or else from its environment variable, whose name is given without
+ * `S3D_`. Undefined if neither is set.
+ */
 export function givenValue(
   argv: readonly string[],
   of: { readonly flag: string; readonly variable: string },
@@ -20,7 +24,7 @@ export function givenValue(
   const names = [`-${of.flag}`, `--${of.flag}`];
   const at = argv.findLastIndex((arg) => names.includes(arg.split('=')[0] ?? ''));
   const arg = argv[at];
-  if (arg === undefined) return env[of.variable] === '' ? undefined : env[of.variable];
+  if (arg === undefined) return readEnvironment(env, of.variable)?.value;
   return arg.includes('=') ? arg.slice(arg.indexOf('=') + 1) : (argv[at + 1] ?? '');
 }
 

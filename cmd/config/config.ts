@@ -1,7 +1,10 @@
+import type { BackendType } from './backend.ts';
 import type { ConfigFile } from './schema.ts';
 
 /** Checked configuration. All paths are absolute. */
 export interface Config extends ConfigFile {
+  /** Backend that flags and config select. */
+  readonly backend: BackendType;
   /** Databases with their Raft port. Its default is the REST port + 1000. */
   readonly db: (ConfigFile['db'][number] & { readonly raft_port: number })[];
   /** Path of the config file, for messages. */
@@ -12,4 +15,6 @@ export interface Config extends ConfigFile {
    * Number that was added to the databases' ports in the file because of `-port`. Always 0 outside development mode.
    */
   readonly port_shift: number;
+  /** Whether the file has no `[[db]]`, and development mode added one. */
+  readonly embeds_database?: boolean;
 }

@@ -36,6 +36,9 @@ export function checkConsistency(config: Config): void {
       report('path', `'${path}' is used by two roles on one host; each needs a directory of its own`);
   });
 
+  if (config.gateways > 1 && config.backend === 'filesystem')
+    report('gateways', `the filesystem backend has only one; leave it out`);
+
   const ports = [
     ...config.nodes.map((node) => ({ key: `nodes id ${node.id}`, at: formatAddress(node) })),
     ...config.db.map((db) => ({ key: `db id ${db.id}`, at: formatAddress(db) })),

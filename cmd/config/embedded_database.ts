@@ -9,7 +9,7 @@ import type { Flags } from './flags.ts';
  * gateway's. In other modes the config isn't changed, and `chooseRoles` refuses it if it can't work.
  */
 export function withEmbeddedDatabase(flags: Flags, config: Config): Config {
-  const development = flags.backend === 'distributed' && flags.node === -1 && !flags.dbOnly;
+  const development = config.backend === 'distributed' && flags.node === -1 && !flags.dbOnly;
   if (!development || config.db.length > 0) return config;
   const [auth] = config.auth;
   const database = {
@@ -22,5 +22,5 @@ export function withEmbeddedDatabase(flags: Flags, config: Config): Config {
     access_key_id: auth?.access_key_id ?? 'predastore',
     secret_access_key: auth?.secret_access_key ?? 'predastore',
   };
-  return { ...config, db: [movePorts(database, config.port_shift)] };
+  return { ...config, db: [movePorts(database, config.port_shift)], embeds_database: true };
 }

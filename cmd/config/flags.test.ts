@@ -19,6 +19,23 @@ describe('parseFlags', () => {
     expect(parseFlags([], { DB_ONLY: 'true' }).dbOnly).toBe(true);
   });
 
+  test('S3D_NAME beats the old NAME, which other programs may set for themselves', () => {
+    const others = { HOST: 'build-7', PORT: '3000', NODE: '2' };
+    expect(parseFlags([], { ...others, S3D_HOST: '::1', S3D_PORT: '8543', S3D_NODE: '-1' })).toMatchObject({
+      host: '::1',
+      port: 8543,
+      node: -1,
+      oldVariables: [],
+    });
+    expect(parseFlags([], { ...others, S3D_HOST: '' })).toMatchObject({
+      host: 'build-7',
+      port: 3000,
+      node: 2,
+      oldVariables: ['NODE', 'HOST', 'PORT'],
+    });
+    expect(parseFlags(['-host', '::1'], { HOST: 'build-7' }).oldVariables).toEqual([]);
+  });
+
   test("npm's NODE, a path, is not a shard node id", () => {
     expect(parseFlags([], { NODE: '/usr/bin/node' }).node).toBe(-1);
   });
@@ -29,6 +46,7 @@ describe('parseFlags', () => {
     [['-node', 'x'], {}, "-node: 'x' is not a whole number from -1 to 65535"],
     [[], { PORT: 'https' }, "PORT: 'https' is not a whole number from 1 to 64535"],
     [['-backend', 'memory'], {}, "-backend: 'memory' is not one of filesystem, distributed"],
+    [[], { S3D_PORT: 'https' }, "S3D_PORT: 'https' is not a whole number from 1 to 64535"],
     [[], { DB_ONLY: 'yes' }, "DB_ONLY: 'yes' is neither true nor false"],
     [['serve'], {}, "Unexpected argument 'serve'; 's3d help' lists the flags"],
   ])('%j with %j is refused: %s', (argv, env, message) => {

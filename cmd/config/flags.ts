@@ -1,6 +1,8 @@
 import { parseArgs } from 'node:util';
 import { argumentsRefusal, withLongFlags } from './arguments.ts';
 import { UsageError } from '../errors.ts';
+import type { BackendType } from './backend.ts';
+import { readEnvironment } from './environment.ts';
 
 /**
  * Values of the command line and the environment. A value is undefined if neither sets it; then the config file
@@ -8,9 +10,8 @@ import { UsageError } from '../errors.ts';
  */
 export interface Flags {
   readonly configFile: string;
-  readonly backend: 'filesystem' | 'distributed';
-  /** Whether the command line or the environment selects the backend. */
-  readonly isBackendNamed: boolean;
+  /** Undefined if the config decides. */
+  readonly backend: BackendType | undefined;
   /** ID of the shard node to run. -1: development mode, in which one process runs all of them. */
   readonly node: number;
   readonly dbOnly: boolean;
@@ -23,17 +24,24 @@ export interface Flags {
   readonly tlsKey: string | undefined;
   readonly tlsCa: string | undefined;
   readonly logLevel: LogLevel;
+  /** Environment variables that have an effect under their old names, without `S3D_`. */
+  readonly oldVariables: readonly string[];
 }
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 /**
- * Flags, their environment variables, and their descriptions for `s3d help`. They share one table so that none can be
- * forgotten.
+ * Flags, their environment variables without `S3D_`, and their descriptions for `s3d help`. They share one table so that
+ * none can be forgotten.
  */
 export const flagTable = [
   { flag: 'config', env: 'CONFIG', value: 'FILE', help: 'config file (default config/server.toml)' },
-  { flag: 'backend', env: 'BACKEND', value: 'TYPE', help: 'filesystem (default) or distributed' },
+  {
+    flag: 'backend',
+    env: 'BACKEND',
+    value: 'TYPE',
+    help: 'filesystem or distributed; by default the config decides',
+  },
   {
     flag: 'node',
     env: 'NODE',
@@ -76,17 +84,12 @@ export function parseFlags(
     const value = given[flag];
     if (value !== undefined) return { name: `-${flag}`, value: String(value) };
     const row = flagTable.find((entry) => entry.flag === flag);
-    const fromEnv = row === undefined ? undefined : env[row.env];
-    if (row === undefined || fromEnv === undefined || fromEnv === '') return undefined;
-    // npm sets NODE=/path/to/node for the scripts that it runs. That is not a shard node.
-    if (row.env === 'NODE' && fromEnv.startsWith('/')) return undefined;
-    return { name: row.env, value: fromEnv };
+    return row === undefined ? undefined : readEnvironment(env, row.env);
   };
   const port = read('port');
   return {
     configFile: read('config')?.value ?? 'config/server.toml',
-    backend: oneOf(read('backend'), ['filesystem', 'distributed'], 'filesystem'),
-    isBackendNamed: read('backend') !== undefined,
+    backend: oneOf(read('backend'), ['filesystem', 'distributed']),
     node: integer(read('node'), { least: -1, most: 65_535 }) ?? -1,
     dbOnly: boolean(read('db')),
     dbNode: integer(read('db-node'), { least: -1, most: 65_535 }) ?? -1,
@@ -96,7 +99,8 @@ export function parseFlags(
     tlsCert: read('tls-cert')?.value,
     tlsKey: read('tls-key')?.value,
     tlsCa: read('tls-ca')?.value,
-    logLevel: oneOf(read('log-level'), ['debug', 'info', 'warn', 'error'], 'info'),
+    logLevel: oneOf(read('log-level'), ['debug', 'info', 'warn', 'error']) ?? 'info',
+    oldVariables: flagTable.filter((row) => read(row.flag)?.name === row.env).map((row) => row.env),
   };
 }
 
@@ -132,8 +136,8 @@ function parseArgv(argv: readonly string[]): Partial<Record<string, string | boo
   }
 }
 
-function oneOf<T extends string>(source: Source | undefined, values: readonly T[], fallback: T): T {
-  if (source === undefined) return fallback;
+function oneOf<T extends string>(source: Source | undefined, values: readonly T[]): T | undefined {
+  if (source === undefined) return undefined;
   const found = values.find((value) => value === source.value);
   if (found === undefined)
     throw new UsageError(`${source.name}: '${source.value}' is not one of ${values.join(', ')}`);

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -76,10 +76,57 @@ describe('loadConfig', () => {
     expect(await ports(node(0), '-port', '80')).toEqual([80, 62809, 63809]);
   });
 
+  test('a file in another encoding is refused with its line, a byte-order mark is not', async () => {
+    const text = 'version = "1.0"\nbase_path = "Zürich"\n';
+    const refused = async (bytes: Buffer): Promise<string> => {
+      await writeFile(join(directory, 'c.toml'), bytes);
+      const outcome = await loadConfig(join(directory, 'c.toml')).catch((error: unknown) => error as Error);
+      return 'message' in outcome ? outcome.message.replace(`${directory}/`, '') : outcome.base_path;
+    };
+    const advice = 'not UTF-8; save the file as UTF-8';
+    expect(await refused(Buffer.from(text, 'latin1'))).toBe(`c.toml:2: ${advice}`);
+    expect(await refused(Buffer.from(`\uFEFF${text}`, 'utf16le'))).toBe(`c.toml:1: ${advice}`);
+    expect(await refused(Buffer.from('version = "1.0"\n', 'utf16le'))).toBe(`c.toml:1: ${advice}`);
+    expect(await refused(Buffer.from(`\uFEFF${text}`))).toMatch(/\/Zürich$/);
+  });
+
+  test('a path for a shell is refused, unless there is a directory with this very name', async () => {
+    const advice = "has a '~' or a variable, which only shells expand; write the whole path";
+    const top = `version = "1.0"\nbase_path = "${directory}"\n`;
+    expect(await refusal('version = "1.0"\nbase_path = "~/data"')).toBe(
+      `c.toml: base_path: '~/data' ${advice}`,
+    );
+    const bucket = (path: string): string => `[[buckets]]\nname = "photos"\npathname = "${path}"\n`;
+    for (const path of ['~', '~ann/x', '$HOME/x', '/srv/${NAME}/x', '%USERPROFILE%/x']) {
+      expect(await refusal(top + bucket(path))).toBe(`c.toml: buckets[0].pathname: '${path}' ${advice}`);
+    }
+    const file = join(directory, 'c.toml');
+    await expect(loadConfig(file, { basePath: '~/data' })).rejects.toThrow(`-base-path: '~/data' ${advice}`);
+    for (const path of ['a~b', '/srv/100%', 'cash$']) {
+      expect(await refusal(top + bucket(path))).toBe('accepted');
+    }
+    await mkdir(join(directory, '~'));
+    expect((await load(top + bucket('~/x'))).buckets[0]?.pathname).toBe(join(directory, '~/x'));
+  });
+
+  test('a domain is a name alone', async () => {
+    const advice = 'expected a name such as "s3.example.com", without scheme, port or star';
+    for (const wrong of ['https://s3.test', 's3.test:8443', '*.s3.test', '.s3.test', 's3.test/']) {
+      expect(await refusal(`version = "1.0"\ndomain = "${wrong}"`)).toBe(`c.toml: domain: ${advice}`);
+      const website = `version = "1.0"\nwebsite.domain = "${wrong}"`;
+      expect(await refusal(website)).toBe(`c.toml: website.domain: ${advice}`);
+    }
+    for (const right of ['', 'localhost', 'S3.example.com', 'my_store.internal']) {
+      expect((await load(`version = "1.0"\ndomain = "${right}"`)).domain).toBe(right);
+    }
+  });
+
   test('units become bytes and milliseconds', async () => {
     const config = await load('version = "1.0"\n[repair]\nrate = "1.5MiB/s"\n[gc]\ndelay = "90s"\n');
     expect(config.repair.rate).toBe(1_572_864);
     expect(config.gc.delay).toBe(90_000);
+    const none = await load('version = "1.0"\n[objects]\ninline = 0\n[gc]\nkeep_for_backup = 0\n');
+    expect([none.objects.inline, none.gc.keep_for_backup]).toEqual([0, { bytes: 0 }]);
   });
 
   test.each([
@@ -89,10 +136,13 @@ describe('loadConfig', () => {
       'version = "1.0"\n[[auth]]\nacces_key_id = "k"',
       "auth[0].acces_key_id: unknown key; did you mean 'access_key_id'?",
     ],
-    ['version = "1.0"\nzzz = 1', 'zzz: unknown key; the keys here are version, region'],
+    ['version = "1.0"\nzzz = 1', 'zzz: unknown key; the keys here are version, backend, region'],
     ['version = "2.0"', 'version: invalid input: expected "1.0"'],
     ['version = "1.0"\nport = "8443"', 'port: invalid input: expected number, received string'],
     ['version = "1.0"\n[gc]\ndelay = "soon"', 'gc.delay: expected a duration such as "1h" or "30s"'],
+    ['version = "1.0"\n[gc]\ndelay = 90', 'gc.delay: expected a duration such as "1h" or "30s"'],
+    ['version = "1.0"\n[objects]\ninline = 4096', 'objects.inline: expected a size such as "4KiB" or "0"'],
+    ['version = "1.0"\n[objects]\ninline = "1000KiB"', 'objects.inline: expected at most "64KiB"'],
     ['version = "1.0"\nport = ', 'c.toml:2:8: not valid TOML'],
     [`version = "1.0"\n${node(1)}${node(2)}`, 'rs: data + parity is 5, but there are 2 [[nodes]]'],
     [`version = "1.0"\n[rs]\ndata=1\nparity=1\n${node(1)}${node(1)}`, 'nodes: id 1 is given twice'],

@@ -1,19 +1,21 @@
-import { readFile } from 'node:fs/promises';
 import { isAbsolute, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import type { z } from 'zod';
+import { nearest } from '../../base/nearest.ts';
 import { UsageError } from '../errors.ts';
-import type { Flags } from './flags.ts';
+import { chooseBackend, type BackendType } from './backend.ts';
 import { checkConsistency } from './consistency.ts';
 import type { Config } from './config.ts';
-import { configSchema } from './schema.ts';
+import { readConfigText } from './config_text.ts';
+import { configSchema, type ConfigFile } from './schema.ts';
+import { unexpandedPath } from './unexpanded_paths.ts';
 
 /** Settings that flags can override. */
 export interface Overrides {
   readonly host?: string | undefined;
   readonly port?: number | undefined;
   readonly basePath?: string | undefined;
-  readonly backend?: Flags['backend'];
+  readonly backend?: BackendType | undefined;
   readonly node?: number;
   readonly dbOnly?: boolean;
   readonly dbNode?: number;
@@ -25,21 +27,31 @@ export interface Overrides {
  * @throws UsageError with one line per problem: file, key, what is wrong and what is allowed
  */
 export async function loadConfig(file: string, overrides: Overrides = {}): Promise<Config> {
-  const raw = parseToml(file, await readText(file));
+  const raw = parseToml(file, await readConfigText(file));
   const result = configSchema.safeParse(raw);
   if (!result.success) throw new UsageError(describeIssues(file, result.error.issues));
-  const basePath = resolve(overrides.basePath ?? result.data.base_path);
-  const below = (path: string): string => (isAbsolute(path) ? path : resolve(basePath, path));
   const data = result.data;
-  const shift = portShift(data.port, overrides);
+  const basePath = resolve(overrides.basePath ?? data.base_path);
+  const below = (path: string): string => (isAbsolute(path) ? path : resolve(basePath, path));
+  checkPaths(file, { data, basePath, basePathFlag: overrides.basePath });
+  const backend = chooseBackend({
+    file,
+    settings: data,
+    basePath,
+    backend: overrides.backend,
+    node: overrides.node ?? -1,
+  });
+  const shift = portShift(data.port, { ...overrides, backend });
   const config: Config = {
     ...data,
     file,
+    backend,
     host: overrides.host ?? data.host,
     port: overrides.port ?? data.port,
     base_path: basePath,
     port_shift: shift,
     admin: {
+      ...data.admin,
       metrics_token_file: data.admin.metrics_token_file === '' ? '' : below(data.admin.metrics_token_file),
     },
     cluster: { secret_file: below(data.cluster.secret_file) },
@@ -86,13 +98,27 @@ export function movePorts<T extends { readonly port: number; readonly raft_port:
   return { ...db, port: move(db.port), raft_port: move(db.raft_port) };
 }
 
-async function readText(file: string): Promise<string> {
-  try {
-    return await readFile(file, 'utf8');
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code ?? String(error);
-    throw new UsageError(`${file}: the config file can't be read (${code}); give one with -config FILE`);
-  }
+/** @throws UsageError for paths that only a shell would understand */
+function checkPaths(
+  file: string,
+  of: { readonly data: ConfigFile; readonly basePath: string; readonly basePathFlag: string | undefined },
+): void {
+  const { data, basePath, basePathFlag } = of;
+  const paths: readonly (readonly [string, string])[] = [
+    ['admin.metrics_token_file', data.admin.metrics_token_file],
+    ['cluster.secret_file', data.cluster.secret_file],
+    ['encryption.key_file', data.encryption.key_file],
+    ...data.db.map(({ path }, i) => [`db[${i}].path`, path] as const),
+    ...data.nodes.map(({ path }, i) => [`nodes[${i}].path`, path] as const),
+    ...data.buckets.map(({ pathname = '' }, i) => [`buckets[${i}].pathname`, pathname] as const),
+  ];
+  const problems = paths.map(([key, path]) => [`${file}: ${key}`, unexpandedPath(path, basePath)] as const);
+  const baseKey = basePathFlag === undefined ? `${file}: base_path` : '-base-path';
+  const base = unexpandedPath(basePathFlag ?? data.base_path, '.');
+  const lines = [[baseKey, base] as const, ...problems].flatMap(([key, problem]) =>
+    problem === undefined ? [] : [`${key}: ${problem}`],
+  );
+  if (lines.length > 0) throw new UsageError(lines.join('\n'));
 }
 
 function parseToml(file: string, text: string): unknown {
@@ -151,27 +177,4 @@ function unwrap(node: unknown): unknown {
     if (def?.innerType === undefined) return current;
     current = def.innerType;
   }
-}
-
-function nearest(key: string, candidates: readonly string[]): string | undefined {
-  const scored = candidates.map((candidate) => ({ candidate, distance: editDistance(key, candidate) }));
-  scored.sort((a, b) => a.distance - b.distance);
-  const best = scored[0];
-  return best !== undefined && best.distance <= Math.max(2, Math.floor(key.length / 3))
-    ? best.candidate
-    : undefined;
-}
-
-/** Returns the Levenshtein distance of two short keys. */
-function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, j) => j);
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const substitution = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min((row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1, substitution));
-    }
-    row = next;
-  }
-  return row[b.length] ?? 0;
 }

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Config } from './config.ts';
 import { loadConfig } from './load.ts';
 import { parseFlags } from './flags.ts';
-import { chooseRoles, type Roles } from './roles.ts';
+import { adminUsesTls, chooseRoles, type Roles } from './roles.ts';
 
 const cluster = await loadConfig('cluster.toml');
 const dev = await loadConfig('config/dev.toml');
@@ -20,8 +20,10 @@ const spread: Config = {
 
 describe('chooseRoles', () => {
   test('the filesystem backend is a gateway and nothing else', () => {
-    expect(roles('', dev)).toEqual({ gateway: true, nodes: [], dbs: [], development: false });
-    expect(() => roles('-node 1', dev)).toThrow('-node: the filesystem backend has no shard nodes');
+    const filesystem: Config = { ...dev, backend: 'filesystem' };
+    expect(roles('', filesystem)).toEqual({ gateway: true, nodes: [], dbs: [], development: false });
+    expect(() => roles('-node 1', filesystem)).toThrow('-node: the filesystem backend has no shard nodes');
+    expect(() => roles('-db-node 1', filesystem)).toThrow('-db-node: the filesystem backend has no database');
   });
 
   test('development mode runs every node and database of the config', () => {
@@ -69,4 +71,11 @@ describe('chooseRoles', () => {
     );
     expect(() => roles('-db -db-node 9', cluster)).toThrow('no [[db]] with id 9; it has 1, 2, 3');
   });
+});
+
+test('without TLS, the admin listener is plain on loopback addresses only', () => {
+  const secure = (host: string, tls: boolean): boolean => adminUsesTls({ ...dev, host, tls });
+  expect(['127.0.0.1', '::1', 'localhost'].map((host) => secure(host, false))).toEqual([false, false, false]);
+  expect(['0.0.0.0', '::', '10.0.0.1', 'gateway'].filter((host) => !secure(host, false))).toEqual([]);
+  expect(secure('127.0.0.1', true)).toBe(true);
 });

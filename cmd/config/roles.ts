@@ -13,6 +13,8 @@ export interface Roles {
   readonly dbs: readonly DbConfig[];
   /** Whether this process runs all nodes of the config. */
   readonly development: boolean;
+  /** Host whose certificate this process uses as a gateway. Default: see `hostOf`. */
+  readonly certificateHost?: string;
 }
 
 /** Returns whether an address of the config belongs to this machine. Tests replace this function. */
@@ -27,9 +29,13 @@ export function chooseRoles(flags: Flags, config: Config, isLocal: IsLocal = isL
   if (flags.dbOnly) {
     return { gateway: false, nodes: [], dbs: [chooseDb(flags, config, dbs, isLocal)], development: false };
   }
-  if (flags.backend === 'filesystem') {
+  if (config.backend === 'filesystem') {
     if (flags.node !== -1)
       throw new UsageError('-node: the filesystem backend has no shard nodes; add -backend distributed');
+    if (flags.dbNode !== -1)
+      throw new UsageError(
+        '-db-node: the filesystem backend has no database; to run only a database, add -db',
+      );
     return { gateway: true, nodes: [], dbs: [], development: false };
   }
   return flags.node === -1 ? developmentRoles(flags, config, dbs, isLocal) : nodeRoles(flags, config, dbs);
@@ -118,10 +124,19 @@ export function isLoopback(host: string): boolean {
 }
 
 /**
+ * Returns whether the admin listener uses TLS. Its clients send an administrator's secret as a Basic password, so
+ * `tls = false` makes it plain only where nobody else can listen: on a loopback address.
+ */
+export function adminUsesTls({ tls, host }: Pick<Config, 'tls' | 'host'>): boolean {
+  return tls || !isLoopback(host);
+}
+
+/**
  * Returns the host whose certificate and CA this process uses as a gateway: that of its only shard node, or else `host`
  * of the config.
  */
 export function hostOf(roles: Roles, config: Config): string {
+  if (roles.certificateHost !== undefined) return roles.certificateHost;
   const [only, ...others] = roles.nodes;
   return only !== undefined && others.length === 0 ? only.host : config.host;
 }

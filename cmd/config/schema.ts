@@ -11,27 +11,48 @@ const name = z.string().min(1);
 /** ID of a shard node, which is part of the DNS name in its certificate. */
 const nodeId = z.int().min(0).max(65_535);
 
-const size = z
-  .string()
-  .regex(/^\d+(\.\d+)?\s*(B|KB|MB|GB|KiB|MiB|GiB)\/s$/, 'expected a rate such as "50MiB/s"')
-  .transform((rate) => parseBytes(rate.slice(0, -'/s'.length)) ?? Number.NaN);
+/**
+ * Text with a unit. Numbers are read as text, so that `0` needs no quotes, and the message about a missing unit says what
+ * is expected.
+ */
+const textWithUnit = (pattern: RegExp, message: string) =>
+  z.preprocess(
+    (value) => (typeof value === 'number' ? String(value) : value),
+    z.string().regex(pattern, message),
+  );
+
+const size = textWithUnit(
+  /^\d+(\.\d+)?\s*(B|KB|MB|GB|KiB|MiB|GiB)\/s$/,
+  'expected a rate such as "50MiB/s"',
+).transform((rate) => parseBytes(rate.slice(0, -'/s'.length)) ?? Number.NaN);
+
+/** Size of small content. */
+const smallSize = textWithUnit(/^(0|\d+(\.\d+)?\s*(B|KB|KiB))$/, 'expected a size such as "4KiB" or "0"')
+  .transform((text) => parseBytes(text) ?? Number.NaN)
+  .refine((bytes) => bytes <= 65_536, 'expected at most "64KiB"');
 
 /** Amount of disk space: a share of all nodes' disks, or a number of bytes. */
-const space = z
+const space = textWithUnit(
+  /^(0|\d+(\.\d+)?\s*(%|MB|GB|TB|MiB|GiB|TiB))$/,
+  'expected a share or size such as "10%", "500GiB" or "0"',
+).transform((text) => {
+  const isShare = text.endsWith('%');
+  return isShare ? { share: Number(text.slice(0, -1)) / 100 } : { bytes: parseBytes(text) ?? Number.NaN };
+});
+
+const duration = textWithUnit(
+  /^\d+(\.\d+)?(ms|s|m|h|d)$/,
+  'expected a duration such as "1h" or "30s"',
+).transform(parseDuration);
+
+/** Domain that buckets are served below, or empty. It is compared with the names in Host headers, without their ports. */
+const domain = z
   .string()
   .regex(
-    /^(0|\d+(\.\d+)?\s*(%|MB|GB|TB|MiB|GiB|TiB))$/,
-    'expected a share or size such as "10%", "500GiB" or "0"',
+    /^(?:[^\s/:@*.]+(?:\.[^\s/:@*.]+)*)?$/,
+    'expected a name such as "s3.example.com", without scheme, port or star',
   )
-  .transform((text) => {
-    const isShare = text.endsWith('%');
-    return isShare ? { share: Number(text.slice(0, -1)) / 100 } : { bytes: parseBytes(text) ?? Number.NaN };
-  });
-
-const duration = z
-  .string()
-  .regex(/^\d+(\.\d+)?(ms|s|m|h|d)$/, 'expected a duration such as "1h" or "30s"')
-  .transform(parseDuration);
+  .default('');
 
 const destinationName = z
   .string()
@@ -58,11 +79,17 @@ const grant = z.strictObject({ bucket: name, actions: z.array(name).min(1) });
 
 export const configSchema = z.strictObject({
   version: z.literal('1.0'),
+  /** If it is absent, `backend.ts` decides. */
+  backend: z.enum(['filesystem', 'distributed']).optional(),
   region: name.default('us-east-1'),
   host: name.default('127.0.0.1'),
   port: port.max(64_535).default(8443),
+  /** Number of threads that serve S3. */
+  gateways: z.int().min(1).max(64).default(1),
   tls: z.boolean().default(true),
-  domain: z.string().default(''),
+  /** Where the older signature version is accepted besides version 4. */
+  signature_v2: z.enum(['off', 'presigned']).default('presigned'),
+  domain,
   logging: z
     .strictObject({
       interval: duration
@@ -70,7 +97,7 @@ export const configSchema = z.strictObject({
         .default(300_000),
     })
     .prefault({}),
-  website: z.strictObject({ domain: z.string().default('') }).prefault({}),
+  website: z.strictObject({ domain }).prefault({}),
   base_path: name.default('data/'),
   rs: z
     .strictObject({ data: z.int().min(1).max(255), parity: z.int().min(0).max(255) })
@@ -92,7 +119,18 @@ export const configSchema = z.strictObject({
         .refine((code) => code.data + code.parity <= 256, 'expected data + parity of at most 256'),
     )
     .default([]),
-  admin: z.strictObject({ metrics_token_file: z.string().default('') }).prefault({}),
+  objects: z.strictObject({ inline: smallSize.default(0) }).prefault({}),
+  admin: z
+    .strictObject({
+      metrics_token_file: z.string().default(''),
+      /** Names of the admin listener behind a proxy or a mapped port. */
+      hosts: z
+        .array(
+          z.string().regex(/^[^\s/@]+$/, 'expected HOST or HOST:PORT, as clients name the admin listener'),
+        )
+        .default([]),
+    })
+    .prefault({}),
   cluster: z.strictObject({ secret_file: name.default('cluster.secret') }).prefault({}),
   transport: z
     .strictObject({ driver: z.enum(['auto', 'http3', 'http2', 'webtransport']).default('auto') })

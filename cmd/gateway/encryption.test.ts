@@ -58,7 +58,7 @@ describe('encryption at rest on a real cluster in one process', { timeout: 120_0
   }
 
   beforeEach(async () => {
-    config = await writeTestConfig({ nodes: 3, databases: 0, rs: { data: 2, parity: 1 } });
+    config = await writeTestConfig({ nodes: 3, databases: 1, rs: { data: 2, parity: 1 } });
     await mkdir(config.basePath, { recursive: true });
     keyFile = join(config.basePath, 'keys');
     await writeFile(keyFile, 'a1'.repeat(32), { mode: 0o600 });
@@ -162,7 +162,7 @@ describe('a gateway with an old key file', { timeout: 90_000 }, () => {
         expect(await health(config.port)).toEqual({ status: 200, body: '{"status":"ok"}' });
         if (active === 'b') {
           const log = (): Promise<string> => readFile(join(config.directory, 'log'), 'utf8');
-          await expect.poll(log, { timeout: 20_000 }).toContain('nothing is under this key any more');
+          await expect.poll(log).toContain('nothing is under this key any more');
         }
         await server.kill('SIGTERM');
       }
@@ -173,7 +173,7 @@ describe('a gateway with an old key file', { timeout: 90_000 }, () => {
       });
       await writeFile(file, keys('b'));
       old.signal('SIGHUP');
-      await expect.poll(async () => (await health(config.port)).status, { timeout: 20_000 }).toBe(200);
+      await expect.poll(async () => (await health(config.port)).status).toBe(200);
       await old.kill('SIGTERM');
     } finally {
       await config.remove();

@@ -14,7 +14,7 @@ import { openWithKeys, protectionOptions, withKeyProblems } from './encryption.t
 import { changeObservers } from './change_observers.ts';
 import { UsageError } from '../errors.ts';
 import { startGateway } from './gateway.ts';
-import { createRegistry } from './metrics.ts';
+import { createRegistry, diskMetrics } from './metrics.ts';
 
 /** Opens the filesystem backend and starts the gateway. */
 export async function startFilesystem(
@@ -42,7 +42,8 @@ export async function startFilesystem(
     ...protectionOptions(context),
   });
   const backend = await openWithKeys(context, async () => (await opened).engine);
-  const { audit, state: metadata, warnings, failures } = await opened;
+  const { audit, state: metadata, warnings, failures, space } = await opened;
+  diskMetrics(registry, { directory: config.base_path, refusals: () => space.refusals });
   shutdown.add('filesystem backend', () => backend.close());
   const view: ClusterView = {
     clusterId: identity.clusterId,
@@ -50,7 +51,7 @@ export async function startFilesystem(
     nodes: async () => [],
     repair: async () => ({ ...nothingToRepair, audit: await viewAudit(metadata) }),
     obstacles: async () => failures(),
-    warnings: async () => [...warnings(), ...(await readWarnings(metadata, { hasNodes: false }))],
+    warnings: async () => [...(await warnings()), ...(await readWarnings(metadata, { hasNodes: false }))],
   };
   const state = await LocalState.open(join(config.base_path, 'users'), { logger });
   shutdown.add('users', () => state.close());

@@ -1,10 +1,6 @@
-import { randomBytes } from 'node:crypto';
 import type { Registry } from 'prom-client';
 import type { Backend } from '../../backend/backend.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
-import { AccessLog } from '../../s3/access_log/access_log.ts';
-import { createS3App } from '../../s3/app.ts';
-import { serveS3 } from '../../s3/server.ts';
 import { formatAddress } from '../../base/address.ts';
 import { listenAny } from '../../transport/listen_any.ts';
 import { administrators } from '../../admin/authenticate.ts';
@@ -12,16 +8,16 @@ import type { AuditControl, ClusterControl } from '../../admin/cluster_control.t
 import type { JoinEndpoint } from '../../admin/options.ts';
 import type { ClusterView } from '../../admin/cluster_view.ts';
 import { serveAdmin } from '../../admin/server.ts';
-import { bearerToken } from '../../admin/bearer_token.ts';
-import { loadMetricsToken } from './metrics_token.ts';
+import { expiryMetric, expiryWarnings } from '../certificates/expiry.ts';
+import { metricsReaders } from './metrics_token.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { StopNotice } from '../process/stop_notice.ts';
 import { s3Metrics } from './metrics.ts';
-import { notificationTypes } from './notifications.ts';
 import type { ReadUsages } from './quotas.ts';
-import { hostOf } from '../config/roles.ts';
+import { adminUsesTls, hostOf } from '../config/roles.ts';
 import { openUsers } from './runtime_users.ts';
+import { serveClients } from './s3_listener.ts';
 
 /** Maximum time for running requests to finish when the process stops. */
 const drainMs = 20_000;
@@ -43,12 +39,21 @@ export async function startGateway(
     readonly usages: ReadUsages;
   },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
-  const { config, roles, identity, shutdown, logger, clock, onReload } = context;
+  const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
   const { backend, state, registry, control, join, usages } = served;
   const notice = new StopNotice();
-  const view = { ...served.view, obstacles: () => notice.obstacles(() => served.view.obstacles()) };
+  const view = {
+    ...served.view,
+    obstacles: () => notice.obstacles(() => served.view.obstacles()),
+    warnings: async () => [
+      ...((await served.view.warnings?.()) ?? []),
+      ...expiryWarnings(identity.used(), clock()),
+    ],
+  };
+  expiryMetric(registry, identity.used);
   const host = hostOf(roles, config);
-  const certificate = config.tls ? await identity.certificate(host) : undefined;
+  const isAdminSecure = adminUsesTls(config);
+  const certificate = isAdminSecure ? await identity.certificate(host) : undefined;
   const { users, credentials } = openUsers(context, state);
 
   const { port } = config;
@@ -62,8 +67,15 @@ export async function startGateway(
     registry,
     region: config.region,
     logger,
-    authenticate: administrators({ credentials, region: config.region, clock }),
-    mayReadMetrics: bearerToken(await loadMetricsToken(config.admin.metrics_token_file)),
+    authenticate: administrators({
+      credentials,
+      region: config.region,
+      clock,
+      hosts: config.admin.hosts,
+      logger,
+    }),
+    hosts: config.admin.hosts,
+    mayReadMetrics: await metricsReaders(context),
     port: port + 1000,
     identity: certificate,
   };
@@ -76,43 +88,26 @@ export async function startGateway(
   );
   shutdown.add('admin listener', () => admin.close());
 
-  const accessLog = new AccessLog({
-    backend,
-    clock,
-    logger,
-    randomBytes,
-    intervalMs: config.logging.interval,
-  });
-  // Parts are closed in reverse order. Register the log before the listener, so that it also gets the last requests.
-  shutdown.add('access log', () => accessLog.close());
-  const app = createS3App({
+  const metrics = s3Metrics(registry);
+  const server = await serveClients(context, {
     backend,
     credentials,
-    accounts: credentials,
-    region: config.region,
-    domain: config.domain === '' ? undefined : config.domain,
-    websiteDomain: config.website.domain === '' ? undefined : config.website.domain,
-    clock,
-    logger,
-    metrics: s3Metrics(registry),
-    accessLog,
-    notifications: notificationTypes(config),
-    customerKeysOverHttp: config.encryption.customer_keys_over_http,
+    port,
+    metrics,
+    tls: config.tls ? certificate : undefined,
   });
-  const server = await openListeners(config, [s3], () =>
-    listenAny({ host: config.host, port }, (host) => serveS3({ app, host, port, tls: certificate, logger })),
-  );
   shutdown.add('S3 listener', async () => {
     await notice.announce();
-    await server.close(drainMs);
+    await Promise.all([server.close(drainMs), threads?.stop()]);
   });
   if (certificate !== undefined) {
     onReload('gateway', async () => {
       const next = await identity.certificate(host);
-      server.reloadCertificates(next);
+      if (config.tls) server.reloadCertificates(next);
       admin.reloadCertificates(next);
     });
   }
+  await threads?.start(context, { port: server.port, certificateHost: host, metrics });
 
   const scheme = config.tls ? 'https' : 'http';
   const { host: name } = config;
@@ -121,7 +116,7 @@ export async function startGateway(
     url,
     lines: [
       `S3 ${url} (region ${config.region})`,
-      `admin ${scheme}://${formatAddress({ host: name, port: admin.port })}`,
+      `admin ${isAdminSecure ? 'https' : 'http'}://${formatAddress({ host: name, port: admin.port })}`,
     ],
   };
 }

@@ -1,7 +1,9 @@
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { RequestObservation, S3Metrics } from '../../s3/observe.ts';
+import { freeSpaceOf } from '../../base/files/free_space.ts';
 import { knownRepair } from '../../admin/known_repair.ts';
 import type { ClusterView, RepairView } from '../../admin/cluster_view.ts';
+import { neverMs, replaceEventLoopMetrics } from './event_loop_metrics.ts';
 
 /**
  * Upper bounds of the latency histogram in seconds. The lowest is for a HEAD request with cached metadata, the highest
@@ -15,7 +17,9 @@ const latencyBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
  */
 export function createRegistry(): Registry {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry, prefix: 's3d_' });
+  const prefix = 's3d_';
+  collectDefaultMetrics({ register: registry, prefix, eventLoopMonitoringPrecision: neverMs });
+  replaceEventLoopMetrics(registry, prefix);
   return registry;
 }
 
@@ -58,6 +62,31 @@ export function s3Metrics(registry: Registry): S3Metrics {
   };
 }
 
+/** Registers metrics about the disk of the filesystem backend. */
+export function diskMetrics(
+  registry: Registry,
+  sources: { readonly directory: string; readonly refusals: () => number },
+): void {
+  const registers = [registry];
+  new Gauge({
+    name: 's3d_disk_free_bytes',
+    help: 'Free space of the disk with base_path',
+    registers,
+    async collect() {
+      this.set(await freeSpaceOf(sources.directory));
+    },
+  });
+  new Counter({
+    name: 's3d_disk_full_refusals_total',
+    help: 'Writes that were refused because the disk was full',
+    registers,
+    collect() {
+      this.reset();
+      this.inc(sources.refusals());
+    },
+  });
+}
+
 export interface ClusterSources {
   readonly view: Pick<ClusterView, 'nodes' | 'repair'>;
   readonly skewsMs: () => ReadonlyMap<string, number>;
@@ -72,8 +101,9 @@ export function clusterMetrics(registry: Registry, sources: ClusterSources): voi
     labelNames: ['node'],
     registers,
     async collect() {
-      for (const node of await sources.view.nodes())
-        this.set({ node: node.id }, { up: 1, suspect: 0.5, down: 0 }[node.state]);
+      this.reset();
+      for (const { id, state } of await sources.view.nodes())
+        if (state !== 'removed') this.set({ node: id }, { up: 1, suspect: 0.5, down: 0 }[state]);
     },
   });
   new Gauge({
@@ -82,6 +112,7 @@ export function clusterMetrics(registry: Registry, sources: ClusterSources): voi
     labelNames: ['node', 'kind'],
     registers,
     async collect() {
+      this.reset();
       for (const node of await sources.view.nodes()) {
         if (node.usedBytes !== undefined) this.set({ node: node.id, kind: 'used' }, node.usedBytes);
         if (node.freeBytes !== undefined) this.set({ node: node.id, kind: 'free' }, node.freeBytes);

@@ -11,9 +11,13 @@ export function openUsers(
   context: ProcessContext,
   state: GlobalState,
 ): { readonly users: UserStore; readonly credentials: UserCredentials } {
-  const { config, identity, clock } = context;
+  const { config, identity, clock, threads } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
-  const users = new UserStore({ state, sealer, clock, randomBytes, onChange: () => credentials.forget() });
+  const onChange = (): void => {
+    credentials.forget();
+    threads?.forgetKeys();
+  };
+  const users = new UserStore({ state, sealer, clock, randomBytes, onChange });
   const credentials = new UserCredentials({
     configured: openCredentials(config),
     users,

@@ -17,6 +17,7 @@ interface BallastSizes {
 const defaultSizes: BallastSizes = { ballastBytes: 64 * 1024 * 1024, roomyBytes: 1024 * 1024 * 1024 };
 /** Time after the start. Until then, processes of a short test leave nothing behind. */
 const delayMs = 60_000;
+const pieceBytes = 256 * 1024;
 const name = 'ballast';
 
 /**
@@ -76,7 +77,7 @@ export class Ballast {
       const path = join(directory, name);
       if (free < roomyBytes || (await sizeOf(path)) === ballastBytes) continue;
       try {
-        await writeFile(path, Buffer.alloc(ballastBytes), { flush: true, mode: 0o600 });
+        await writeFile(path, zeros(ballastBytes), { flush: true, mode: 0o600 });
       } catch (error) {
         await rm(path, { force: true });
         if (!isNoSpace(error)) throw error;
@@ -87,6 +88,12 @@ export class Ballast {
   close(): void {
     clearTimeout(this.#timer);
   }
+}
+
+/** Yields `bytes` zeros in small pieces, so that a ballast doesn't have to fit into memory. */
+function* zeros(bytes: number): Generator<Buffer> {
+  const piece = Buffer.alloc(pieceBytes);
+  for (let left = bytes; left > 0; left -= pieceBytes) yield piece.subarray(0, left);
 }
 
 /** Returns the free space of a directory's disk; undefined if the directory does not exist. */

@@ -1,9 +1,13 @@
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { getHeapStatistics } from 'node:v8';
+import type { CollectGarbage } from './garbage_collector.ts';
 
 /** Growth of memory outside the heap after which a young-generation collection runs. V8's own limit is 64 MiB. */
 const growthBytes = 32 * 1024 * 1024;
+/** Interval of the measurements while buffers come and go. */
 const lookEveryMs = 10;
+/** Longest interval. It doubles with each measurement that shows less than `quietBytes` of change. */
+const longestMs = 320;
+const quietBytes = 1024 * 1024;
 
 /**
  * Frees unused buffers by young-generation collections before V8 frees them by full ones. Object data passes through
@@ -12,28 +16,31 @@ const lookEveryMs = 10;
  * them. This also lowers peak memory.
  * @returns a function that stops these collections
  */
-export function collectYoungBuffers(): () => void {
-  // This is the only way to trigger a collection in a running process. Only the new context gets the function `gc`.
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as (options: { readonly type: 'minor' }) => void;
+export function collectYoungBuffers(collect: CollectGarbage, externalBytes = externalMemory): () => void {
   let baseBytes = externalBytes();
-  const timer = setInterval(() => {
+  let lastBytes = baseBytes;
+  let pauseMs = lookEveryMs;
+  const look = (): void => {
     const external = externalBytes();
+    const isQuiet = Math.abs(external - lastBytes) < quietBytes;
+    pauseMs = isQuiet ? Math.min(longestMs, 2 * pauseMs) : lookEveryMs;
+    lastBytes = external;
     if (external - baseBytes < growthBytes) {
       baseBytes = Math.min(baseBytes, external);
-      return;
+    } else {
+      collect('young');
+      baseBytes = lastBytes = externalBytes();
     }
-    collect({ type: 'minor' });
-    baseBytes = externalBytes();
-  }, lookEveryMs);
-  timer.unref();
-  return () => clearInterval(timer);
+    timer = setTimeout(look, pauseMs).unref();
+  };
+  let timer = setTimeout(look, pauseMs).unref();
+  return () => clearTimeout(timer);
 }
 
 /**
  * Returns the memory outside the heap. `process.memoryUsage` takes ten times as long, because it also asks the system
  * for the resident size.
  */
-function externalBytes(): number {
+function externalMemory(): number {
   return getHeapStatistics().external_memory;
 }

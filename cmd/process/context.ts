@@ -1,7 +1,9 @@
 import type { Logger } from '../../base/logger.ts';
+import type { Driver } from '../../transport/driver.ts';
 import type { Config } from '../config/config.ts';
 import type { Flags } from '../config/flags.ts';
 import type { ClusterIdentity } from '../certificates/cluster_identity.ts';
+import type { GatewayThreads } from './gateway_threads.ts';
 import type { Shutdown } from './shutdown.ts';
 import type { Roles } from '../config/roles.ts';
 
@@ -22,4 +24,11 @@ export interface ProcessContext {
   readonly fatal: (error: Error) => void;
   /** Registers a function that runs on SIGHUP, never twice at the same time. */
   readonly onReload: (name: string, reload: () => Promise<void>) => void;
+  /** Further threads that serve S3. Absent if the main thread is the only one. */
+  readonly threads?: GatewayThreads | undefined;
+  /**
+   * Set in a gateway thread: the shard nodes and databases of the main thread, such as `node-2`, and how to reach them.
+   * Background jobs run only in the main thread.
+   */
+  readonly mainThread?: { readonly peers: ReadonlySet<string>; readonly driver: Driver };
 }

@@ -1,6 +1,5 @@
 import { ListenError, listenAny, requireFreePort } from '../../transport/listen_any.ts';
 import type { Config } from '../config/config.ts';
-import type { ProcessContext } from './context.ts';
 
 /** Listener of this process with its settings in the config. */
 interface ConfiguredListener {
@@ -68,23 +67,4 @@ async function isTaken({ host, port }: ConfiguredListener): Promise<boolean> {
   } catch (error) {
     return error instanceof ListenError && error.code === 'EADDRINUSE';
   }
-}
-
-/**
- * Updates the certificate of a listener on SIGHUP. If the listener had to be closed for this and can't be opened again,
- * the process ends.
- */
-export function reloadListener(
-  { onReload, fatal }: Pick<ProcessContext, 'onReload' | 'fatal'>,
-  name: string,
-  reload: () => Promise<void>,
-): void {
-  onReload(name, async () => {
-    try {
-      await reload();
-    } catch (error) {
-      if (error instanceof ListenError) fatal(error);
-      throw error;
-    }
-  });
 }

@@ -3,6 +3,8 @@ import { performance } from 'node:perf_hooks';
 
 const maxQueuedBytes = 4 * 1024 * 1024;
 const maxWriteBytes = 64 * 1024;
+/** Writes of this size to a pipe are never mixed with those of other threads (`PIPE_BUF`, at least on Linux). */
+const maxSharedWriteBytes = 4096;
 /** Pause after an error, such as a full disk or a pipe that nobody reads. */
 const retryMs = 200;
 /** Maximum time for writing what is queued when the process ends. */
@@ -14,6 +16,7 @@ const flushMs = 500;
  */
 export class LogWriter {
   readonly #fd: number;
+  readonly #maxWriteBytes: number;
   #queue: string[] = [];
   #queuedBytes = 0;
   #dropped = 0;
@@ -24,8 +27,10 @@ export class LogWriter {
   /** Whether the system is writing `#rest` at this moment. */
   #isUnderWay = false;
 
-  constructor(fd: number) {
+  /** @param options.isShared whether other threads write to the same file or pipe */
+  constructor(fd: number, { isShared = false }: { readonly isShared?: boolean } = {}) {
     this.#fd = fd;
+    this.#maxWriteBytes = isShared ? maxSharedWriteBytes : maxWriteBytes;
   }
 
   /** Queues a line, which ends with a line feed. Called by pino. */
@@ -64,14 +69,17 @@ export class LogWriter {
       this.#dropped = 0;
     }
     const lines: string[] = [];
+    let length = 0;
     let bytes = 0;
-    while (bytes < maxWriteBytes && lines.length < this.#queue.length) {
+    while (lines.length < this.#queue.length) {
       const line = this.#queue[lines.length] ?? '';
+      bytes += Buffer.byteLength(line);
+      if (lines.length > 0 && bytes > this.#maxWriteBytes) break;
       lines.push(line);
-      bytes += line.length;
+      length += line.length;
     }
     this.#queue.splice(0, lines.length);
-    this.#queuedBytes = Math.max(0, this.#queuedBytes - bytes);
+    this.#queuedBytes = Math.max(0, this.#queuedBytes - length);
     this.#rest = Buffer.from(lines.join(''));
     return this.#rest.length > 0;
   }

@@ -1,8 +1,11 @@
 import type { Logger } from '../../base/logger.ts';
+import { isMainThread, threadId } from 'node:worker_threads';
 import { pino } from 'pino';
 import type { LogLevel } from '../config/flags.ts';
 import { LogWriter } from './log_writer.ts';
 
+/** In threads beside the main one, `process.stderr` has no descriptor. */
+const stderrDescriptor = 2;
 /** Names of fields that may contain a secret. */
 const secretFields = [
   'secretAccessKey',
@@ -15,13 +18,17 @@ const secretFields = [
 /**
  * Opens a logger that writes JSON lines to stderr. Stdout is for output that users or scripts wait for, such as `s3d
  * ready ...`.
+ * @param options.isShared whether several threads of the process write logs
  */
-export function openLogger(level: LogLevel): Logger & { flush(): void } {
-  const writer = new LogWriter(process.stderr.fd);
+export function openLogger(
+  level: LogLevel,
+  options: { readonly isShared?: boolean } = {},
+): Logger & { flush(): void } {
+  const writer = new LogWriter(stderrDescriptor, options);
   const logger = pino(
     {
       level,
-      base: null,
+      base: isMainThread ? null : { thread: threadId },
       timestamp: () => `,"time":"${new Date().toISOString()}"`,
       formatters: { level: (label) => ({ level: label }) },
       redact: { paths: secretFields, censor: '[secret]' },

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { StopNotice } from './stop_notice.ts';
 
 const nothing = (): Promise<readonly string[]> => Promise.resolve([]);
@@ -15,7 +15,11 @@ test('a load balancer sees the end before connections are refused', async () => 
 });
 
 test('without health checks, the process stops at once', async () => {
-  const startMs = performance.now();
-  await new StopNotice().announce();
-  expect(performance.now() - startMs).toBeLessThan(1000);
+  // No timer fires here, so the end must not wait for one.
+  vi.useFakeTimers();
+  try {
+    await new StopNotice().announce();
+  } finally {
+    vi.useRealTimers();
+  }
 });

@@ -70,6 +70,20 @@ async function setPolicy(bucket: string, ...statements: object[]): Promise<void>
   expect(await put(`/${bucket}?policy`, alice, {}, policy(bucket, ...statements))).toBe('204');
 }
 
+it('a key that was just removed elsewhere can not change who has access', async () => {
+  const bucket = await newBucket();
+  const credentials = { find: () => Promise.resolve(alice), findCurrent: () => Promise.resolve(undefined) };
+  const late = createHarness({ backend, credentials });
+  const answer = (method: string, target: string): Promise<string> =>
+    code(late.send({ method, target, body: method === 'PUT' ? policy(bucket, { Action: 's3:*' }) : '' }));
+  expect(await answer('PUT', `/${bucket}/k`)).toBe('200');
+  for (const resource of ['policy', 'acl', 'publicAccessBlock', 'ownershipControls']) {
+    expect(await answer('PUT', `/${bucket}?${resource}`)).toBe('403 InvalidAccessKeyId');
+    expect(await answer('DELETE', `/${bucket}?${resource}`)).toBe('403 InvalidAccessKeyId');
+  }
+  expect(await answer('GET', `/${bucket}?acl`)).toBe('200');
+});
+
 const denied = '403 AccessDenied';
 
 describe('a bucket policy', () => {
@@ -164,6 +178,34 @@ describe('a bucket policy', () => {
     expect(await get(`/${b}/k`)).toBe(denied);
   });
 
+  it('goes by no header that the operation ignores', async () => {
+    const bucket = await newBucket();
+    expect(await put(`/${bucket}/k`)).toBe('200');
+    const allowIf = (Action: string[], key: string, value: string): Promise<void> =>
+      setPolicy(bucket, { Action, Condition: { StringEquals: { [key]: value } } });
+    const copied = { 'x-amz-copy-source': `/${bucket}/k`, 'x-amz-tagging': 'team=red' };
+    await allowIf(['s3:PutObject', 's3:PutObjectTagging', 's3:GetObject'], 's3:RequestObjectTag/team', 'red');
+    // A copy has the tags of its source, unless it says that it replaces them.
+    expect(await put(`/${bucket}/copy`, bob, copied)).toBe('403 AccessDenied');
+    const tags = '<Tagging><TagSet/></Tagging>';
+    for (const header of ['x-amz-acl', 'x-amz-grant-read', 'x-amz-storage-class']) {
+      await allowIf(['s3:PutObjectTagging'], `s3:${header}`, 'x');
+      expect(await put(`/${bucket}/k?tagging`, bob, { [header]: 'x' }, tags)).toBe('403 AccessDenied');
+    }
+  });
+
+  it('looks for the source of a copy where the operation does', async () => {
+    const bucket = await newBucket();
+    const source = `/${bucket}/k?versionId=a`;
+    expect(await put(`/${bucket}/${encodeURIComponent('k?versionId=a')}`)).toBe('200');
+    const Condition = { StringEquals: { 's3:x-amz-copy-source': `${bucket}/k?versionId=a` } };
+    await setPolicy(bucket, { Action: 's3:GetObject*' }, { Action: 's3:PutObject', Condition });
+    const copy = (versionId: string): Promise<string> =>
+      put(`/${bucket}/copy`, bob, { 'x-amz-copy-source': source + versionId });
+    expect(await copy('&versionId=null')).toBe('403 AccessDenied');
+    expect(await copy('?versionId=null')).toBe('200');
+  });
+
   it('tells of missing keys only those who may list them', async () => {
     const b = await newBucket();
     await setPolicy(b, { Action: 's3:ListBucket', Condition: { StringLike: { 's3:prefix': 'public/*' } } });
@@ -175,6 +217,27 @@ describe('a bucket policy', () => {
     ]);
     await put(`/${b}/public/k`);
     expect(await get(`/${b}/public/k`, bob)).toBe(denied);
+  });
+
+  it('tells nobody else of missing keys by copies, tags and locks either', async () => {
+    const b = await newBucket();
+    const mine = await newBucket();
+    await setPolicy(b, { Action: ['s3:GetObject', 's3:GetObjectTagging', 's3:GetObjectRetention'] });
+    const started = await send({ method: 'POST', target: `/${mine}/k?uploads` });
+    const part = `/${mine}/k?partNumber=1&uploadId=${textOf(await started.text(), 'UploadId') ?? ''}`;
+    const copy = { 'x-amz-copy-source': `/${b}/none` };
+    const answers = async (): Promise<string[]> => [
+      await get(`/${b}/none`, bob),
+      await get(`/${b}/none?tagging`, bob),
+      await get(`/${b}/none?retention`, bob),
+      await put(`/${bobs}/k`, bob, copy, ''),
+    ];
+    const bobs = `access-bob-${b}`;
+    expect(await put(`/${bobs}`, bob, {}, '')).toBe('200');
+    expect(await answers()).toEqual([denied, denied, denied, denied]);
+    expect(await put(part, alice, copy, '')).toBe('404 NoSuchKey');
+    await setPolicy(b, { Action: ['s3:GetObject*', 's3:ListBucket'] });
+    expect(new Set(await answers())).toEqual(new Set(['404 NoSuchKey']));
   });
 
   it('names the source of a copy, and each key of a deletion', async () => {
@@ -311,6 +374,92 @@ describe('ACLs', () => {
   });
 });
 
+describe('a key that may only write', () => {
+  const writeOnly = async (bucket: string): Promise<void> =>
+    setPolicy(bucket, {
+      Action: ['s3:PutObject', 's3:GetObject'],
+      Principal: { AWS: `arn:aws:iam::${alice.accountId}:user/${dropbox.displayName}` },
+    });
+
+  it('sets no ACL but the default', async () => {
+    const b = await newBucket();
+    await writeOnly(b);
+    expect(await put(`/${b}/k`, dropbox, { 'x-amz-acl': 'private' })).toBe('200');
+    expect(await put(`/${b}/k`, dropbox, { 'x-amz-acl': 'bucket-owner-full-control' })).toBe('200');
+    for (const headers of [{ 'x-amz-acl': 'public-read' }, { 'x-amz-grant-read': `id=${bob.accountId}` }]) {
+      const given = headers as Record<string, string>;
+      expect(await put(`/${b}/k`, dropbox, given)).toBe(denied);
+      expect(await put(`/${b}/copy`, dropbox, { ...given, 'x-amz-copy-source': `/${b}/k` }, '')).toBe(denied);
+      expect(
+        await code(send({ method: 'POST', target: `/${b}/k?uploads`, as: dropbox, headers: given })),
+      ).toBe(denied);
+    }
+    expect(await get(`/${b}/k`, null)).toBe(denied);
+  });
+
+  it('does not learn which accounts exist', async () => {
+    const b = await newBucket();
+    await writeOnly(b);
+    for (const who of [dropbox, bob, null]) {
+      for (const grantee of [`id=${bob.accountId}`, 'id=nobody', 'emailAddress=a@b.c']) {
+        const headers = { 'x-amz-grant-read': grantee };
+        expect([grantee, await put(`/${b}/k`, who, headers)]).toEqual([grantee, denied]);
+        expect([grantee, await put('/access-new', dropbox, headers, '')]).toEqual([grantee, denied]);
+      }
+    }
+  });
+
+  it('does not see retention and legal hold of what it reads', async () => {
+    const b = await newBucket({ 'x-amz-bucket-object-lock-enabled': 'true' });
+    await writeOnly(b);
+    await put(`/${b}/k`, alice, {
+      'x-amz-tagging': 'a=b',
+      'x-amz-object-lock-legal-hold': 'ON',
+      'x-amz-object-lock-mode': 'GOVERNANCE',
+      'x-amz-object-lock-retain-until-date': '2099-01-01T00:00:00Z',
+    });
+    const marks = async (as: Credential): Promise<string[]> =>
+      [...(await send({ method: 'HEAD', target: `/${b}/k`, as })).headers.keys()].filter((name) =>
+        /^x-amz-(?:object-lock|tagging)/.test(name),
+      );
+    expect(await marks(alice)).toHaveLength(4);
+    expect(await marks(dropbox)).toEqual(['x-amz-tagging-count']);
+  });
+});
+
+describe('a key whose rights change during a request', () => {
+  /** Sends a request of alice, whose key is as `later` says once the request has been authenticated. */
+  async function answer(later: Credential | undefined, request: Parameters<typeof send>[0]): Promise<string> {
+    let finds = 0;
+    const find = (): Promise<Credential | undefined> => Promise.resolve(finds++ === 0 ? alice : later);
+    return code(createHarness({ backend, credentials: { find } }).send(request));
+  }
+
+  it('stores nothing that it may not store at the end', async () => {
+    const b = await newBucket();
+    await put(`/${b}/source`);
+    const started = await send({ method: 'POST', target: `/${b}/upload?uploads` });
+    const part = `/${b}/upload?partNumber=1&uploadId=${textOf(await started.text(), 'UploadId') ?? ''}`;
+    const copy = { headers: { 'x-amz-copy-source': `/${b}/source` } };
+    const reader = { ...alice, admin: false, policy: [{ bucket: '*', actions: ['s3:GetObject'] }] };
+    for (const request of [
+      { method: 'PUT', target: `/${b}/k`, body: 'x' },
+      { method: 'PUT', target: `/${b}/k`, ...copy },
+      { method: 'PUT', target: part, body: 'x' },
+      { method: 'PUT', target: part, ...copy },
+    ]) {
+      expect(await answer(undefined, request)).toBe('403 InvalidAccessKeyId');
+      expect(await answer(reader, request)).toBe(denied);
+    }
+    expect(await get(`/${b}/k`)).toBe('404 NoSuchKey');
+    const parts = await (await send({ target: part.replace('partNumber=1&', '') })).text();
+    expect(textsOf(parts, 'PartNumber')).toEqual([]);
+    expect(await answer({ ...alice, displayName: 'alice 2' }, { method: 'PUT', target: `/${b}/k` })).toBe(
+      '200',
+    );
+  });
+});
+
 describe('object ownership', () => {
   const controls = (rule: string): string =>
     `<OwnershipControls><Rule><ObjectOwnership>${rule}</ObjectOwnership></Rule></OwnershipControls>`;
@@ -401,6 +550,20 @@ describe('the public access block', () => {
       expect(await code(send({ method: 'POST', target: `/${b}/n?uploads`, headers }))).toBe(denied);
     }
     expect(await put(`/${b}/n`, alice, { 'x-amz-acl': 'private' })).toBe('200');
+  });
+
+  it('BlockPublicAcls also refuses to complete an upload that was started with a public ACL before', async () => {
+    const b = await newBucket();
+    const headers = { 'x-amz-acl': 'public-read' };
+    const started = await send({ method: 'POST', target: `/${b}/k?uploads`, headers });
+    const upload = `/${b}/k?uploadId=${textOf(await started.text(), 'UploadId') ?? ''}`;
+    const part = await send({ method: 'PUT', target: `${upload}&partNumber=1`, body: 'x' });
+    const etag = part.headers.get('etag') ?? '';
+    const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part></CompleteMultipartUpload>`;
+    await block(b, 'BlockPublicAcls');
+    expect(await code(send({ method: 'POST', target: upload, body }))).toBe(denied);
+    await block(b);
+    expect(await code(send({ method: 'POST', target: upload, body }))).toBe('200');
   });
 
   it('IgnorePublicAcls leaves them without effect', async () => {

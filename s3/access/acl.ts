@@ -25,7 +25,7 @@ export type Acl = readonly Grant[];
 export const maxGrants = 100;
 
 /** The supported values of `x-amz-acl`. */
-const cannedNames = [
+export const cannedAcls = [
   'private',
   'public-read',
   'public-read-write',
@@ -34,10 +34,10 @@ const cannedNames = [
   'bucket-owner-full-control',
   'log-delivery-write',
 ] as const;
-export type CannedAcl = (typeof cannedNames)[number];
+export type CannedAcl = (typeof cannedAcls)[number];
 
 export function isCannedAcl(name: string): name is CannedAcl {
-  return (cannedNames as readonly string[]).includes(name);
+  return (cannedAcls as readonly string[]).includes(name);
 }
 
 /**

@@ -13,7 +13,8 @@ import {
 } from './acl.ts';
 import { S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
-import { readXml, type XmlElement } from '../xml/read.ts';
+import { readDocument } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
 
 /**
  * The ACL that a request asks for: a list of grants, or a canned ACL, whose grants depend on the owners of object and
@@ -28,6 +29,11 @@ const grantHeaders: readonly (readonly [header: string, permission: Permission])
   ['x-amz-grant-write-acp', 'WRITE_ACP'],
   ['x-amz-grant-full-control', 'FULL_CONTROL'],
 ];
+
+/** Returns whether the headers name accounts or groups, which `headerAcl` looks up. */
+export function namesGrantees(headers: RequestHeaders): boolean {
+  return grantHeaders.some(([header]) => headers.has(header));
+}
 
 /**
  * Reads the ACL from `x-amz-acl` or the `x-amz-grant-*` headers. Returns undefined if there are none.
@@ -46,14 +52,16 @@ export async function headerAcl(
     return { canned: readCanned(canned) };
   }
   if (given.length === 0) return undefined;
+  const asked = given.flatMap(([header, permission]) =>
+    (headers.get(header) ?? '').split(',').map((text) => ({ header, permission, text: text.trim() })),
+  );
+  // Checked first, because each account is looked up in the database.
+  if (asked.length > maxGrants) throw tooMany();
   const grants: Grant[] = [];
-  for (const [header, permission] of given) {
-    for (const text of (headers.get(header) ?? '').split(',')) {
-      const grantee = await headerGrantee(text.trim(), { header, accounts });
-      grants.push({ grantee, permission });
-    }
+  for (const { header, permission, text } of asked) {
+    grants.push({ grantee: await headerGrantee(text, { header, accounts }), permission });
   }
-  return { grants: limited(grants) };
+  return { grants };
 }
 
 /**
@@ -112,9 +120,7 @@ export async function xmlAcl(
 
 function parseAcl(bytes: Uint8Array): XmlElement {
   try {
-    const document = readXml(bytes, 'AccessControlPolicy');
-    document.allowOnly('Owner', 'AccessControlList');
-    return document;
+    return readDocument(bytes, 'AccessControlPolicy');
   } catch (error) {
     if (error instanceof S3Error && error.code === 'MalformedXML') throw new S3Error('MalformedACLError');
     throw error;
@@ -163,11 +169,6 @@ function groupGrantee(uri: string): Grantee {
     });
   }
   return { group: found[0] };
-}
-
-function limited(grants: Acl): Acl {
-  if (grants.length > maxGrants) throw tooMany();
-  return grants;
 }
 
 function tooMany(): S3Error {

@@ -1,3 +1,6 @@
+import { matchesWildcard } from '../../auth/policy.ts';
+import { nearest } from '../../base/nearest.ts';
+
 /** Actions that the owner of the object controls. The owner of the bucket controls all others. */
 const objectOwnerActions: ReadonlySet<string> = new Set([
   's3:GetObject',
@@ -26,27 +29,67 @@ export const policyActions: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * All actions that a bucket policy may name, in lower case.
+ * Actions on buckets that a bucket policy may name. Their resource is the bucket.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
  */
+const bucketActions: readonly string[] = namesIn([
+  'CreateBucket DeleteBucket DeleteBucketPolicy DeleteBucketWebsite GetAccelerateConfiguration',
+  'GetAnalyticsConfiguration GetBucketAcl GetBucketCORS GetBucketLocation GetBucketLogging',
+  'GetBucketNotification GetBucketObjectLockConfiguration GetBucketOwnershipControls GetBucketPolicy',
+  'GetBucketPolicyStatus GetBucketPublicAccessBlock GetBucketRequestPayment GetBucketTagging',
+  'GetBucketVersioning GetBucketWebsite GetEncryptionConfiguration GetIntelligentTieringConfiguration',
+  'GetInventoryConfiguration GetLifecycleConfiguration GetMetricsConfiguration GetReplicationConfiguration',
+  'ListBucket ListBucketMultipartUploads ListBucketVersions PutAccelerateConfiguration',
+  'PutAnalyticsConfiguration PutBucketAcl PutBucketCORS PutBucketLogging PutBucketNotification',
+  'PutBucketObjectLockConfiguration PutBucketOwnershipControls PutBucketPolicy PutBucketPublicAccessBlock',
+  'PutBucketRequestPayment PutBucketTagging PutBucketVersioning PutBucketWebsite PutEncryptionConfiguration',
+  'PutIntelligentTieringConfiguration PutInventoryConfiguration PutLifecycleConfiguration',
+  'PutMetricsConfiguration PutReplicationConfiguration',
+]);
+
+/** Actions on objects that a bucket policy may name. Their resources are objects, such as `arn:aws:s3:::bucket/*`. */
+const objectActions: readonly string[] = namesIn([
+  'AbortMultipartUpload BypassGovernanceRetention DeleteObject DeleteObjectTagging DeleteObjectVersion',
+  'DeleteObjectVersionTagging GetObject GetObjectAcl GetObjectAttributes GetObjectLegalHold',
+  'GetObjectRetention GetObjectTagging GetObjectTorrent GetObjectVersion GetObjectVersionAcl',
+  'GetObjectVersionAttributes GetObjectVersionForReplication GetObjectVersionTagging',
+  'GetObjectVersionTorrent InitiateReplication ListMultipartUploadParts ObjectOwnerOverrideToBucketOwner',
+  'PutObject PutObjectAcl PutObjectLegalHold PutObjectRetention PutObjectTagging PutObjectVersionAcl',
+  'PutObjectVersionTagging ReplicateDelete ReplicateObject ReplicateTags RestoreObject',
+]);
+
+function namesIn(lines: readonly string[]): string[] {
+  return lines.flatMap((names) => names.split(' ').map((name) => `s3:${name}`));
+}
+
+/** All actions that a bucket policy may name, in lower case. */
 export const knownActions: ReadonlySet<string> = new Set(
-  [
-    'AbortMultipartUpload BypassGovernanceRetention CreateBucket DeleteBucket DeleteBucketPolicy DeleteBucketWebsite',
-    'DeleteObject DeleteObjectTagging DeleteObjectVersion DeleteObjectVersionTagging GetAccelerateConfiguration',
-    'GetAnalyticsConfiguration GetBucketAcl GetBucketCORS GetBucketLocation GetBucketLogging GetBucketNotification',
-    'GetBucketObjectLockConfiguration GetBucketOwnershipControls GetBucketPolicy GetBucketPolicyStatus',
-    'GetBucketPublicAccessBlock GetBucketRequestPayment GetBucketTagging GetBucketVersioning GetBucketWebsite',
-    'GetEncryptionConfiguration GetIntelligentTieringConfiguration GetInventoryConfiguration',
-    'GetLifecycleConfiguration GetMetricsConfiguration GetObject GetObjectAcl GetObjectAttributes GetObjectLegalHold',
-    'GetObjectRetention GetObjectTagging GetObjectTorrent GetObjectVersion GetObjectVersionAcl',
-    'GetObjectVersionAttributes GetObjectVersionForReplication GetObjectVersionTagging GetObjectVersionTorrent',
-    'GetReplicationConfiguration InitiateReplication ListBucket ListBucketMultipartUploads ListBucketVersions',
-    'ListMultipartUploadParts ObjectOwnerOverrideToBucketOwner PutAccelerateConfiguration PutAnalyticsConfiguration',
-    'PutBucketAcl PutBucketCORS PutBucketLogging PutBucketNotification PutBucketObjectLockConfiguration',
-    'PutBucketOwnershipControls PutBucketPolicy PutBucketPublicAccessBlock PutBucketRequestPayment PutBucketTagging',
-    'PutBucketVersioning PutBucketWebsite PutEncryptionConfiguration PutIntelligentTieringConfiguration',
-    'PutInventoryConfiguration PutLifecycleConfiguration PutMetricsConfiguration PutObject PutObjectAcl',
-    'PutObjectLegalHold PutObjectRetention PutObjectTagging PutObjectVersionAcl PutObjectVersionTagging',
-    'PutReplicationConfiguration ReplicateDelete ReplicateObject ReplicateTags RestoreObject',
-  ].flatMap((names) => names.split(' ').map((name) => `s3:${name.toLowerCase()}`)),
+  [...bucketActions, ...objectActions].map((name) => name.toLowerCase()),
 );
+
+/** The subset of `knownActions` whose resources are objects. */
+export const knownObjectActions: ReadonlySet<string> = new Set(
+  objectActions.map((name) => name.toLowerCase()),
+);
+
+/** All actions that the policy of an access key may name. */
+const keyActions: readonly string[] = [
+  ...bucketActions,
+  ...objectActions,
+  's3:ListAllMyBuckets',
+  's3:GetAccountPublicAccessBlock',
+  's3:PutAccountPublicAccessBlock',
+];
+
+/**
+ * Checks an action in the policy of an access key. A misspelt one would grant nothing, and nobody would notice before a
+ * request is refused.
+ * @param pattern name of an action, which may contain wildcards
+ * @returns what is wrong, with the most similar action; undefined if the pattern stands for at least one action
+ */
+export function unknownAction(pattern: string): string | undefined {
+  const wanted = pattern.toLowerCase();
+  if (keyActions.some((action) => matchesWildcard(wanted, action.toLowerCase()))) return undefined;
+  const near = nearest(pattern, keyActions);
+  return `'${pattern}' is not an action of S3${near === undefined ? '' : `; did you mean '${near}'?`}`;
+}

@@ -1,13 +1,15 @@
-import { knownActions } from './actions.ts';
+import { cannedAcl, cannedAcls, encodeAcl } from './acl.ts';
+import { knownActions, knownObjectActions } from './actions.ts';
+import { splitCopySource } from './copy_source_path.ts';
 import { Policies } from '../../auth/bucket_policy/policies.ts';
 import type { ConditionValues } from '../../auth/bucket_policy/conditions.ts';
-import type { Bucket, ExistingObject } from '../../backend/backend.ts';
+import type { Bucket, ExistingObject, ExistingUpload, ObjectLock, Tags } from '../../backend/backend.ts';
 import type { Call } from '../exchange.ts';
-import { decodeForm } from '../http/percent.ts';
 import { isRoot, principalArn } from './identity.ts';
 
 /** Data that a policy's condition keys get their values from, in addition to the `Call`. */
 export interface ConditionSubject {
+  readonly action: string;
   readonly bucket: Bucket;
   readonly object: (ExistingObject & { readonly tags?: ReadonlyMap<string, string> }) | undefined;
   readonly versionId: string | undefined;
@@ -16,16 +18,30 @@ export interface ConditionSubject {
    * the caller may learn that this object is missing.
    */
   readonly prefix: string | undefined;
-  /** Returns the tags that the request sets on the object. */
-  readonly requestTags: () => ReadonlyMap<string, string>;
+  /** Tags that the request sets on the object. */
+  readonly requestTags: Tags | undefined;
+  /** Retention and legal hold that the request sets on the object. */
+  readonly requestLock: ObjectLock | undefined;
+  /** ETags in the condition of the request. */
+  readonly ifMatch: string | undefined;
+  /**
+   * Upload that the request adds a part to or completes. What its start determined for the object can't be changed by
+   * headers of later requests.
+   */
+  readonly upload: ExistingUpload | undefined;
 }
 
-type Read = (call: Call, subject: ConditionSubject) => string | undefined;
+type Read = (call: Call, subject: ConditionSubject) => string | readonly string[] | undefined;
 
 const header =
   (name: string): Read =>
   (call) =>
     call.headers.get(name);
+/** Reads a header if the action is one of those that use it. */
+const headerOf =
+  (actions: ReadonlySet<string>, name: string): Read =>
+  (call, { action }) =>
+    actions.has(action) ? call.headers.get(name) : undefined;
 const query =
   (name: string): Read =>
   (call) =>
@@ -33,27 +49,65 @@ const query =
 
 /** Request headers that bucket policies can test. The condition key is `s3:` followed by the header's name. */
 const headerKeys = [
-  'x-amz-acl',
   'x-amz-content-sha256',
+  'x-amz-metadata-directive',
+  'x-amz-object-ownership',
+  'if-none-match',
+] as const;
+
+/** Headers with the grants of an ACL, which are condition keys too. */
+const grantKeys = [
   'x-amz-grant-full-control',
   'x-amz-grant-read',
   'x-amz-grant-read-acp',
   'x-amz-grant-write',
   'x-amz-grant-write-acp',
-  'x-amz-metadata-directive',
-  'x-amz-object-ownership',
-  'x-amz-server-side-encryption',
-  'x-amz-server-side-encryption-aws-kms-key-id',
-  'x-amz-server-side-encryption-customer-algorithm',
-  'x-amz-storage-class',
-  'x-amz-website-redirect-location',
-  'if-match',
-  'if-none-match',
 ] as const;
+
+/**
+ * Actions that use the headers of an ACL. Other operations ignore these headers, so a client could otherwise meet a
+ * condition with a header that has no effect.
+ */
+const aclActions: ReadonlySet<string> = new Set([
+  's3:PutObject',
+  's3:PutObjectAcl',
+  's3:PutObjectVersionAcl',
+  's3:PutBucketAcl',
+  's3:CreateBucket',
+]);
+const newObjectActions: ReadonlySet<string> = new Set(['s3:PutObject']);
+
+const sse = 'x-amz-server-side-encryption';
+
+/**
+ * Condition keys for headers that describe a new object. For the parts of an upload, their values are those that the
+ * start of the upload determined.
+ */
+const newObjectKeys: readonly (readonly [
+  header: string,
+  ofUpload: (upload: ExistingUpload, bucket: Bucket) => string | readonly string[] | undefined,
+])[] = [
+  ['x-amz-acl', cannedAclNames],
+  ['x-amz-storage-class', ({ storageClass }) => storageClass],
+  ['x-amz-website-redirect-location', ({ websiteRedirectLocation }) => websiteRedirectLocation],
+  [sse, ({ encryption }) => (encryption?.type === 'customer' ? undefined : encryption?.type)],
+  [
+    `${sse}-aws-kms-key-id`,
+    ({ encryption }) => (encryption?.type === 'aws:kms' ? encryption.keyId : undefined),
+  ],
+  [`${sse}-customer-algorithm`, ({ encryption }) => (encryption?.type === 'customer' ? 'AES256' : undefined)],
+];
+
+/** Reads a header that describes a new object. Readers of objects send the one for the client's own key too. */
+function usersOf(name: string): Read {
+  if (name === 'x-amz-acl') return headerOf(aclActions, name);
+  return name === `${sse}-customer-algorithm` ? header(name) : headerOf(newObjectActions, name);
+}
 
 const single: ReadonlyMap<string, Read> = new Map<string, Read>([
   ['aws:sourceip', (call) => call.remoteAddress],
   ['aws:securetransport', (call) => String(call.scheme === 'https')],
+  ['s3:tlsversion', (call) => call.tlsVersion()],
   ['aws:referer', header('referer')],
   ['aws:useragent', header('user-agent')],
   ['aws:currenttime', (call) => new Date(call.services.clock()).toISOString()],
@@ -71,28 +125,48 @@ const single: ReadonlyMap<string, Read> = new Map<string, Read>([
   ['s3:max-keys', query('max-keys')],
   ['s3:versionid', (_, { versionId }) => versionId],
   ['s3:authtype', (call) => signed(call)?.authType],
-  ['s3:signatureversion', (call) => (signed(call) === undefined ? undefined : 'AWS4-HMAC-SHA256')],
+  ['s3:signatureversion', (call) => signatureVersion(call)],
   ['s3:signatureage', (call) => signatureAgeMs(call)],
   ['s3:x-amz-copy-source', (call) => copySourcePath(call)],
-  ['s3:object-lock-mode', header('x-amz-object-lock-mode')],
-  ['s3:object-lock-retain-until-date', header('x-amz-object-lock-retain-until-date')],
-  ['s3:object-lock-legal-hold', header('x-amz-object-lock-legal-hold')],
-  ['s3:object-lock-remaining-retention-days', (call) => remainingRetentionDays(call)],
+  ['s3:objectcreationoperation', createsObject],
+  ['s3:if-match', (_, { ifMatch }) => ifMatch],
+  ['s3:object-lock-mode', (_, { requestLock }) => requestLock?.retention?.mode],
+  ['s3:object-lock-retain-until-date', (_, { requestLock }) => retainUntil(requestLock)],
+  ['s3:object-lock-legal-hold', (_, { requestLock }) => legalHold(requestLock)],
+  ['s3:object-lock-remaining-retention-days', (call, { requestLock }) => remainingDays(call, requestLock)],
   ...headerKeys.map((name) => [`s3:${name}`, header(name)] as const),
+  ...grantKeys.map((name) => [`s3:${name}`, headerOf(aclActions, name)] as const),
+  ...newObjectKeys.map(([name, ofUpload]): [string, Read] => {
+    const read = usersOf(name);
+    return [
+      `s3:${name}`,
+      (call, subject) =>
+        subject.upload === undefined ? read(call, subject) : ofUpload(subject.upload, subject.bucket),
+    ];
+  }),
 ]);
 
 /**
- * AWS's global condition keys for features that don't exist here. Policies may use them, but no client's request has a
- * value for them.
+ * AWS's condition keys for features that don't exist here. Policies may use them, but no client's request has a value for
+ * them.
  */
-const alwaysAbsent: ReadonlySet<string> = new Set(
-  [
+const alwaysAbsent: ReadonlySet<string> = new Set([
+  ...[
     'calledvia calledviafirst calledvialast federatedprovider fipsrequest multifactorauthage multifactorauthpresent',
     'principalisawsservice principalorgid principalorgpaths principalservicename principalservicenameslist',
     'resourceorgid resourceorgpaths sourceaccount sourcearn sourceidentity sourceorgid sourceorgpaths sourceowner',
-    'sourcevpc sourcevpce tokenissuetime viaawsservice vpcsourceip',
+    'sourcevpc sourcevpcarn sourcevpce tagkeys tokenissuetime viaawsservice vpceaccount vpceorgid vpceorgpaths',
+    'vpcsourceip',
   ].flatMap((names) => names.split(' ').map((name) => `aws:${name}`)),
-);
+  ...[
+    'accessgrantscope accessgrantsinstancearn accessgrantslocationscope accesspointnetworkorigin',
+    'dataaccesspointaccount dataaccesspointarn destinationregion existingjoboperation existingjobpriority',
+    'inventoryaccessibleoptionalfields isreplicationpauserequest jobsuspendedcause locationconstraint',
+    'requestjoboperation requestjobpriority x-amz-bucket-namespace',
+  ].flatMap((names) => names.split(' ').map((name) => `s3:${name}`)),
+]);
+/** Like `alwaysAbsent`, for keys that end with the name of a tag. */
+const absentTags = ['aws:requesttag/', 'aws:resourcetag/', 's3:accesspointtag/', 's3:buckettag/'];
 
 const existingTag = 's3:existingobjecttag/';
 const requestTag = 's3:requestobjecttag/';
@@ -105,7 +179,7 @@ function isKnownConditionKey(key: string): boolean {
     single.has(key) ||
     alwaysAbsent.has(key) ||
     key === requestTagKeys ||
-    [existingTag, requestTag, principalTag].some(
+    [existingTag, requestTag, principalTag, ...absentTags].some(
       (prefix) => key.startsWith(prefix) && key.length > prefix.length,
     )
   );
@@ -117,17 +191,17 @@ export function conditionValues(call: Call, subject: ConditionSubject): Conditio
     const read = single.get(key);
     if (read !== undefined) return listed(read(call, subject));
     if (key === requestTagKeys) {
-      const keys = [...subject.requestTags().keys()];
+      const keys = [...(subject.requestTags?.keys() ?? [])];
       return keys.length === 0 ? undefined : keys;
     }
     if (key.startsWith(existingTag)) return tagsCalled(subject.object?.tags, key.slice(existingTag.length));
-    if (key.startsWith(requestTag)) return tagsCalled(subject.requestTags(), key.slice(requestTag.length));
+    if (key.startsWith(requestTag)) return tagsCalled(subject.requestTags, key.slice(requestTag.length));
     return undefined;
   };
 }
 
-function listed(value: string | undefined): readonly string[] | undefined {
-  return value === undefined ? undefined : [value];
+function listed(value: string | readonly string[] | undefined): readonly string[] | undefined {
+  return typeof value === 'string' ? [value] : value;
 }
 
 /** Returns the values of a tag. Condition keys ignore case, so the tag's name is compared in lower case. */
@@ -155,6 +229,12 @@ function principalType(call: Call): string {
   return isRoot(credential) ? 'Account' : 'User';
 }
 
+function signatureVersion(call: Call): string | undefined {
+  const caller = signed(call);
+  if (caller === undefined) return undefined;
+  return caller.version === 2 ? 'AWS' : 'AWS4-HMAC-SHA256';
+}
+
 /** Returns the milliseconds since the request was signed. */
 function signatureAgeMs(call: Call): string | undefined {
   const caller = signed(call);
@@ -166,17 +246,51 @@ function signatureAgeMs(call: Call): string | undefined {
 /** Returns the source of a copy as `bucket/key`, decoded and without the version. */
 function copySourcePath(call: Call): string | undefined {
   const text = call.headers.get('x-amz-copy-source');
-  if (text === undefined) return undefined;
-  return decodeForm(text.split('?versionId=')[0] ?? '').replace(/^\//, '');
+  return text === undefined ? undefined : splitCopySource(text).path;
 }
 
-function remainingRetentionDays(call: Call): string | undefined {
-  const untilMs = Date.parse(call.headers.get('x-amz-object-lock-retain-until-date') ?? '');
-  if (Number.isNaN(untilMs)) return undefined;
-  return String(Math.ceil((untilMs - call.services.clock()) / 86_400_000));
+/**
+ * Returns whether a write creates an object, or only prepares a multipart upload. Policies that require conditional
+ * writes use this, because the requests of an upload before the last one have no conditions.
+ */
+function createsObject({ query }: Call, { action }: ConditionSubject): string | undefined {
+  if (action !== 's3:PutObject') return undefined;
+  return String(!query.has('uploads') && !query.has('partNumber'));
+}
+
+function retainUntil(lock: ObjectLock | undefined): string | undefined {
+  const untilMs = lock?.retention?.untilMs;
+  return untilMs === undefined ? undefined : new Date(untilMs).toISOString();
+}
+
+function legalHold(lock: ObjectLock | undefined): string | undefined {
+  if (lock?.legalHold === undefined) return undefined;
+  return lock.legalHold ? 'ON' : 'OFF';
+}
+
+function remainingDays(call: Call, lock: ObjectLock | undefined): string | undefined {
+  const untilMs = lock?.retention?.untilMs;
+  return untilMs === undefined
+    ? undefined
+    : String(Math.ceil((untilMs - call.services.clock()) / 86_400_000));
+}
+
+/**
+ * Returns the names of all canned ACLs that mean the same as the upload's ACL. The name in the request that started the
+ * upload is one of them, if it had one.
+ */
+function cannedAclNames(upload: ExistingUpload, bucket: Bucket): readonly string[] {
+  const { owner } = upload;
+  return cannedAcls.filter(
+    (name) => encodeAcl(cannedAcl(name, { owner, bucketOwner: bucket.owner }), owner.id) === upload.acl,
+  );
 }
 
 /** Creates the compiler for bucket policies. It refuses actions and condition keys that this store doesn't know. */
 export function accessPolicies(): Policies {
-  return new Policies({ actions: knownActions, knownKey: isKnownConditionKey });
+  return new Policies({
+    actions: knownActions,
+    objectActions: knownObjectActions,
+    knownKey: isKnownConditionKey,
+  });
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Credential } from '../../auth/credentials.ts';
 import type { Bucket, BucketSetting, ExistingObject } from '../../backend/backend.ts';
-import { knownActions } from './actions.ts';
+import { knownActions, knownObjectActions } from './actions.ts';
 import { encodeAcl, type Acl, type Group, type Permission } from './acl.ts';
 import { isAllowed } from './decide.ts';
 import { Policies } from '../../auth/bucket_policy/policies.ts';
@@ -155,7 +155,11 @@ function aclOf(grants: readonly Grant[]): Acl {
   }));
 }
 
-const policies = new Policies({ actions: knownActions, knownKey: (key) => key === 'aws:referer' });
+const policies = new Policies({
+  actions: knownActions,
+  objectActions: knownObjectActions,
+  knownKey: (key) => key === 'aws:referer',
+});
 
 function quickly(world: World): boolean {
   const settings = new Map<BucketSetting, string>();

@@ -1,4 +1,5 @@
 import { evaluatePolicy } from '../../auth/bucket_policy/evaluate.ts';
+import type { StepBudget } from '../../auth/step_budget.ts';
 import type { ConditionValues } from '../../auth/bucket_policy/conditions.ts';
 import { isPublicPolicy } from '../../auth/bucket_policy/public_policy.ts';
 import type { Credential } from '../../auth/credentials.ts';
@@ -21,6 +22,8 @@ export interface AccessQuestion {
   readonly key: string;
   readonly object: ExistingObject | undefined;
   readonly values: ConditionValues;
+  /** Steps that are left for evaluating policies. Default: those for one evaluation. */
+  readonly steps?: StepBudget | undefined;
 }
 
 /**
@@ -85,6 +88,7 @@ function policyAnswer(
     action: question.action.toLowerCase(),
     resource: resourceArn(bucket.name, question.key),
     values: question.values,
+    steps: question.steps,
   });
   if (denied || allowed === 'none') return { denied, allowed: false };
   if (credential?.accountId === bucket.owner.id) {
@@ -97,7 +101,11 @@ function policyAnswer(
 }
 
 /** Actions that everybody may perform on a bucket that the server's configuration makes public. */
-const publicActions: ReadonlySet<string> = new Set(['s3:GetObject', 's3:ListBucket']);
+const publicActions: ReadonlySet<string> = new Set([
+  's3:GetObject',
+  's3:GetObjectAttributes',
+  's3:ListBucket',
+]);
 
 const bucketPermissions: Readonly<Record<string, Permission>> = {
   's3:ListBucket': 'READ',

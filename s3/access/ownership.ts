@@ -51,8 +51,13 @@ export function objectAcl(asked: AskedAcl, of: { readonly bucket: Bucket; readon
     'grants' in asked
       ? asked.grants
       : cannedAcl(asked.canned, { owner: of.owner, bucketOwner: of.bucket.owner });
-  if (isBlocked(of.bucket, 'BlockPublicAcls') && isPublicAcl(acl)) throw new S3Error('AccessDenied');
+  refuseBlockedAcl(of.bucket, acl);
   return acl;
+}
+
+/** @throws S3Error AccessDenied if the ACL is public and the bucket blocks public ACLs. */
+export function refuseBlockedAcl(bucket: Bucket, acl: Acl): void {
+  if (isBlocked(bucket, 'BlockPublicAcls') && isPublicAcl(acl)) throw new S3Error('AccessDenied');
 }
 
 /**

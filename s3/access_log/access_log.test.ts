@@ -130,6 +130,14 @@ describe('the logging of a bucket', () => {
     await s3.send({ method: 'PUT', target: '/source/a%20b', body: 'hello', headers });
     await s3.send({ target: '/source/missing?versionId=v', as: null });
     await s3.send({ target: '/source/k?X-Amz-Signature=abcdef&x=1', as: null });
+    const customerKey = 'X-Amz-Server-Side-Encryption-Customer-Key';
+    await s3.send({ target: `/source/k?${customerKey}=abcdef`, as: null });
+    await s3.send({
+      target: `/source/k?${customerKey.replace('Server', 'Copy-Source-Server')}=abcdef`,
+      as: null,
+    });
+    const referer = `https://s3.test/source/k?X-Amz-Signature=abcdef&${customerKey}=abcdef`;
+    await s3.send({ target: '/source/k', as: null, headers: { referer } });
     await s3.send({ target: '/source?prefix=&list-type=2' });
     await s3.send({ target: '/other/k' });
     expect(await logged()).toEqual([]);
@@ -205,6 +213,24 @@ describe('the logging of a bucket', () => {
     expect(warnings.map(({ message }) => message)).toEqual(['access records were dropped']);
   });
 
+  it('has room for the records of one account when another has many', async () => {
+    await open({ maxBytes: 4000 });
+    await letDeliver('logs');
+    await letDeliver('bobs', { Condition: {} }, bob);
+    const logging = JSON.stringify({ bucket: 'bobs', prefix: 'log/' });
+    await s3.backend.updateBucketSettings({
+      bucket: 'bobs',
+      authorize: () => undefined,
+      change: () => ({ logging }),
+    });
+    await configure('source', 'logs');
+    for (let i = 0; i < 20; i++) await s3.send({ target: '/source/k' });
+    await s3.send({ target: '/bobs/k', as: bob });
+    await log.close();
+    expect(await s3.backend.keysOf('bobs')).toEqual([expect.stringMatching(/^log\//)]);
+    expect((await lines()).length).toBeGreaterThan(1);
+  });
+
   it('puts records under the day of their event or of their delivery', async () => {
     for (const source of ['DeliveryTime', 'EventTime']) {
       let nowMs = Date.UTC(2026, 1, 6, 23, 59, 59);
@@ -234,7 +260,7 @@ describe('the logging of a bucket', () => {
       return Promise.reject(new BackendError('ServiceUnavailable', 'away'));
     };
     await s3.send({ target: '/source/k' });
-    await expect.poll(async () => (await linesAbout('REST.GET.OBJECT')).length, { timeout: 10_000 }).toBe(1);
+    await expect.poll(async () => (await linesAbout('REST.GET.OBJECT')).length).toBe(1);
     expect(warnings.map(({ fields }) => fields['reason'])).toEqual(['away']);
   });
 

@@ -65,6 +65,8 @@ export class AccessLog {
   #parallelWrites = 0;
   #pendingLookups = 0;
   #heldBytes = 0;
+  /** Part of `#heldBytes` by the account that owns the logged buckets. */
+  readonly #heldBytesOf = new Map<string, number>();
   #dropped = 0;
   #closing = false;
 
@@ -125,7 +127,7 @@ export class AccessLog {
     const line = recordLine(record);
     const sizeBytes = Buffer.byteLength(line);
     const heldBytes = sizeBytes + lineOverheadBytes;
-    if (this.#heldBytes + heldBytes > maxBytes) {
+    if (!this.#hasRoom(source.owner.id, { heldBytes, maxBytes })) {
       this.#drop(1);
       return;
     }
@@ -141,8 +143,24 @@ export class AccessLog {
     batch.lines.push(line);
     batch.objectBytes += sizeBytes;
     batch.heldBytes += heldBytes;
-    this.#heldBytes += heldBytes;
+    this.#hold(source.owner.id, heldBytes);
     if (batch.objectBytes >= objectBytes) this.#flush(name, batch);
+  }
+
+  /**
+   * Returns whether an account's record may wait. An account may use as much memory as it leaves free, so there is always
+   * room for the records of others.
+   */
+  #hasRoom(account: string, record: { readonly heldBytes: number; readonly maxBytes: number }): boolean {
+    const ownBytes = (this.#heldBytesOf.get(account) ?? 0) + record.heldBytes;
+    return ownBytes <= record.maxBytes - this.#heldBytes - record.heldBytes;
+  }
+
+  #hold(account: string, bytes: number): void {
+    this.#heldBytes += bytes;
+    const ownBytes = (this.#heldBytesOf.get(account) ?? 0) + bytes;
+    if (ownBytes === 0) this.#heldBytesOf.delete(account);
+    else this.#heldBytesOf.set(account, ownBytes);
   }
 
   /** Starts the timer for the batch that has waited longest: it is due first, because all batches wait equally long. */
@@ -181,7 +199,7 @@ export class AccessLog {
         this.#retry(batch);
         continue;
       }
-      this.#heldBytes -= batch.heldBytes;
+      this.#hold(batch.source.owner.id, -batch.heldBytes);
       if (outcome !== 'done') this.#drop(batch.lines.length);
     }
   }

@@ -1,6 +1,7 @@
 import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
-import { readXml, type XmlElement } from '../xml/read.ts';
+import { readDocument } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 
 /** Which day goes into the keys of log objects: the day of the delivery or of the logged requests. */
@@ -26,14 +27,12 @@ const maxPrefixBytes = 800;
  * @throws S3Error MalformedXML, NotImplemented, InvalidArgument
  */
 export function readLoggingStatus(xml: Uint8Array): LoggingTarget | undefined {
-  const document = readXml(xml, 'BucketLoggingStatus');
-  allow(document, ['LoggingEnabled']);
+  const document = readDocument(xml, 'BucketLoggingStatus');
   const enabled = one(document, 'LoggingEnabled');
   if (enabled === undefined) return undefined;
   if (enabled.names.includes('TargetGrants')) {
     throw new S3Error('NotImplemented', '', { Element: 'TargetGrants' });
   }
-  allow(enabled, ['TargetBucket', 'TargetPrefix', 'TargetObjectKeyFormat']);
   const bucket = enabled.requiredText('TargetBucket');
   const prefix = enabled.requiredText('TargetPrefix');
   if (Buffer.byteLength(prefix) > maxPrefixBytes) {
@@ -45,15 +44,9 @@ export function readLoggingStatus(xml: Uint8Array): LoggingTarget | undefined {
 }
 
 function readFormat(format: XmlElement): PartitionDateSource | undefined {
-  allow(format, ['SimplePrefix', 'PartitionedPrefix']);
   if (format.names.length !== 1) throw new S3Error('MalformedXML');
   const partition = one(format, 'PartitionedPrefix');
-  if (partition === undefined) {
-    const simple = one(format, 'SimplePrefix');
-    if (simple !== undefined) allow(simple, []);
-    return undefined;
-  }
-  allow(partition, ['PartitionDateSource']);
+  if (partition === undefined) return undefined;
   const source = partition.text('PartitionDateSource') ?? 'DeliveryTime';
   if (source !== 'DeliveryTime' && source !== 'EventTime') throw new S3Error('MalformedXML');
   return source;
@@ -63,10 +56,6 @@ function one(within: XmlElement, name: string): XmlElement | undefined {
   const [first, ...more] = within.all(name);
   if (more.length > 0) throw new S3Error('MalformedXML');
   return first;
-}
-
-function allow(within: XmlElement, names: readonly string[]): void {
-  if (within.names.some((name) => !names.includes(name))) throw new S3Error('MalformedXML');
 }
 
 export function loggingOf(setting: string): LoggingTarget {

@@ -16,7 +16,7 @@ export function recordsOf(
   answered: { readonly atMs: number; readonly durationMs: number },
 ): AccessRecord[] {
   const { headers, method, target, resource, answer } = exchange;
-  const query = target.rawQuery === '' ? '' : `?${withoutSignature(target.rawQuery)}`;
+  const query = target.rawQuery === '' ? '' : `?${withoutSecrets(target.rawQuery)}`;
   const record: AccessRecord = {
     ...commonFields(exchange, bucket, answered),
     operation: operationOf(exchange),
@@ -27,7 +27,7 @@ export function recordsOf(
     sentBytes: exchange.sentBytes,
     objectBytes: objectBytes(exchange),
     durationMs: answered.durationMs,
-    referer: text(headers.get('referer')),
+    referer: refererOf(exchange),
     userAgent: text(headers.get('user-agent')),
     versionId: answer?.['x-amz-version-id'] ?? exchange.query?.get('versionId'),
   };
@@ -80,7 +80,7 @@ function commonFields(exchange: Exchange, bucket: Bucket, answered: { readonly a
     requester,
     requestId: exchange.requestId,
     hostId: answer?.['x-amz-id-2'],
-    signature: signed === undefined ? undefined : ('SigV4' as const),
+    signature: signed === undefined ? undefined : signatures[signed.version ?? 4],
     authentication:
       signed === undefined || signed.authType === 'POST' ? undefined : authentications[signed.authType],
     host: headers.get('host'),
@@ -88,19 +88,34 @@ function commonFields(exchange: Exchange, bucket: Bucket, answered: { readonly a
   };
 }
 
+const signatures = { 2: 'SigV2', 4: 'SigV4' } as const;
 const authentications = { 'REST-HEADER': 'AuthHeader', 'REST-QUERY-STRING': 'QueryString' } as const;
 
 function text(header: string | undefined): string | undefined {
   return header === undefined ? undefined : decodeHeaderText(header);
 }
 
-/** Hides the signature and the session token, so that readers of the log can't use a presigned URL. */
-function withoutSignature(rawQuery: string): string {
+/** Returns the address of the page with the link. It may be a presigned URL itself. */
+function refererOf({ headers }: Exchange): string | undefined {
+  const referer = text(headers.get('referer'));
+  const at = referer?.indexOf('?') ?? -1;
+  if (referer === undefined || at < 0) return referer;
+  return `${referer.slice(0, at)}?${withoutSecrets(referer.slice(at + 1))}`;
+}
+
+const secretParameter =
+  /^x-amz-(?:signature|security-token|(?:copy-source-)?server-side-encryption-customer-key)$/i;
+
+/**
+ * Hides the signature, the session token and the client's own encryption keys, so that readers of the log can neither
+ * use a presigned URL nor decrypt anything.
+ */
+function withoutSecrets(rawQuery: string): string {
   return rawQuery
     .split('&')
     .map((pair) => {
       const [name = ''] = pair.split('=');
-      return /^x-amz-(signature|security-token)$/i.test(unescaped(name)) ? `${name}=REDACTED` : pair;
+      return secretParameter.test(unescaped(name)) ? `${name}=REDACTED` : pair;
     })
     .join('&');
 }
@@ -167,6 +182,7 @@ const subresources: ReadonlySet<string> = new Set([
   'publicAccessBlock',
   'replication',
   'requestPayment',
+  'restore',
   'retention',
   'tagging',
   'versioning',

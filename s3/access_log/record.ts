@@ -22,7 +22,7 @@ export interface AccessRecord {
   readonly userAgent: string | undefined;
   readonly versionId: string | undefined;
   readonly hostId: string | undefined;
-  readonly signature: 'SigV4' | undefined;
+  readonly signature: 'SigV2' | 'SigV4' | undefined;
   readonly authentication: 'AuthHeader' | 'QueryString' | undefined;
   readonly host: string | undefined;
   /** Whether only an ACL allowed the request. */

@@ -150,6 +150,20 @@ describe('requests of other origins', () => {
     expect((await answer('OPTIONS', '/open', other))[0]).toBe(403);
   });
 
+  it('are given up if comparing all headers with all patterns would take long', async () => {
+    const patterns = Array.from({ length: 1000 }, (_, i) => `<AllowedHeader>x-${i}-*</AllowedHeader>`);
+    await configure(rule(['GET'], ['*'], `${patterns.join('')}<AllowedHeader>y-*</AllowedHeader>`));
+    const ask = (names: readonly string[]) =>
+      answer('OPTIONS', '/open/k', {
+        origin: 'http://x',
+        'access-control-request-method': 'GET',
+        'access-control-request-headers': names.join(),
+      });
+    expect((await ask(['y-a', 'y-b', 'x-7-a']))[0]).toBe(200);
+    expect((await ask(new Array<string>(5000).fill('y-a')))[0]).toBe(200);
+    expect((await ask(Array.from({ length: 2000 }, (_, i) => `y-${i}`)))[0]).toBe(503);
+  });
+
   it('that ask beforehand are refused in S3’s words', async () => {
     await configure(rule(['GET'], ['*']));
     const asking = { origin: 'http://x', 'access-control-request-method': 'GET' };

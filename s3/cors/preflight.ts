@@ -1,6 +1,5 @@
 import { BackendError } from '../../backend/errors.ts';
 import { crossOriginRequest } from './request.ts';
-import { corsHeaders, corsRulesOf } from './rules.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { emptyReply } from '../http/reply.ts';
@@ -26,7 +25,7 @@ export const preflight: Operation = {
     }
     const setting = await corsSetting(call);
     if (setting === undefined) throw forbidden(call, 'CORS is not enabled for this bucket.');
-    const headers = corsHeaders(corsRulesOf(setting), asked);
+    const headers = call.services.cors.answer(setting, asked);
     if (headers === undefined) {
       throw forbidden(
         call,

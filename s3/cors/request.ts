@@ -18,8 +18,6 @@ export function crossOriginRequest(headers: RequestHeaders, method: string): Cro
 
 function requestedHeaders(text: string | undefined): string[] {
   if (text === undefined) return [];
-  return text
-    .split(',')
-    .map((name) => name.trim().toLowerCase())
-    .filter((name) => name !== '');
+  const names = text.split(',').map((name) => name.trim().toLowerCase());
+  return [...new Set(names)].filter((name) => name !== '');
 }

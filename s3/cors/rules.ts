@@ -1,136 +1,86 @@
-import { given } from '../../base/given.ts';
-import { S3Error } from '../errors.ts';
-import { readXml, type XmlElement } from '../xml/read.ts';
-import { element, parent, root } from '../xml/write.ts';
+import { makeRoom } from '../../base/make_room.ts';
+import { StepBudget } from '../../auth/step_budget.ts';
+import type { CorsRule } from './configuration.ts';
 
-/** One `<CORSRule>`. The bucket's `cors` setting is a JSON array of them. */
-interface CorsRule {
-  readonly id?: string;
-  readonly allowedOrigins: readonly string[];
-  readonly allowedMethods: readonly string[];
-  readonly allowedHeaders: readonly string[];
-  readonly exposeHeaders: readonly string[];
-  readonly maxAgeSeconds?: number;
-}
-
-const maxRules = 100;
-const maxIdLength = 255;
-const methods: readonly string[] = ['GET', 'PUT', 'HEAD', 'POST', 'DELETE'];
-
-/**
- * Parses a `<CORSConfiguration>`.
- * @returns the text that is stored in the bucket's settings.
- * @throws S3Error MalformedXML, InvalidRequest
- */
-export function readCorsConfiguration(xml: Uint8Array): string {
-  const rules = readXml(xml, 'CORSConfiguration').all('CORSRule').map(readRule);
-  if (rules.length === 0 || rules.length > maxRules) throw new S3Error('MalformedXML');
-  return JSON.stringify(rules);
-}
-
-function readRule(rule: XmlElement): CorsRule {
-  const known = ['ID', 'AllowedOrigin', 'AllowedMethod', 'AllowedHeader', 'ExposeHeader', 'MaxAgeSeconds'];
-  if (rule.names.some((name) => !known.includes(name))) throw new S3Error('MalformedXML');
-  const id = rule.text('ID');
-  if (id !== undefined && id.length > maxIdLength) throw new S3Error('MalformedXML');
-  const allowedOrigins = rule.texts('AllowedOrigin');
-  const allowedMethods = rule.texts('AllowedMethod');
-  const allowedHeaders = rule.texts('AllowedHeader');
-  const exposeHeaders = rule.texts('ExposeHeader');
-  if (allowedOrigins.length === 0 || allowedMethods.length === 0) throw new S3Error('MalformedXML');
-  for (const method of allowedMethods) {
-    if (methods.includes(method)) continue;
-    throw invalid(`Found unsupported HTTP method in CORS config. Unsupported method is ${method}`);
-  }
-  for (const origin of allowedOrigins) checkWildcards('AllowedOrigin', origin);
-  for (const header of allowedHeaders) checkWildcards('AllowedHeader', header);
-  for (const header of exposeHeaders) {
-    if (header.includes('*')) {
-      throw invalid(
-        `ExposeHeader "${header}" contains wildcard. We currently do not support wildcard for ExposeHeader.`,
-      );
-    }
-    if (!/^[!#$%&'+\-.^_`|~0-9A-Za-z]+$/.test(header))
-      throw invalid(`ExposeHeader "${header}" is no header.`);
-  }
-  return {
-    allowedOrigins,
-    allowedMethods,
-    allowedHeaders,
-    exposeHeaders,
-    ...given({ id, maxAgeSeconds: maxAge(rule.text('MaxAgeSeconds')) }),
-  };
-}
-
-function maxAge(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  if (!/^\d{1,9}$/.test(text.trim())) throw new S3Error('MalformedXML');
-  return Number(text);
-}
-
-function checkWildcards(name: string, value: string): void {
-  if (value.split('*').length > 2) throw invalid(`${name} "${value}" can not have more than one wildcard.`);
-}
-
-function invalid(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
-}
-
-export function corsRulesOf(setting: string): readonly CorsRule[] {
-  return JSON.parse(setting) as readonly CorsRule[];
-}
-
-/** Converts a bucket's `cors` setting to a `<CORSConfiguration>`. */
-export function corsConfigurationXml(setting: string): string {
-  const rules = corsRulesOf(setting).map((rule) =>
-    parent(
-      'CORSRule',
-      element('ID', rule.id),
-      ...rule.allowedMethods.map((method) => element('AllowedMethod', method)),
-      ...rule.allowedOrigins.map((origin) => element('AllowedOrigin', origin)),
-      ...rule.allowedHeaders.map((header) => element('AllowedHeader', header)),
-      ...rule.exposeHeaders.map((header) => element('ExposeHeader', header)),
-      element('MaxAgeSeconds', rule.maxAgeSeconds),
-    ),
-  );
-  return root('CORSConfiguration', ...rules);
-}
+/** Number of configurations whose compiled rules are kept. */
+const maxConfigurations = 512;
+/** Number of comparisons for one request, which take about a millisecond. */
+const maxComparisons = 20_000;
 
 /** The CORS headers of a request. */
 export interface CrossOriginRequest {
   readonly origin: string;
   readonly method: string;
-  /** Header names from `Access-Control-Request-Headers`, in lower case. */
+  /** Different header names from `Access-Control-Request-Headers`, in lower case. */
   readonly headers: readonly string[];
 }
 
-/**
- * Returns the CORS response headers of the first rule that allows the origin, the method and all headers.
- * @returns undefined if no rule does.
- */
-export function corsHeaders(
-  rules: readonly CorsRule[],
-  request: CrossOriginRequest,
-): Record<string, string> | undefined {
-  for (const rule of rules) {
-    const allowedOrigin = rule.allowedOrigins.find((pattern) => matches(pattern, request.origin));
-    if (allowedOrigin === undefined || !rule.allowedMethods.includes(request.method)) continue;
-    const patterns = rule.allowedHeaders.map((pattern) => pattern.toLowerCase());
-    if (!request.headers.every((header) => patterns.some((pattern) => matches(pattern, header)))) continue;
-    const any = allowedOrigin === '*';
-    return {
-      'access-control-allow-origin': any ? '*' : request.origin,
-      'access-control-allow-methods': rule.allowedMethods.join(', '),
-      ...(request.headers.length === 0 ? {} : { 'access-control-allow-headers': request.headers.join(', ') }),
-      ...(rule.exposeHeaders.length === 0
-        ? {}
-        : { 'access-control-expose-headers': rule.exposeHeaders.join(', ') }),
-      ...(rule.maxAgeSeconds === undefined ? {} : { 'access-control-max-age': String(rule.maxAgeSeconds) }),
-      ...(any ? {} : { 'access-control-allow-credentials': 'true' }),
-      vary: 'Origin, Access-Control-Request-Headers, Access-Control-Request-Method',
-    };
+type HeaderTest = (name: string, budget: StepBudget) => boolean;
+type CompiledRule = CorsRule & { readonly allowsHeader: HeaderTest };
+
+/** Compiles the `cors` settings of buckets once and not for every request. The oldest ones are dropped first. */
+export class CorsRules {
+  readonly #compiled = new Map<string, readonly CompiledRule[]>();
+
+  /**
+   * Returns the CORS response headers of the first rule that allows the origin, the method and all headers.
+   * @returns undefined if no rule does.
+   * @throws StepsExceededError if the request names so many headers, and the rules so many patterns, that comparing them
+   *   would take long.
+   */
+  answer(setting: string, request: CrossOriginRequest): Record<string, string> | undefined {
+    const budget = new StepBudget(maxComparisons);
+    for (const rule of this.#of(setting)) {
+      budget.spend(rule.allowedOrigins.length);
+      const allowedOrigin = rule.allowedOrigins.find((pattern) => matches(pattern, request.origin));
+      if (allowedOrigin === undefined || !rule.allowedMethods.includes(request.method)) continue;
+      if (request.headers.every((header) => rule.allowsHeader(header, budget))) {
+        return answerHeaders(rule, request, allowedOrigin === '*');
+      }
+    }
+    return undefined;
   }
-  return undefined;
+
+  #of(setting: string): readonly CompiledRule[] {
+    const known = this.#compiled.get(setting);
+    if (known !== undefined) return known;
+    const rules = (JSON.parse(setting) as readonly CorsRule[]).map((rule) => ({
+      ...rule,
+      allowsHeader: headerTest(rule.allowedHeaders),
+    }));
+    makeRoom(this.#compiled, maxConfigurations);
+    this.#compiled.set(setting, rules);
+    return rules;
+  }
+}
+
+function headerTest(allowedHeaders: readonly string[]): HeaderTest {
+  const names = new Set(allowedHeaders.map((pattern) => pattern.toLowerCase()));
+  if (names.has('*')) return () => true;
+  const patterns = [...names].filter((name) => name.includes('*'));
+  return (name, budget) => {
+    if (names.has(name)) return true;
+    budget.spend(patterns.length);
+    return patterns.some((pattern) => matches(pattern, name));
+  };
+}
+
+function answerHeaders(
+  rule: CorsRule,
+  request: CrossOriginRequest,
+  isForAnyOrigin: boolean,
+): Record<string, string> {
+  return {
+    'access-control-allow-origin': isForAnyOrigin ? '*' : request.origin,
+    'access-control-allow-methods': rule.allowedMethods.join(', '),
+    ...(request.headers.length === 0 ? {} : { 'access-control-allow-headers': request.headers.join(', ') }),
+    ...(rule.exposeHeaders.length === 0
+      ? {}
+      : { 'access-control-expose-headers': rule.exposeHeaders.join(', ') }),
+    ...(rule.maxAgeSeconds === undefined ? {} : { 'access-control-max-age': String(rule.maxAgeSeconds) }),
+    ...(isForAnyOrigin ? {} : { 'access-control-allow-credentials': 'true' }),
+    vary: 'Origin, Access-Control-Request-Headers, Access-Control-Request-Method',
+  };
 }
 
 /** Returns whether the text matches a pattern, in which one `*` may stand for any characters. */

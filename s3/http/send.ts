@@ -10,7 +10,6 @@ export class ClientGoneError extends Error {
 /**
  * Writes a reply to a node:http response and waits until the last byte was passed to the socket. Headers are sent with
  * the first chunk, so a stream that fails at once can still be answered with an error.
- * @returns the number of body bytes.
  * @throws ClientGoneError, and any error of the stream. `headersSent` tells whether an error can still be sent.
  */
 export async function writeReply(
@@ -21,11 +20,14 @@ export async function writeReply(
     readonly pace: PaceLimits;
     /** Whether to end the response. If false, the caller must end it; a response with a stream is ended in any case. */
     readonly end: boolean;
+    /** Called with the number of body bytes so far, also if the reply can't be finished. */
+    readonly onSent: (bytes: number) => void;
   },
-): Promise<number> {
+): Promise<void> {
   const { body } = reply;
   if (body !== undefined && typeof body !== 'string') {
-    return writeStream(outgoing, reply, { stream: body, pace: options.pace });
+    await writeStream(outgoing, reply, { ...options, stream: body });
+    return;
   }
   checkOpen(outgoing);
   const text = options.head ? undefined : body;
@@ -35,7 +37,7 @@ export async function writeReply(
   if (options.end) outgoing.end(text);
   else if (text !== undefined) outgoing.write(text);
   else outgoing.flushHeaders();
-  return sizeBytes;
+  options.onSent(sizeBytes);
 }
 
 /** Returns whether to set Content-Length. HTTP forbids it for some statuses, and for HEAD the reply already has it. */
@@ -46,8 +48,12 @@ function mustTellLength(reply: Reply, head: boolean): boolean {
 async function writeStream(
   outgoing: ServerResponse,
   reply: Reply,
-  options: { readonly stream: ReplyStream; readonly pace: PaceLimits },
-): Promise<number> {
+  options: {
+    readonly stream: ReplyStream;
+    readonly pace: PaceLimits;
+    readonly onSent: (bytes: number) => void;
+  },
+): Promise<void> {
   const { sizeBytes } = options.stream;
   if (sizeBytes !== undefined) reply.headers['content-length'] = String(sizeBytes);
   const iterator = options.stream.stream[Symbol.asyncIterator]();
@@ -90,8 +96,8 @@ async function writeStream(
       if (!outgoing.headersSent) outgoing.writeHead(reply.status, reply.headers);
       outgoing.end();
     }
-    return sentBytes;
   } finally {
+    options.onSent(sentBytes);
     drain.release();
     if (!finished) await iterator.return?.();
   }

@@ -58,6 +58,7 @@ describe('a lifecycle configuration', () => {
         [expiration('<Days>1</Days><Date>2030-01-01</Date>')],
         [expiration('<Days>x</Days>')],
         [expiration('<Date>soon</Date>')],
+        [expiration('<Date>2031-02-30</Date>')],
         [`${filter(`${tag}${tag}`)}${days}`],
         [`${filter('<Prefix>x</Prefix><And><Prefix>a</Prefix></And>')}${days}`],
         [`${filter('<ObjectSizeLessThan>x</ObjectSizeLessThan>')}${days}`],

@@ -1,3 +1,4 @@
+import { parseDate } from '../../base/parse_date.ts';
 import { given } from '../../base/given.ts';
 import { randomUUID } from 'node:crypto';
 import {
@@ -8,18 +9,14 @@ import {
   type NoncurrentExpiration,
 } from '../../backend/lifecycle/rules.ts';
 import { S3Error } from '../errors.ts';
-import { readXml, type XmlElement } from '../xml/read.ts';
+import { readDocument } from '../xml/documents.ts';
+import { malformedXml, type XmlElement } from '../xml/read.ts';
 
 const maxRules = 1000;
 const maxIdLength = 255;
 const maxNewerVersions = 100;
 const dayMs = 24 * 60 * 60 * 1000;
 const iso8601 = /^\d{4}-\d{2}-\d{2}(?:T\d{2}:\d{2}:\d{2}(?:\.\d{1,9})?(?:Z|[+-]\d{2}:\d{2}))?$/;
-const ruleElements = [
-  ...['ID', 'Status', 'Prefix', 'Filter', 'Expiration', 'NoncurrentVersionExpiration'],
-  ...['AbortIncompleteMultipartUpload', 'Transition', 'NoncurrentVersionTransition'],
-];
-const conditionElements = ['Prefix', 'Tag', 'ObjectSizeGreaterThan', 'ObjectSizeLessThan'];
 
 /**
  * Parses a `<LifecycleConfiguration>`.
@@ -27,10 +24,11 @@ const conditionElements = ['Prefix', 'Tag', 'ObjectSizeGreaterThan', 'ObjectSize
  * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest; NotImplemented for transitions.
  */
 export function readLifecycleConfiguration(xml: Uint8Array): string {
-  const document = readXml(xml, 'LifecycleConfiguration');
-  document.allowOnly('Rule');
+  const document = readDocument(xml, 'LifecycleConfiguration');
   const rules = document.all('Rule').map(readRule);
-  if (rules.length === 0 || rules.length > maxRules) throw new S3Error('MalformedXML');
+  if (rules.length === 0 || rules.length > maxRules) {
+    throw malformedXml(`LifecycleConfiguration must have 1 to ${maxRules} Rules`);
+  }
   if (new Set(rules.map(({ id }) => id)).size < rules.length) {
     throw invalid('RuleId must be unique. Found same ID for more than one rule');
   }
@@ -38,7 +36,6 @@ export function readLifecycleConfiguration(xml: Uint8Array): string {
 }
 
 function readRule(rule: XmlElement): LifecycleRule {
-  rule.allowOnly(...ruleElements);
   const id = rule.text('ID') ?? '';
   if (id.length > maxIdLength) throw invalid('ID length should not exceed allowed limit of 255');
   const status = rule.requiredText('Status').trim();
@@ -47,7 +44,6 @@ function readRule(rule: XmlElement): LifecycleRule {
   const expiration = readExpiration(one(rule, 'Expiration'));
   const noncurrentExpiration = readNoncurrent(one(rule, 'NoncurrentVersionExpiration'));
   const abort = one(rule, 'AbortIncompleteMultipartUpload');
-  abort?.allowOnly('DaysAfterInitiation');
   const abortDays =
     abort === undefined
       ? undefined
@@ -92,8 +88,6 @@ function readFilter(rule: XmlElement): LifecycleFilter {
   if ((filter === undefined) === (prefix === undefined)) throw new S3Error('MalformedXML');
   if (filter === undefined) return { form: 'prefix', ...given({ prefix }) };
   const and = one(filter, 'And');
-  filter.allowOnly('And', ...conditionElements);
-  and?.allowOnly(...conditionElements);
   const parts = and === undefined ? [filter] : [filter, and];
   if (parts.some((part) => part !== and && part.all('Tag').length > 1)) throw new S3Error('MalformedXML');
   const tags = parts.flatMap((part) => part.all('Tag')).map(readTag);
@@ -129,7 +123,6 @@ function narrowest(prefixes: readonly string[]): string | undefined {
 }
 
 function readTag(tag: XmlElement): [string, string] {
-  tag.allowOnly('Key', 'Value');
   const key = tag.requiredText('Key');
   const value = tag.requiredText('Value');
   if (key === '' || Array.from(key).length > 128) throw invalid('The TagKey you have provided is invalid');
@@ -146,7 +139,6 @@ function bytesOf(parts: readonly XmlElement[], name: string): number | undefined
 
 function readExpiration(expiration: XmlElement | undefined): Expiration | undefined {
   if (expiration === undefined) return undefined;
-  expiration.allowOnly('Days', 'Date', 'ExpiredObjectDeleteMarker');
   const days = expiration.text('Days');
   const date = expiration.text('Date');
   const marker = expiration.text('ExpiredObjectDeleteMarker')?.trim().toLowerCase();
@@ -161,7 +153,6 @@ function readExpiration(expiration: XmlElement | undefined): Expiration | undefi
 
 function readNoncurrent(expiration: XmlElement | undefined): NoncurrentExpiration | undefined {
   if (expiration === undefined) return undefined;
-  expiration.allowOnly('NoncurrentDays', 'NewerNoncurrentVersions');
   const action = 'NoncurrentVersionExpiration action';
   const days = positive(expiration.requiredText('NoncurrentDays'), `'NoncurrentDays' for ${action}`);
   const text = expiration.text('NewerNoncurrentVersions');
@@ -206,8 +197,8 @@ function positive(text: string, what: string): number {
 
 function midnight(text: string): number {
   const trimmed = text.trim();
-  const timeMs = iso8601.test(trimmed) ? Date.parse(trimmed) : Number.NaN;
-  if (Number.isNaN(timeMs)) throw new S3Error('MalformedXML');
+  const timeMs = iso8601.test(trimmed) ? parseDate(trimmed) : undefined;
+  if (timeMs === undefined) throw malformedXml(`'${trimmed.slice(0, 64)}' is no date`);
   if (timeMs % dayMs !== 0) throw invalid("'Date' must be at midnight GMT");
   return timeMs;
 }

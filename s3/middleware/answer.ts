@@ -7,6 +7,9 @@ import type { Exchange, S3Env, Services } from '../exchange.ts';
 import type { Reply, ReplyStream } from '../http/reply.ts';
 import { ClientGoneError, writeReply } from '../http/send.ts';
 import { discardRest } from '../http/linger.ts';
+import { makeSendable } from '../request/header_text.ts';
+
+const maxCauses = 4;
 
 /** Options of the `Answerer`. */
 interface AnswerOptions {
@@ -34,6 +37,7 @@ export class Answerer {
     exchange.status = reply.status;
     exchange.answer = reply.headers;
     Object.assign(reply.headers, exchange.answerHeaders);
+    makeSendable(reply.headers);
     reply.headers['x-amz-request-id'] = exchange.requestId;
     reply.headers['x-amz-id-2'] = this.#hostId;
     reply.headers['server'] = 's3d';
@@ -73,6 +77,7 @@ export class Answerer {
       requestId: exchange.requestId,
       head: exchange.method === 'HEAD',
     });
+    if (reply.status >= 500 && refusal.cause instanceof Error) exchange.failure = reasonOf(refusal.cause);
     try {
       return await this.answer(c, reply);
     } catch (failure) {
@@ -98,10 +103,13 @@ export class Answerer {
   ): Promise<void> {
     const { incoming, outgoing, reply, reusable } = answer;
     const { limits } = this.#services;
-    exchange.sentBytes = await writeReply(outgoing, reply, {
+    await writeReply(outgoing, reply, {
       head: exchange.method === 'HEAD',
-      pace: limits.pace,
+      pace: { ...limits.pace, idleMs: limits.answerIdleMs },
       end: reusable,
+      onSent: (bytes) => {
+        exchange.sentBytes = bytes;
+      },
     });
     settle(exchange);
     if (incoming.complete) return;
@@ -204,4 +212,13 @@ function resourceText(exchange: Exchange): string {
   if (resource === undefined) return exchange.target.rawPath;
   if (resource.level === 'service') return '/';
   return resource.level === 'bucket' ? `/${resource.bucket}` : `/${resource.bucket}/${resource.key}`;
+}
+
+/** Returns the messages of an error and its causes, from the outermost to the innermost. */
+function reasonOf(error: Error): string {
+  const messages = [error.message];
+  for (let { cause } = error; cause instanceof Error && messages.length < maxCauses; { cause } = cause) {
+    messages.push(cause.message);
+  }
+  return messages.join(': ');
 }

@@ -1,6 +1,7 @@
 import { createMiddleware } from 'hono/factory';
 import { authenticate } from '../../auth/authenticate.ts';
-import type { CredentialStore } from '../../auth/credentials.ts';
+import { currentCredentials, type CredentialStore } from '../../auth/credentials.ts';
+import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
 import type { Exchange, S3Env } from '../exchange.ts';
 import type { Query } from '../http/query.ts';
@@ -9,6 +10,8 @@ interface AuthenticationOptions {
   readonly credentials: CredentialStore;
   readonly region: string;
   readonly clock: () => number;
+  /** Whether presigned URLs of objects may have signature version 2. */
+  readonly olderSignatures: boolean;
 }
 
 /** Identifies the caller. Permissions are checked later, when the bucket is known. */
@@ -30,27 +33,53 @@ export function authentication(options: AuthenticationOptions): ReturnType<typeo
         headers: exchange.headers.map,
       },
       {
-        credentials: options.credentials,
+        credentials: changesAccess(exchange) ? currentCredentials(options.credentials) : options.credentials,
         nowMs: options.clock(),
         region: options.region,
         anyRegion: asksForRegion(exchange),
         service: 's3',
+        olderPresigned: options.olderSignatures ? olderPresigned(exchange) : undefined,
       },
     );
     exchange.payload = authenticated.payload;
     if (authenticated.kind === 'anonymous') {
       exchange.caller = { kind: 'anonymous' };
     } else {
-      const { credential, presigned, signedAtMs } = authenticated;
+      const { credential, presigned, signedAtMs, version } = authenticated;
       const owner = { id: credential.accountId, displayName: credential.displayName };
       const authType = presigned ? 'REST-QUERY-STRING' : 'REST-HEADER';
-      exchange.caller = { kind: 'signed', credential, owner, presigned, authType, signedAtMs };
+      exchange.caller = {
+        kind: 'signed',
+        credential,
+        owner,
+        presigned,
+        authType,
+        signedAtMs,
+        ...given({ version }),
+      };
       if (presigned && exchange.query !== undefined) {
-        exchange.headers = exchange.headers.withDefaults(hoistedHeaders(exchange.query));
+        exchange.headers = exchange.headers.withDefaults(hoistedHeaders(exchange.query, version));
       }
     }
     await next();
   });
+}
+
+/**
+ * Returns the options for URLs with signature version 2, or undefined if the request isn't about an object. This version
+ * doesn't sign the parameters of listings, so whoever has the URL of one could change its prefix.
+ */
+function olderPresigned({ resource }: Exchange): { readonly hostedBucket: string | undefined } | undefined {
+  if (resource?.level !== 'object') return undefined;
+  return { hostedBucket: resource.hosted === true ? resource.bucket : undefined };
+}
+
+/** Sub-resources that say who has access. */
+const accessResources = ['policy', 'acl', 'publicAccessBlock', 'ownershipControls'] as const;
+
+/** Returns whether the request changes who has access, so that it needs the caller's key as it is now. */
+function changesAccess({ method, query }: Exchange): boolean {
+  return method !== 'GET' && method !== 'HEAD' && accessResources.some((name) => query?.has(name) === true);
 }
 
 /**
@@ -71,12 +100,18 @@ const notHoisted =
 
 const headerName = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 
-/** Returns those `x-amz-*` query parameters of a presigned URL that count as headers. */
-function hoistedHeaders(query: Query): Map<string, readonly string[]> {
+/** Other headers that clients put into the query of a presigned URL, and S3 honours there. */
+const hoistedConditions: ReadonlySet<string> = new Set(['if-match', 'if-none-match']);
+const hoistedByOlder: ReadonlySet<string> = new Set(['content-md5', 'content-type']);
+
+/** Returns those query parameters of a presigned URL that count as headers. All of them are signed. */
+function hoistedHeaders(query: Query, version: 2 | undefined): Map<string, readonly string[]> {
   const hoisted = new Map<string, readonly string[]>();
   for (const [name, value] of query.entries()) {
     const header = name.toLowerCase();
-    if (!header.startsWith('x-amz-') || notHoisted.test(header)) continue;
+    const counts =
+      header.startsWith('x-amz-') || (version === 2 ? hoistedByOlder : hoistedConditions).has(header);
+    if (!counts || notHoisted.test(header)) continue;
     if (!headerName.test(header)) {
       throw new S3Error('InvalidArgument', 'This is not the name of a header.', { ArgumentName: name });
     }

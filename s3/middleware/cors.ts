@@ -2,11 +2,12 @@ import { createMiddleware } from 'hono/factory';
 import type { Backend } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { crossOriginRequest } from '../cors/request.ts';
-import { corsHeaders, corsRulesOf } from '../cors/rules.ts';
+import type { CorsRules } from '../cors/rules.ts';
 import type { S3Env } from '../exchange.ts';
 
 interface CorsOptions {
   readonly backend: Pick<Backend, 'headBucket'>;
+  readonly cors: CorsRules;
 }
 
 /**
@@ -28,7 +29,7 @@ export function crossOrigin(options: CorsOptions): ReturnType<typeof createMiddl
         bucket: resource.bucket,
         signal: exchange.signal,
       });
-      if (setting !== undefined) exchange.answerHeaders = corsHeaders(corsRulesOf(setting), asked) ?? {};
+      if (setting !== undefined) exchange.answerHeaders = options.cors.answer(setting, asked) ?? {};
     }
     await next();
   });

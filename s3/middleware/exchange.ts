@@ -1,3 +1,5 @@
+import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { randomBytes } from 'node:crypto';
 import { createMiddleware } from 'hono/factory';
 import type { Exchange, S3Env, Services } from '../exchange.ts';
@@ -40,6 +42,7 @@ export function beginExchange(options: ExchangeOptions): ReturnType<typeof creat
         target: splitTarget(c.env.target ?? url),
         remoteAddress: undefined,
         scheme: url.startsWith('https:') ? 'https' : 'http',
+        tlsVersion: () => undefined,
         headers: RequestHeaders.fromWeb(c.req.raw.headers),
         body: new WebClientBody(c.req.raw),
         signal: c.req.raw.signal,
@@ -55,6 +58,7 @@ export function beginExchange(options: ExchangeOptions): ReturnType<typeof creat
         target: splitTarget(c.env.target ?? incoming.url ?? '/'),
         remoteAddress: incoming.socket.remoteAddress,
         scheme: 'encrypted' in incoming.socket ? 'https' : 'http',
+        tlsVersion: () => tlsVersionOf(incoming.socket),
         headers: RequestHeaders.fromRaw(incoming.rawHeaders),
         body: new IncomingClientBody(
           { incoming, outgoing },
@@ -68,6 +72,10 @@ export function beginExchange(options: ExchangeOptions): ReturnType<typeof creat
     exchange.onSettled.push(() => report(exchange, services));
     await next();
   });
+}
+
+function tlsVersionOf(socket: Socket): string | undefined {
+  return socket instanceof TLSSocket ? socket.getProtocol()?.replace('TLSv', '') : undefined;
 }
 
 /** Returns a generator of ids: 16 hexadecimal characters each. Random bytes are fetched for many ids at a time. */
@@ -109,8 +117,11 @@ function report(exchange: Exchange, services: Services): void {
       bytesIn: exchange.body.receivedBytes,
       bytesOut: exchange.sentBytes,
       ms: Math.round(durationMs * 100) / 100,
+      client: exchange.remoteAddress,
+      errorCode: exchange.errorCode,
       accessKeyId: exchange.caller?.kind === 'signed' ? exchange.caller.credential.accessKeyId : undefined,
       ...(exchange.broken ? { broken: true } : {}),
+      ...(exchange.failure === undefined ? {} : { reason: exchange.failure }),
     },
     'request',
   );

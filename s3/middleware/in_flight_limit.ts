@@ -1,21 +1,61 @@
 import { createMiddleware } from 'hono/factory';
+import { ClientCounts } from '../../base/client_counts.ts';
+import { clientNetwork } from '../../base/client_network.ts';
 import { S3Error } from '../errors.ts';
-import type { S3Env } from '../exchange.ts';
+import type { Caller, Exchange, S3Env } from '../exchange.ts';
 
 interface InFlightLimitOptions {
   /** Maximum number of requests that are handled at the same time. */
   readonly max: number;
 }
 
-/** Answers 503 SlowDown when too many requests are in progress. */
+/** Share of all requests in progress that may be anonymous. The others are left for signed requests. */
+const anonymousShare = 0.75;
+/** Share of all requests in progress that may be anonymous and from one client. */
+const clientShare = 0.5;
+
+/**
+ * Answers 503 SlowDown when too many requests are in progress. It comes after the authentication: a request whose
+ * signature is wrong doesn't count, and anonymous clients that send their bodies slowly can't keep anybody else out.
+ */
 export function inFlightLimit(options: InFlightLimitOptions): ReturnType<typeof createMiddleware<S3Env>> {
+  const { max } = options;
+  const maxAnonymous = Math.ceil(max * anonymousShare);
+  const maxOfClient = Math.ceil(max * clientShare);
+  const ofClients = new ClientCounts();
   let inFlight = 0;
-  return createMiddleware<S3Env>(async function limitInFlight(c, next) {
-    if (inFlight >= options.max) throw new S3Error('SlowDown');
+  let anonymous = 0;
+
+  function takeSlot({ onSettled, remoteAddress }: Exchange, caller: Caller | undefined): void {
+    if (inFlight >= max) throw new S3Error('SlowDown');
+    if (caller?.kind !== 'signed') {
+      const client = clientNetwork(remoteAddress);
+      if (anonymous >= maxAnonymous || ofClients.of(client) >= maxOfClient) throw new S3Error('SlowDown');
+      anonymous += 1;
+      onSettled.push(ofClients.add(client), () => {
+        anonymous -= 1;
+      });
+    }
     inFlight += 1;
-    c.get('exchange').onSettled.push(() => {
+    onSettled.push(() => {
       inFlight -= 1;
     });
+  }
+
+  return createMiddleware<S3Env>(async function limitInFlight(c, next) {
+    const exchange = c.get('exchange');
+    exchange.takeSlot = (caller) => takeSlot(exchange, caller);
+    if (!isForm(exchange)) exchange.takeSlot(exchange.caller);
     await next();
   });
+}
+
+/** Returns whether the request is the upload of a form, which takes its slot after its signature was checked. */
+function isForm({ method, resource, query, caller }: Exchange): boolean {
+  return (
+    method === 'POST' &&
+    resource?.level === 'bucket' &&
+    query?.has('delete') !== true &&
+    caller?.kind === 'anonymous'
+  );
 }

@@ -1,5 +1,6 @@
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import type { Backend } from '../../backend/backend.ts';
+import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -91,6 +92,30 @@ describe('bucket versioning', () => {
     const undone = await send('POST', '/bkt?delete', { body, headers: md5 });
     expect(textOf(undone.text, 'DeleteMarkerVersionId')).toBe(marker);
     expect((await send('HEAD', '/bkt/k')).headers.get('x-amz-version-id')).toBe(version);
+  });
+});
+
+describe('text that is no version id', () => {
+  it.each(['bkt', 'tree'])('is refused by all operations on an object of bucket %s', async (bucket) => {
+    await send('PUT', `/${bucket}/k`, { body: 'x' });
+    const noId = `/${bucket}/k?versionId=xyz`;
+    const reads = ['', '&acl', '&tagging', '&attributes'];
+    const headers = { 'x-amz-object-attributes': 'ETag' };
+    const answers = [
+      await send('DELETE', noId),
+      ...(await Promise.all(reads.map((part) => send('GET', noId + part, { headers })))),
+      await send('PUT', '/bkt/copy', { headers: { 'x-amz-copy-source': noId } }),
+      await send('PUT', `${noId}&acl`, { headers: { 'x-amz-acl': 'private' } }),
+    ];
+    for (const { status, text } of answers) {
+      expect([status, textOf(text, 'Message')]).toEqual([400, 'Invalid version id specified']);
+    }
+    expect((await send('HEAD', noId)).status).toBe(400);
+    const body = '<Delete><Object><Key>k</Key><VersionId>xyz</VersionId></Object></Delete>';
+    const md5 = createHash('md5').update(body).digest('base64');
+    const batch = await send('POST', `/${bucket}?delete`, { body, headers: { 'content-md5': md5 } });
+    expect([batch.status, batch.code]).toEqual([200, 'InvalidArgument']);
+    expect((await send('GET', `/${bucket}/k`)).text).toBe('x');
   });
 });
 
@@ -243,6 +268,26 @@ describe('object lock', () => {
     expect((await remove(bypass)).status).toBe(204);
   });
 
+  it('can not be bypassed where there is none', async () => {
+    const body = '<Delete><Object><Key>k</Key></Object></Delete>';
+    const digest = { 'content-md5': createHash('md5').update(body).digest('base64') };
+    for (const bucket of ['bkt', 'tree']) {
+      await send('PUT', `/${bucket}/k`, { body: 'x' });
+      const headers = { 'x-amz-bypass-governance-retention': 'true' };
+      const answers = [
+        await send('DELETE', `/${bucket}/k`, { headers }),
+        await send('DELETE', `/${bucket}/k?versionId=null`, { headers }),
+        await send('POST', `/${bucket}?delete`, { body, headers: { ...headers, ...digest } }),
+      ];
+      expect(answers.map(({ status, code }) => [status, code])).toEqual(
+        answers.map(() => [400, 'InvalidArgument']),
+      );
+      expect((await send('GET', `/${bucket}/k`)).text).toBe('x');
+      const asked = { headers: { 'x-amz-bypass-governance-retention': 'false' } };
+      expect((await send('DELETE', `/${bucket}/k`, asked)).status).toBe(204);
+    }
+  });
+
   it('refuses what is no lock, and locks where there is no object lock', async () => {
     const put = async (headers: Record<string, string>, bucket = 'locked') =>
       (await send('PUT', `/${bucket}/k`, { body: 'x', headers })).code;
@@ -282,7 +327,7 @@ describe('a bucket that serves a directory', () => {
     const body = '<Tagging><TagSet></TagSet></Tagging>';
     expect((await send('PUT', '/tree/k?tagging', { body })).status).toBe(501);
     expect((await send('GET', '/tree/k?tagging')).status).toBe(200);
-    expect((await send('DELETE', '/tree/k?versionId=0123')).status).toBe(204);
+    expect((await send('DELETE', `/tree/k?versionId=${'0'.repeat(32)}`)).status).toBe(204);
     expect((await send('GET', '/tree/k')).text).toBe('x');
   });
 });

@@ -8,8 +8,10 @@ export const checksumAlgorithms: readonly ChecksumAlgorithm[] = [
   'CRC32',
   'CRC32C',
   'CRC64NVME',
+  'MD5',
   'SHA1',
   'SHA256',
+  'SHA512',
 ];
 
 /** Returns the algorithm's header name, such as `x-amz-checksum-crc32`. */
@@ -20,6 +22,18 @@ export function checksumHeader(algorithm: ChecksumAlgorithm): string {
 const algorithmOfHeader: ReadonlyMap<string, ChecksumAlgorithm> = new Map(
   checksumAlgorithms.map((algorithm) => [checksumHeader(algorithm), algorithm]),
 );
+
+/** Headers whose names begin like those of checksums. */
+const otherHeaders: ReadonlySet<string> = new Set(
+  ['algorithm', 'mode', 'type'].map((name) => `x-amz-checksum-${name}`),
+);
+
+/** Refuses a checksum that isn't supported: if it were ignored, the object would be stored unverified. */
+function refuseUnsupported(header: string): void {
+  if (!header.startsWith('x-amz-checksum-') || otherHeaders.has(header) || algorithmOfHeader.has(header))
+    return;
+  throw unsupported();
+}
 
 /** The checksum that a request declares for its body. */
 interface DeclaredChecksum {
@@ -35,6 +49,7 @@ interface DeclaredChecksum {
  */
 export function declaredChecksum(headers: RequestHeaders): DeclaredChecksum | undefined {
   const found: DeclaredChecksum[] = [];
+  for (const name of headers.map.keys()) refuseUnsupported(name);
   for (const [name, algorithm] of algorithmOfHeader) {
     const value = headers.get(name);
     if (value === undefined) {
@@ -44,7 +59,9 @@ export function declaredChecksum(headers: RequestHeaders): DeclaredChecksum | un
     found.push({ algorithm, value: checkedChecksum(algorithm, value) });
   }
   for (const trailer of (headers.get('x-amz-trailer') ?? '').split(',')) {
-    const algorithm = algorithmOfHeader.get(trailer.trim().toLowerCase());
+    const name = trailer.trim().toLowerCase();
+    refuseUnsupported(name);
+    const algorithm = algorithmOfHeader.get(name);
     if (algorithm !== undefined) found.push({ algorithm });
   }
   if (found.length > 1) {
@@ -73,13 +90,17 @@ export function declaredChecksum(headers: RequestHeaders): DeclaredChecksum | un
 
 /**
  * Parses the name of a checksum algorithm.
- * @throws S3Error InvalidRequest unless it is one of the five that S3 supports.
+ * @throws S3Error InvalidRequest if it is not supported.
  */
 export function parseAlgorithm(text: string): ChecksumAlgorithm {
   const upper = text.toUpperCase();
   const algorithm = checksumAlgorithms.find((name) => name === upper);
   if (algorithm !== undefined) return algorithm;
-  throw new S3Error(
+  throw unsupported();
+}
+
+function unsupported(): S3Error {
+  return new S3Error(
     'InvalidRequest',
     'Checksum algorithm provided is unsupported. Please try again with any of the valid types: ' +
       `[${checksumAlgorithms.join(', ')}]`,

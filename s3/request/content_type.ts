@@ -1,10 +1,10 @@
 import { fileTypeFromBuffer } from 'file-type';
-import mime from 'mime';
+import { typeOfName } from '../../base/file_type.ts';
 import { defaultContentType } from './metadata.ts';
 
 /** Returns the content type for the key's file extension, or S3's default. */
 export function typeOfKey(key: string): string {
-  return mime.getType(key) ?? defaultContentType;
+  return typeOfName(key) ?? defaultContentType;
 }
 
 /** Number of bytes at the start of the content that are examined to guess its type. */

@@ -2,7 +2,7 @@ import { given } from '../../base/given.ts';
 import type { Authorize, ObjectSource } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
-import { decodeForm } from '../http/percent.ts';
+import { splitCopySource } from '../access/copy_source_path.ts';
 import { authorizeSource } from '../authorization.ts';
 import { checkKey } from '../resource.ts';
 import { sourceKey } from './encryption.ts';
@@ -33,16 +33,12 @@ export function copySource(call: Call): ObjectSource {
 }
 
 function parseCopySource(text: string): { bucket: string; key: string; versionId: string | undefined } {
-  const at = text.lastIndexOf('?versionId=');
-  const path = at < 0 ? text : text.slice(0, at);
-  const versionId = at < 0 ? undefined : decodeForm(text.slice(at + '?versionId='.length));
+  if (text.startsWith('arn:')) throw new S3Error('NotImplemented', '', { Header: 'x-amz-copy-source' });
+  const { path, versionId } = splitCopySource(text);
   if (versionId === '') throw invalid('Version id cannot be the empty string');
-  if (path.startsWith('arn:')) throw new S3Error('NotImplemented', '', { Header: 'x-amz-copy-source' });
-  // The slash between bucket and key may be encoded too, because some clients encode the whole value.
-  const decoded = decodeForm(path).replace(/^\//, '');
-  const slash = decoded.indexOf('/');
-  const bucket = slash < 0 ? decoded : decoded.slice(0, slash);
-  const key = slash < 0 ? '' : decoded.slice(slash + 1);
+  const slash = path.indexOf('/');
+  const bucket = slash < 0 ? path : path.slice(0, slash);
+  const key = slash < 0 ? '' : path.slice(slash + 1);
   if (bucket === '' || key === '')
     throw invalid('Copy Source must mention the source bucket and key: sourcebucket/sourcekey');
   checkKey(key);

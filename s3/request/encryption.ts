@@ -1,6 +1,7 @@
 import { given } from '../../base/given.ts';
+import { repeatedName } from '../../base/repeated_name.ts';
 import { createHash, timingSafeEqual } from 'node:crypto';
-import type { EncryptionRequest, ObjectEncryption } from '../../backend/backend.ts';
+import type { Authorize, EncryptionRequest, ObjectEncryption } from '../../backend/backend.ts';
 import { authorize } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
@@ -106,16 +107,22 @@ export function readerKey(call: Call): Uint8Array | undefined {
 }
 
 /**
- * Reads encryption headers. If they are invalid, the caller's permission is checked before the error is reported: a
- * policy may deny a request because of these very headers, and then the answer must be AccessDenied.
+ * Reads headers whose errors only authorized callers may see. If the headers are invalid, the caller's permission is
+ * checked before the error is reported: a policy may deny a request because of these very headers, and then the answer
+ * must be AccessDenied.
+ * @param permission name of the action, or the permission check itself.
  */
-export async function refusedToTheAuthorized<T>(call: Call, action: string, read: () => T): Promise<T> {
+export async function refusedToTheAuthorized<T>(
+  call: Call,
+  permission: string | Authorize,
+  read: () => T | Promise<T>,
+): Promise<T> {
   try {
-    return read();
+    return await read();
   } catch (error) {
     await call.services.backend.headBucket({
       bucket: call.bucket,
-      authorize: authorize(call, action),
+      authorize: typeof permission === 'string' ? authorize(call, permission) : permission,
       signal: call.signal,
     });
     throw error;
@@ -186,9 +193,15 @@ function missing(name: string, message: string): S3Error {
 
 function decodeBase64(text: string): Uint8Array | undefined {
   const bytes = Buffer.from(text, 'base64');
-  return bytes.toString('base64').replace(/=+$/, '') === text.replace(/=+$/, '')
+  return withoutPadding(bytes.toString('base64')) === withoutPadding(text)
     ? new Uint8Array(bytes)
     : undefined;
+}
+
+function withoutPadding(text: string): string {
+  let end = text.length;
+  while (text[end - 1] === '=') end -= 1;
+  return text.slice(0, end);
 }
 
 /** Parses the KMS encryption context: base64 of a JSON object whose values are strings. */
@@ -205,11 +218,16 @@ function parseContext(text: string): Readonly<Record<string, string>> {
 }
 
 function parseJson(bytes: Uint8Array): unknown {
+  let text: string;
+  let context: unknown;
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+    context = JSON.parse(text);
   } catch {
     throw invalidContext();
   }
+  if (repeatedName(text) !== undefined) throw invalidContext();
+  return context;
 }
 
 function invalidContext(): S3Error {

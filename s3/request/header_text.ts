@@ -21,6 +21,25 @@ export function headerValue(text: string): string {
   return /^[\u0000-\u007f]*$/.test(clean) ? clean : Buffer.from(clean, 'utf8').toString('latin1');
 }
 
+const headerName = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
+const sendableValue = /^[\t\u0020-\u007e\u0080-\u00ff]*$/;
+
+/** Returns whether a text can be the name of a header. */
+export function isHeaderName(text: string): boolean {
+  return headerName.test(text);
+}
+
+/**
+ * Makes all headers valid, so that no text that a client has stored can break a response. Removes headers whose names are
+ * invalid.
+ */
+export function makeSendable(headers: Record<string, string>): void {
+  for (const [name, value] of Object.entries(headers)) {
+    if (!isHeaderName(name)) Reflect.deleteProperty(headers, name);
+    else if (!sendableValue.test(value)) headers[name] = headerValue(value);
+  }
+}
+
 /**
  * Encodes user metadata for a response: ASCII stays as it is, other text becomes one RFC 2047 encoded word.
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingMetadata.html#UserMetadata

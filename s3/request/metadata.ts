@@ -1,11 +1,13 @@
 import type { ObjectMetadata, SystemMetadata } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
-import { decodeHeaderText, headerValue, rfc2047Decode, rfc2047Encode } from './header_text.ts';
+import { decodeHeaderText, headerValue, isHeaderName, rfc2047Decode, rfc2047Encode } from './header_text.ts';
 
 /** Limit for the names and values of user metadata together, in bytes of UTF-8. */
 const maxUserMetadataBytes = 2048;
 const userPrefix = 'x-amz-meta-';
+
+const redirectHeader = 'x-amz-website-redirect-location';
 
 /** Request headers and the metadata fields that store them. */
 const systemHeaders: readonly (readonly [header: string, field: keyof SystemMetadata])[] = [
@@ -15,7 +17,7 @@ const systemHeaders: readonly (readonly [header: string, field: keyof SystemMeta
   ['content-encoding', 'contentEncoding'],
   ['content-language', 'contentLanguage'],
   ['expires', 'expires'],
-  ['x-amz-website-redirect-location', 'websiteRedirectLocation'],
+  [redirectHeader, 'websiteRedirectLocation'],
 ];
 
 /**
@@ -28,9 +30,7 @@ export function readMetadata(headers: RequestHeaders): ObjectMetadata {
     const value = headers.get(header);
     if (value === undefined) continue;
     const text = header === 'content-encoding' ? withoutAwsChunked(value) : decodeHeaderText(value);
-    if (field === 'websiteRedirectLocation' && !/^(?:\/|https?:\/\/)/i.test(text)) {
-      throw new S3Error('InvalidRedirectLocation');
-    }
+    if (header === redirectHeader) checkRedirect(text);
     if (text !== '') system[field] = text;
   }
   const user: Record<string, string> = {};
@@ -51,6 +51,22 @@ export function readMetadata(headers: RequestHeaders): ObjectMetadata {
   return { system, user };
 }
 
+/**
+ * Reads where a website redirects to instead of showing the object.
+ * @throws S3Error InvalidRedirectLocation
+ */
+export function readRedirect(headers: RequestHeaders): string | undefined {
+  const value = headers.get(redirectHeader);
+  if (value === undefined) return undefined;
+  const text = decodeHeaderText(value);
+  checkRedirect(text);
+  return text;
+}
+
+function checkRedirect(text: string): void {
+  if (!/^(?:\/|https?:\/\/)/i.test(text)) throw new S3Error('InvalidRedirectLocation');
+}
+
 /** Removes `aws-chunked`, which describes only the transfer. Other encodings in the list describe the object. */
 function withoutAwsChunked(contentEncoding: string): string {
   if (!/aws-chunked/i.test(contentEncoding)) return contentEncoding;
@@ -61,15 +77,22 @@ function withoutAwsChunked(contentEncoding: string): string {
     .join(', ');
 }
 
-/** Adds the response headers for an object's metadata. */
+/**
+ * Adds the response headers for an object's metadata. As in S3, `x-amz-missing-meta` is the number of entries whose names
+ * can't be headers. Older versions stored such names from forms.
+ */
 export function writeMetadata(metadata: ObjectMetadata, headers: Record<string, string>): void {
   for (const [header, field] of systemHeaders) {
     const value = metadata.system[field];
     if (value !== undefined) headers[header] = headerValue(value);
   }
   headers['content-type'] ??= defaultContentType;
-  for (const [name, value] of Object.entries(metadata.user))
-    headers[userPrefix + name] = rfc2047Encode(value);
+  let missing = 0;
+  for (const [name, value] of Object.entries(metadata.user)) {
+    if (isHeaderName(userPrefix + name)) headers[userPrefix + name] = rfc2047Encode(value);
+    else missing += 1;
+  }
+  if (missing > 0) headers['x-amz-missing-meta'] = String(missing);
 }
 
 /** S3's content type for objects whose type is unknown. */

@@ -1,4 +1,5 @@
 import { given } from '../../base/given.ts';
+import { checkFraming } from '../../auth/framing.ts';
 import { decodePayload } from '../../auth/payload.ts';
 import type { IncomingBody } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
@@ -7,24 +8,24 @@ import { checkedChecksum, checksumHeader, contentMd5, declaredChecksum } from '.
 
 /**
  * Prepares the body of a PutObject or UploadPart for the backend, without reading it yet.
- * @throws S3Error MissingContentLength, EntityTooLarge, InvalidDigest, InvalidRequest
+ * @throws S3Error MissingContentLength, EntityTooLarge, InvalidDigest, InvalidRequest; AuthError InvalidArgument
  */
 export function objectBody(call: Call): IncomingBody {
+  checkFraming(call.headers.map, call.payload);
   const sizeBytes = declaredSize(call);
   const { maxPutBytes } = call.services.limits;
-  if (sizeBytes !== undefined) checkSize(sizeBytes, maxPutBytes);
+  checkSize(sizeBytes, maxPutBytes);
   const md5 = contentMd5(call.headers);
   const declared = declaredChecksum(call.headers);
-  const payload = decodePayload(call.body, call.payload, given({ sizeBytes }));
-  const stream = sizeBytes === undefined ? atMost(payload.stream, maxPutBytes) : payload.stream;
-  const size = given({ sizeBytes });
+  const payload = decodePayload(call.body, call.payload, { sizeBytes });
+  const { stream } = payload;
   if (declared === undefined) {
-    return { stream, ...size, ...given({ contentMd5: md5 }) };
+    return { stream, sizeBytes, ...given({ contentMd5: md5 }) };
   }
   const { algorithm, value } = declared;
   return {
     stream,
-    ...size,
+    sizeBytes,
     ...given({ contentMd5: md5 }),
     checksum: {
       algorithm,
@@ -50,15 +51,6 @@ function checkSize(sizeBytes: number, maxBytes: number): void {
     ProposedSize: String(sizeBytes),
     MaxSizeAllowed: String(maxBytes),
   });
-}
-
-async function* atMost(stream: AsyncIterable<Uint8Array>, maxBytes: number): AsyncGenerator<Uint8Array> {
-  let sizeBytes = 0;
-  for await (const piece of stream) {
-    sizeBytes += piece.length;
-    checkSize(sizeBytes, maxBytes);
-    yield piece;
-  }
 }
 
 /**
@@ -101,18 +93,11 @@ async function* within(
   }
 }
 
-/**
- * Returns the payload's size without chunk framing. An aws-chunked body may omit the size, because its last chunk shows
- * that the body is complete. Any other body must declare it.
- */
-function declaredSize(call: Call): number | undefined {
-  const chunked = call.payload.kind === 'chunked';
-  const header = chunked ? 'x-amz-decoded-content-length' : 'content-length';
+/** Returns the payload's size without chunk framing, which every body must declare. */
+function declaredSize(call: Call): number {
+  const header = call.payload.kind === 'chunked' ? 'x-amz-decoded-content-length' : 'content-length';
   const text = call.headers.get(header);
-  if (text === undefined) {
-    if (chunked) return undefined;
-    throw new S3Error('MissingContentLength');
-  }
+  if (text === undefined) throw new S3Error('MissingContentLength');
   if (!/^\d{1,15}$/.test(text)) {
     throw new S3Error('InvalidArgument', `${header} must be a number of bytes.`, { ArgumentName: header });
   }

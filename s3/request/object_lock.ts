@@ -1,3 +1,4 @@
+import { parseDate } from '../../base/parse_date.ts';
 import { given } from '../../base/given.ts';
 import type { ObjectLock, Retention } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
@@ -58,8 +59,7 @@ export function parseMode(text: string): Retention['mode'] | undefined {
 
 /** Returns milliseconds since 1970, or undefined if the text isn't an ISO 8601 time. */
 export function parseUntil(text: string): number | undefined {
-  const untilMs = iso8601.test(text) ? Date.parse(text) : Number.NaN;
-  return Number.isNaN(untilMs) ? undefined : untilMs;
+  return iso8601.test(text) ? parseDate(text) : undefined;
 }
 
 export function asksForBypass(headers: RequestHeaders): boolean {

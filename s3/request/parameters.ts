@@ -1,4 +1,5 @@
 import { S3Error } from '../errors.ts';
+import type { RequestHeaders } from '../http/headers.ts';
 import type { Query } from '../http/query.ts';
 
 /** Maximum number of items on one page of a listing. */
@@ -60,6 +61,18 @@ export function uploadId(query: Query): string {
   if (text === '')
     throw invalidArgument('uploadId', text, 'This operation does not accept an empty upload id.');
   return text;
+}
+
+/**
+ * Reads a whole number from a header.
+ * @throws S3Error InvalidArgument if the header is there and has no number, even if it is empty: a limit or a condition
+ *   that isn't understood must not be ignored.
+ */
+export function numberHeader(headers: RequestHeaders, name: string): number | undefined {
+  if (!headers.has(name)) return undefined;
+  const text = headers.get(name) ?? '';
+  if (!/^\d{1,15}$/.test(text)) throw invalidArgument(name, text, `${name} must be a whole number.`);
+  return Number(text);
 }
 
 /** Returns a parameter's value, or undefined if it is absent or empty. */

@@ -1,3 +1,5 @@
+import { parseDate } from '../../base/parse_date.ts';
+import { repeatedName } from '../../base/repeated_name.ts';
 import { S3Error } from '../errors.ts';
 
 /** Fields of a form, by lower-case name, as the policy checks them. */
@@ -22,7 +24,13 @@ const maxConditions = 200;
 const expirationForm = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(?:\.\d{1,9})?Z$/;
 
 /** Fields that are allowed without a condition. */
-const uncovered: ReadonlySet<string> = new Set(['file', 'policy', 'x-amz-signature']);
+const uncovered: ReadonlySet<string> = new Set([
+  'file',
+  'policy',
+  'x-amz-signature',
+  'awsaccesskeyid',
+  'signature',
+]);
 
 /**
  * Parses the signed policy of a form.
@@ -36,16 +44,12 @@ export function parsePostPolicy(text: string): PostPolicy {
   }
   const { expiration, conditions } = document as Readonly<Record<string, unknown>>;
   if (expiration === undefined) throw invalid('Policy missing expiration.');
-  if (
-    typeof expiration !== 'string' ||
-    !expirationForm.test(expiration) ||
-    Number.isNaN(Date.parse(expiration))
-  ) {
-    throw invalid("Invalid 'expiration' value.");
-  }
+  const expiresMs =
+    typeof expiration === 'string' && expirationForm.test(expiration) ? parseDate(expiration) : undefined;
+  if (expiresMs === undefined) throw invalid("Invalid 'expiration' value.");
   if (conditions === undefined) throw invalid('Policy missing conditions.');
-  if (!Array.isArray(conditions) || conditions.length > maxConditions)
-    throw invalid("Invalid 'conditions' value.");
+  if (!Array.isArray(conditions)) throw invalid("Invalid 'conditions' value.");
+  if (conditions.length > maxConditions) throw invalid(`More than ${maxConditions} conditions.`);
   const fields: FieldCondition[] = [];
   let minBytes = 0;
   let maxBytes = Infinity;
@@ -58,15 +62,19 @@ export function parsePostPolicy(text: string): PostPolicy {
     minBytes = Math.max(minBytes, range.minBytes);
     maxBytes = Math.min(maxBytes, range.maxBytes);
   }
-  return { expiresMs: Date.parse(expiration), fields, minBytes, maxBytes };
+  return { expiresMs, fields, minBytes, maxBytes };
 }
 
 function parseJson(text: string): unknown {
+  let document: unknown;
   try {
-    return JSON.parse(text);
+    document = JSON.parse(text);
   } catch {
     throw invalid('Invalid JSON.');
   }
+  const repeated = repeatedName(text);
+  if (repeated !== undefined) throw invalid(`Field ${repeated.slice(0, 64)} stands twice in one object.`);
+  return document;
 }
 
 function sizeRange(condition: unknown): { readonly minBytes: number; readonly maxBytes: number } | undefined {
@@ -120,8 +128,9 @@ export function checkPostPolicy(policy: PostPolicy, form: FormValues, nowMs: num
   const named = new Set<string>();
   for (const { operator, field, value } of policy.fields) {
     named.add(field);
-    const given = form.get(field) ?? '';
-    const met = operator === 'eq' ? given === value : meets(field, { given, value });
+    // A field that wasn't sent meets no condition, not even that it begins with nothing.
+    const given = form.get(field);
+    const met = given !== undefined && (operator === 'eq' ? given === value : meets(field, { given, value }));
     if (!met) throw refused(`Policy Condition failed: ${JSON.stringify([operator, `$${field}`, value])}`);
   }
   for (const name of form.keys()) {

@@ -1,3 +1,4 @@
+import { parseDate } from '../../base/parse_date.ts';
 import type { Preconditions } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
@@ -63,6 +64,6 @@ export function parseETags(text: string): string[] {
 /** Parses an HTTP date to milliseconds, rounded down to whole seconds. Returns undefined if it is invalid. */
 export function httpDate(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  const timeMs = Date.parse(text);
-  return Number.isNaN(timeMs) ? undefined : Math.floor(timeMs / 1000) * 1000;
+  const timeMs = parseDate(text);
+  return timeMs === undefined ? undefined : Math.floor(timeMs / 1000) * 1000;
 }

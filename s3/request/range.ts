@@ -5,7 +5,7 @@ import type { RangeRequest } from '../../backend/backend.ts';
  * so the client gets the whole object.
  */
 export function parseRange(text: string | undefined): RangeRequest | undefined {
-  const match = text === undefined ? null : /^bytes\s*=\s*(\d*)\s*-\s*(\d*)$/i.exec(text.trim());
+  const match = text === undefined ? null : /^bytes\s*=\s*(?:(\d+)\s*)?-\s*(\d*)$/i.exec(text.trim());
   if (match === null) return undefined;
   const [, first = '', last = ''] = match;
   if (first === '') return last === '' ? undefined : { suffix: bounded(last) };

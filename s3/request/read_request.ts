@@ -1,7 +1,7 @@
 import { given } from '../../base/given.ts';
-import type { HeadObjectRequest, ObjectHead, ObjectRead } from '../../backend/backend.ts';
+import type { Authorize, HeadObjectRequest, ObjectHead, ObjectRead } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { readingObject } from '../authorization.ts';
+import { controlsAccess, isPermitted, readingObject } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { readerKey, refusedToTheAuthorized } from './encryption.ts';
@@ -10,25 +10,36 @@ import { httpDate, readPreconditions } from './preconditions.ts';
 import { parseRange } from './range.ts';
 import { headerValue } from './header_text.ts';
 
-/** Runs GetObject or HeadObject with all options of a read: version, part, range, conditions and encryption key. */
+/**
+ * Runs GetObject or HeadObject with all options of a read: version, part, range, conditions and encryption key. The
+ * answer has tags, retention and legal hold only if the caller may read them.
+ * @param options.attributes whether this is a GetObjectAttributes, which needs a permission in addition to that of a GET
+ */
 export async function readObject<T extends ObjectHead>(
   call: Call,
   read: (request: HeadObjectRequest) => Promise<T>,
+  options: { readonly attributes?: boolean } = {},
 ): Promise<T> {
   const version = versionId(call.query);
-  const action = version === undefined ? 's3:GetObject' : 's3:GetObjectVersion';
+  const of = version === undefined ? 's3:GetObject' : 's3:GetObjectVersion';
+  const actions = options.attributes === true ? [of, `${of}Attributes`] : [of];
   const range = parseRange(call.headers.get('range'));
   const part = call.query.has('partNumber') ? partNumber(call.query) : undefined;
   if (range !== undefined && part !== undefined) {
     throw new S3Error('InvalidRequest', 'Cannot specify both Range header and partNumber query parameter');
   }
   const preconditions = readPreconditions(call.headers, { nowMs: call.services.clock() });
-  const customerKey = await refusedToTheAuthorized(call, action, () => readerKey(call));
-  return readingObject(call, action, async (authorize) => {
+  const customerKey = await refusedToTheAuthorized(call, of, () => readerKey(call));
+  let found: Parameters<Authorize> | undefined;
+  const object = await readingObject(call, actions, async (authorize) => {
     const request: HeadObjectRequest = {
       bucket: call.bucket,
       key: call.key,
-      authorize,
+      authorize: (...seen) => {
+        authorize(...seen);
+        found = seen;
+      },
+      controlsAccess: controlsAccess(call),
       signal: call.signal,
       ...given({ versionId: version, partNumber: part, customerKey, preconditions }),
     };
@@ -37,6 +48,27 @@ export async function readObject<T extends ObjectHead>(
     if (ifRange === undefined) return read({ ...request, range });
     return readIfRange(request, { read, range, isSame: rangeCondition(ifRange, call.services.clock()) });
   });
+  return withReadableLock(call, object, found);
+}
+
+/**
+ * Removes the retention and the legal hold if the caller has no permission to read them. The number of tags stays:
+ * programs have always got it, and it tells no tag.
+ */
+function withReadableLock<T extends ObjectHead>(
+  call: Call,
+  object: T,
+  found: Parameters<Authorize> | undefined,
+): T {
+  const { lock } = object;
+  if (lock === undefined) return object;
+  const may = (action: string): boolean => found !== undefined && isPermitted(call, action, found);
+  const { retention, legalHold } = lock;
+  const readable = given({
+    retention: retention !== undefined && may('s3:GetObjectRetention') ? retention : undefined,
+    legalHold: legalHold !== undefined && may('s3:GetObjectLegalHold') ? legalHold : undefined,
+  });
+  return { ...object, lock: readable };
 }
 
 /**
@@ -54,7 +86,7 @@ const strongAfterMs = 60_000;
  */
 function rangeCondition(ifRange: string, nowMs: number): (object: ObjectHead) => boolean {
   const text = ifRange.trim();
-  const dateMs = /^[^"]*\s[^"]*$/.test(text) ? httpDate(text) : undefined;
+  const dateMs = !text.includes('"') && /\s/.test(text) ? httpDate(text) : undefined;
   if (dateMs === undefined) {
     const etag = text.replace(/^"([^"]*)"$/, '$1');
     return (object) => object.etag === etag;

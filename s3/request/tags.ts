@@ -2,7 +2,7 @@ import type { Tags } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import { decodeForm } from '../http/percent.ts';
-import { readXml } from '../xml/read.ts';
+import { readDocument } from '../xml/documents.ts';
 import { element, parent, root } from '../xml/write.ts';
 
 /** Limits from https://docs.aws.amazon.com/AmazonS3/latest/userguide/tagging-managing.html */
@@ -18,9 +18,8 @@ const header = 'x-amz-tagging';
  * @throws S3Error MalformedXML, InvalidTag
  */
 export function readTagging(xml: Uint8Array, options: { readonly maxTags: number }): Tags {
-  const [set, ...others] = readXml(xml, 'Tagging').all('TagSet');
+  const [set, ...others] = readDocument(xml, 'Tagging').all('TagSet');
   if (set === undefined || others.length > 0) throw new S3Error('MalformedXML');
-  set.allowOnly('Tag');
   const tags = set.all('Tag').map((tag): [string, string] => {
     return [tag.requiredText('Key'), tag.requiredText('Value')];
   });

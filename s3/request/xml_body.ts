@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { checkFraming } from '../../auth/framing.ts';
 import { decodePayload } from '../../auth/payload.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
@@ -7,12 +8,16 @@ import { checksumHeader, contentMd5, declaredChecksum } from './checksums.ts';
 /**
  * Reads a whole XML body and verifies its signature, Content-MD5 and checksum.
  * @param options.digestRequired whether the operation needs a Content-MD5 or a checksum.
- * @throws S3Error EntityTooLargeXml, InvalidRequest, BadDigest, InvalidDigest
+ * @throws S3Error MissingContentLength, EntityTooLargeXml, InvalidRequest, BadDigest, InvalidDigest
  */
 export async function readXmlBody(
   call: Call,
   options: { readonly maxBytes: number; readonly digestRequired?: boolean },
 ): Promise<Uint8Array> {
+  checkFraming(call.headers.map, call.payload);
+  if (call.payload.kind === 'chunked' && call.payload.decodedSizeBytes === undefined) {
+    throw new S3Error('MissingContentLength');
+  }
   const md5 = contentMd5(call.headers);
   const declared = declaredChecksum(call.headers);
   if (options.digestRequired === true && md5 === undefined && declared === undefined) {
@@ -26,7 +31,15 @@ export async function readXmlBody(
   let sizeBytes = 0;
   for await (const piece of payload.stream) {
     sizeBytes += piece.length;
-    if (sizeBytes > options.maxBytes) throw new S3Error('EntityTooLargeXml');
+    if (sizeBytes > options.maxBytes) {
+      throw new S3Error(
+        'EntityTooLargeXml',
+        `This operation accepts at most ${options.maxBytes} bytes of XML.`,
+        {
+          MaxMessageLengthBytes: String(options.maxBytes),
+        },
+      );
+    }
     // Keeping the piece without a copy is safe: it may be a view of a larger buffer, but that buffer isn't reused.
     pieces.push(piece);
   }

@@ -127,6 +127,8 @@ export function createHarness<B extends Backend>(
     clock: () => Date.now(),
     logger: { info: note('info'), warn: note('warn'), error: note('error') },
     ...options,
+    // On a busy machine, an operation can take so long that its answer would begin before its end.
+    limits: { keepAliveAfterMs: 60_000, ...options.limits },
   });
   return {
     app,

@@ -1,6 +1,7 @@
 import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
-import { readXml, type XmlElement } from '../xml/read.ts';
+import { readDocument } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 
 /** The `website` setting of a bucket, stored as JSON. It either redirects all requests or has an index document. */
@@ -34,8 +35,7 @@ const maxKeyBytes = 1024;
  * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest, KeyTooLongError
  */
 export function readWebsiteConfiguration(xml: Uint8Array): string {
-  const document = readXml(xml, 'WebsiteConfiguration');
-  onlyElements(document, ['RedirectAllRequestsTo', 'IndexDocument', 'ErrorDocument', 'RoutingRules']);
+  const document = readDocument(xml, 'WebsiteConfiguration');
   const redirectAll = optionalChild(document, 'RedirectAllRequestsTo');
   if (redirectAll !== undefined) {
     if (document.names.length > 1) {
@@ -56,7 +56,9 @@ export function readWebsiteConfiguration(xml: Uint8Array): string {
   const errorKey = optionalChild(document, 'ErrorDocument')?.requiredText('Key');
   if (errorKey === '') throw invalid('The ErrorDocument Key is not well formed');
   for (const key of [indexSuffix, errorKey ?? '']) {
-    if (Buffer.byteLength(key) > maxKeyBytes) throw new S3Error('KeyTooLongError');
+    if (Buffer.byteLength(key) > maxKeyBytes) {
+      throw new S3Error('KeyTooLongError', '', { MaxSizeAllowed: String(maxKeyBytes) });
+    }
   }
   const rules = (optionalChild(document, 'RoutingRules')?.all('RoutingRule') ?? []).map(readRule);
   if (rules.length > maxRules) {
@@ -67,7 +69,6 @@ export function readWebsiteConfiguration(xml: Uint8Array): string {
 }
 
 function readRule(rule: XmlElement): RoutingRule {
-  onlyElements(rule, ['Condition', 'Redirect']);
   const condition = optionalChild(rule, 'Condition');
   const redirect = optionalChild(rule, 'Redirect');
   if (redirect === undefined) throw new S3Error('MalformedXML');
@@ -76,13 +77,6 @@ function readRule(rule: XmlElement): RoutingRule {
   if (condition !== undefined && keyPrefix === undefined && errorStatus === undefined) {
     throw new S3Error('InvalidRequest', 'Condition cannot be empty.');
   }
-  onlyElements(redirect, [
-    'Protocol',
-    'HostName',
-    'ReplaceKeyPrefixWith',
-    'ReplaceKeyWith',
-    'HttpRedirectCode',
-  ]);
   if (redirect.names.length === 0) throw new S3Error('InvalidRequest', 'Redirect cannot be empty.');
   const replaceKeyPrefixWith = redirect.text('ReplaceKeyPrefixWith');
   const replaceKeyWith = redirect.text('ReplaceKeyWith');
@@ -107,10 +101,6 @@ function optionalChild(element: XmlElement, name: string): XmlElement | undefine
   const children = element.all(name);
   if (children.length > 1) throw new S3Error('MalformedXML');
   return children[0];
-}
-
-function onlyElements(element: XmlElement, known: readonly string[]): void {
-  if (element.names.some((name) => !known.includes(name))) throw new S3Error('MalformedXML');
 }
 
 function statusOf(text: string | undefined, allowed: RegExp): number | undefined {

@@ -3,6 +3,7 @@ import { BackendError } from '../../backend/errors.ts';
 import { errorReply, wireCode } from '../error_reply.ts';
 import { errorTable, isRefusal, refusalOf, S3Error, type Refusal } from '../errors.ts';
 import type { Call } from '../exchange.ts';
+import { headerValue } from '../request/header_text.ts';
 import { answeredBytes, objectHeaders } from '../request/object_headers.ts';
 import { encodeForListing } from '../http/percent.ts';
 import { Query } from '../http/query.ts';
@@ -171,5 +172,5 @@ function errorPage(call: Call, refusal: Refusal): Reply {
 }
 
 function redirectReply({ status, location }: Redirect): Reply {
-  return { status, headers: { location, 'content-length': '0' } };
+  return { status, headers: { location: headerValue(location), 'content-length': '0' } };
 }

@@ -137,6 +137,9 @@ describe('a website', () => {
     expect((await browse('/missing'))[0]).toBe(404);
     await put('moved', '', { 'x-amz-website-redirect-location': 'https://elsewhere.test/' });
     expect(await browse('/moved')).toEqual([301, 'https://elsewhere.test/']);
+    await put('abroad', '', { 'x-amz-website-redirect-location': 'https://elsewhere.test/\u4e2d' });
+    const abroad = 'https://elsewhere.test/\u4e2d';
+    expect(await browse('/abroad')).toEqual([301, Buffer.from(abroad, 'utf8').toString('latin1')]);
     const wrong = await put('wrong', '', { 'x-amz-website-redirect-location': 'javascript:alert(1)' });
     expect(textOf(await wrong.text(), 'Code')).toBe('InvalidRedirectLocation');
     await configure('<RedirectAllRequestsTo><HostName>new.test</HostName></RedirectAllRequestsTo>');

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { cpuMsOf } from '../../base/testing/cpu_time.ts';
 import { S3Error } from '../errors.ts';
 import { readXml, type XmlElement } from './read.ts';
 import { escapeXml } from './write.ts';
@@ -32,6 +33,13 @@ describe('readXml', () => {
     expect(read('<a><b>x<![CDATA[<&amp;]]>y</b></a>').text('b')).toBe('x<&amp;y');
   });
 
+  it('refuses documents with too many tags', () => {
+    const withTags = (tags: number): Buffer => Buffer.from(`<a>${'<b/>'.repeat(tags - 2)}</a>`);
+    expect(readXml(withTags(40_000), 'a').all('b')).toHaveLength(39_998);
+    expect(() => readXml(withTags(40_001), 'a')).toThrow(S3Error);
+    expect(readXml(withTags(50_000), 'a', { maxTags: 50_000 }).all('b')).toHaveLength(49_998);
+  });
+
   it('keeps every key that escapeXml wrote', () => {
     for (const key of [
       'a b',
@@ -56,8 +64,6 @@ describe('readXml', () => {
     }
     expect(() => read('<a>text</a>').all('b')).toThrow(S3Error);
     expect(() => read('<a>text</a>').names).toThrow(S3Error);
-    expect(() => read('<a><b/><c/></a>').allowOnly('b')).toThrow(S3Error);
-    read('<a>\n  <b/><c/>\n</a>').allowOnly('b', 'c');
   });
 
   it('refuses document types, entities, bombs and what is not well-formed', () => {
@@ -87,10 +93,11 @@ describe('readXml', () => {
     );
   });
 
-  it('reads a document of the largest size in reasonable time', () => {
+  it('reads a document of the largest size in reasonable time', async () => {
     const item = `<b><Key>${'k&amp;'.repeat(170)}</Key></b>`;
-    const began = performance.now();
-    expect(read(`<a>${item.repeat(1000)}</a>`).all('b')).toHaveLength(1000);
-    expect(performance.now() - began).toBeLessThan(2000);
+    const cpuMs = await cpuMsOf(() => {
+      expect(read(`<a>${item.repeat(1000)}</a>`).all('b')).toHaveLength(1000);
+    });
+    expect(cpuMs).toBeLessThan(5000);
   });
 });

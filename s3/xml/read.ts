@@ -6,6 +6,11 @@ type XmlNode = string | { readonly [name: string]: XmlNode | readonly XmlNode[] 
 
 /** Maximum depth of a document. No S3 request needs more. */
 const maxDepth = 16;
+/**
+ * Default limit for the number of tags in a document. The time to parse depends on it more than on the size: this many
+ * take about 0.1 seconds. The longest configurations, with 1,000 lifecycle rules, have half as many.
+ */
+const defaultMaxTags = 40_000;
 
 const parser = new XMLParser({
   ignoreAttributes: true,
@@ -18,7 +23,8 @@ const parser = new XMLParser({
   maxNestedTags: maxDepth,
 });
 
-const cdata = /<!\[CDATA\[([\s\S]*?)\]\]>/g;
+const cdataStart = '<![CDATA[';
+const cdataEnd = ']]>';
 const reference = /&(?:#x([0-9A-Fa-f]{1,6})|#([0-9]{1,7})|(amp|lt|gt|quot|apos));/g;
 const predefined: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
@@ -26,20 +32,63 @@ const predefined: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>
  * Parses a request's XML. Like S3, ignores namespaces. Document types and custom entities are refused, so a document
  * can't expand while it is parsed.
  * @param bytes the whole document; the caller has limited its size.
+ * @param options.maxTags maximum number of tags; default: 40,000.
  * @returns the root element.
  * @throws S3Error MalformedXML
  */
-export function readXml(bytes: Uint8Array, rootName: string): XmlElement {
+export function readXml(
+  bytes: Uint8Array,
+  rootName: string,
+  { maxTags = defaultMaxTags }: { readonly maxTags?: number } = {},
+): XmlElement {
   const text = decodeUtf8(bytes);
   if (/<!(?!--|\[CDATA\[)/.test(text)) throw new S3Error('MalformedXML');
-  const source = text.replace(cdata, (_, content: string) =>
-    content.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;'),
-  );
+  const source = withoutCdata(text);
+  if (hasMoreTags(source, maxTags)) throw malformedXml(`it has more than ${maxTags} tags`);
   const document = parse(source);
   const names = Object.keys(document).filter((name) => name !== '#text');
   const top = document[rootName];
   if (names.length !== 1 || top === undefined || Array.isArray(top)) throw new S3Error('MalformedXML');
   return new XmlElement(top as XmlNode);
+}
+
+/**
+ * Returns the error for a document that breaks a rule of its operation.
+ * @param why the rule, as the end of a sentence.
+ */
+export function malformedXml(why: string): S3Error {
+  const { message } = new S3Error('MalformedXML');
+  return new S3Error('MalformedXML', `${message}: ${why}`);
+}
+
+/**
+ * Replaces CDATA sections by escaped text. The first section without an end stops the search: a regular expression would
+ * look for that end again from every later beginning.
+ */
+function withoutCdata(text: string): string {
+  const pieces: string[] = [];
+  let at = 0;
+  for (;;) {
+    const start = text.indexOf(cdataStart, at);
+    const end = start < 0 ? -1 : text.indexOf(cdataEnd, start + cdataStart.length);
+    if (end < 0) break;
+    const content = text.slice(start + cdataStart.length, end);
+    pieces.push(
+      text.slice(at, start),
+      content.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;'),
+    );
+    at = end + cdataEnd.length;
+  }
+  return pieces.join('') + text.slice(at);
+}
+
+function hasMoreTags(source: string, maxTags: number): boolean {
+  let tags = 0;
+  for (let at = source.indexOf('<'); at >= 0; at = source.indexOf('<', at + 1)) {
+    tags += 1;
+    if (tags > maxTags) return true;
+  }
+  return false;
 }
 
 function decodeUtf8(bytes: Uint8Array): string {
@@ -140,14 +189,6 @@ export class XmlElement {
    */
   get names(): string[] {
     return Object.keys(this.#children()).filter((name) => name !== '#text');
-  }
-
-  /**
-   * Checks that there are no other child elements than these.
-   * @throws S3Error MalformedXML
-   */
-  allowOnly(...known: readonly string[]): void {
-    if (this.names.some((name) => !known.includes(name))) throw new S3Error('MalformedXML');
   }
 
   #child(name: string): XmlNode | readonly XmlNode[] | undefined {

@@ -89,10 +89,10 @@ describe('recovery from a survivor', { timeout: 60_000 }, () => {
     const wrongMs = Date.now() + 365 * 24 * 3_600_000;
     await recoverFrom(await inspectReplica(cluster.directoryOf(1), 1), wrongMs);
     const first = await cluster.startServer(1);
-    await until('it leads', () => first.status().role === 'leader', 20_000);
+    await until('it leads', () => first.status().role === 'leader');
     // Start the two replicas that were thought lost. Together, they are a majority of the old cluster.
     for (const id of [2, 3]) await cluster.startServer(id);
-    await until('both step aside', () => cluster.failures.length >= 2, 20_000);
+    await until('both step aside', () => cluster.failures.length >= 2);
     for (const failure of cluster.failures) expect(failure.message).toContain('was made a new cluster');
     for (const id of [2, 3]) await cluster.stopServer(id);
     for (const id of [2, 3]) await cluster.startServer(id);

@@ -1,7 +1,7 @@
 import { given } from '../../base/given.ts';
 import aws4 from 'aws4';
 import { createHash } from 'node:crypto';
-import { Pool } from 'undici';
+import type { Pool } from 'undici';
 import { formatAddress } from '../../base/address.ts';
 import { NotSentError } from '../wire/replica_link.ts';
 
@@ -14,8 +14,11 @@ export interface Endpoint {
 
 export interface EndpointOptions {
   readonly endpoint: Endpoint;
-  /** CA certificate in PEM format. No other CA is trusted. */
-  readonly ca: string | Buffer;
+  /**
+   * CA certificate in PEM format. No other CA is trusted. A function is called for each new connection, so that the CA
+   * can be replaced.
+   */
+  readonly ca: string | Buffer | (() => string);
   readonly region: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -63,27 +66,12 @@ const notSentCodes = new Set([
 export class ClientEndpoint {
   readonly name: string;
   readonly #options: EndpointOptions;
-  readonly #pool: Pool;
+  #pool: Promise<Pool> | undefined;
+  #closed = false;
 
   constructor(options: EndpointOptions) {
-    const { host, port, servername } = options.endpoint;
-    this.name = formatAddress({ host, port });
+    this.name = formatAddress(options.endpoint);
     this.#options = options;
-    this.#pool = new Pool(`https://${this.name}`, {
-      connections: options.connections,
-      pipelining: 1,
-      keepAliveTimeout: keepAliveTimeoutMs,
-      keepAliveMaxTimeout: keepAliveTimeoutMs,
-      // Each request has its own deadline.
-      headersTimeout: 0,
-      bodyTimeout: 0,
-      maxResponseSize: options.maxResponseBytes ?? defaultResponseBytes,
-      connect: {
-        ca: options.ca,
-        timeout: connectTimeoutMs,
-        ...given({ servername }),
-      },
-    });
   }
 
   /**
@@ -93,7 +81,8 @@ export class ClientEndpoint {
   async send(call: Call, signal: AbortSignal): Promise<Answer> {
     try {
       const { method, path, body } = call;
-      const response = await this.#pool.request({
+      const pool = await this.#connections();
+      const response = await pool.request({
         method,
         path,
         headers: this.signedHeaders(call),
@@ -121,12 +110,20 @@ export class ClientEndpoint {
     signal: AbortSignal,
   ): Promise<{ readonly status: number; readonly pieces: AsyncIterable<Uint8Array> }> {
     const { method, path } = call;
-    const response = await this.#pool.request({ method, path, headers: this.signedHeaders(call), signal });
+    const pool = await this.#connections();
+    const response = await pool.request({ method, path, headers: this.signedHeaders(call), signal });
     return { status: response.statusCode, pieces: response.body };
   }
 
   async close(): Promise<void> {
-    await this.#pool.destroy();
+    this.#closed = true;
+    const pool = await this.#pool;
+    await pool?.destroy();
+  }
+
+  async #connections(): Promise<Pool> {
+    if (this.#closed) throw new Error(`the client for ${this.name} is closed`);
+    return (this.#pool ??= openPool(this.name, this.#options));
   }
 
   /** Returns the headers to send: those of the call and those of SigV4. */
@@ -151,4 +148,29 @@ export class ClientEndpoint {
     const signed = aws4.sign(request, { accessKeyId, secretAccessKey }).headers ?? {};
     return Object.fromEntries(Object.entries(signed).map(([name, value]) => [name, String(value)]));
   }
+}
+
+/** Creates the connections. Their library is big, and most processes never send a request, so it is loaded here. */
+async function openPool(name: string, options: EndpointOptions): Promise<Pool> {
+  const { buildConnector, Pool } = await import('undici');
+  const { servername } = options.endpoint;
+  return new Pool(`https://${name}`, {
+    connections: options.connections,
+    pipelining: 1,
+    keepAliveTimeout: keepAliveTimeoutMs,
+    keepAliveMaxTimeout: keepAliveTimeoutMs,
+    // Each request has its own deadline.
+    headersTimeout: 0,
+    bodyTimeout: 0,
+    maxResponseSize: options.maxResponseBytes ?? defaultResponseBytes,
+    connect: (target, callback) => {
+      const { ca } = options;
+      const connect = buildConnector({
+        ca: typeof ca === 'function' ? ca() : ca,
+        timeout: connectTimeoutMs,
+        ...given({ servername }),
+      });
+      connect(target, callback);
+    },
+  });
 }

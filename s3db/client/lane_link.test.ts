@@ -148,7 +148,7 @@ describe('a database over lanes', () => {
       await client.batch(put(`without-${id}`, '1'), { deadlineMs: 10_000 });
       expect(await read(client, `without-${id}`)).toBe('1');
       await cluster.startServer(id);
-      await cluster.servers.get(id)!.ready(10_000);
+      await cluster.servers.get(id)!.ready(60_000);
     }
     await client.close();
   });

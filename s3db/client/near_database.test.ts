@@ -1,4 +1,4 @@
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import type { Database } from '../database.ts';
 import { ConditionFailedError, StorageFullError, UnavailableError, UnknownOutcomeError } from '../errors.ts';
 import { until } from '../testing/driver_cluster.ts';
@@ -17,20 +17,23 @@ afterEach(() => cluster.close());
 it('uses the other replicas while the near one has no leader', async () => {
   cluster = await TestCluster.start({ size: 3 });
   const near = cluster.servers.get(1)!;
+  const own = near.database();
+  const asked = vi.spyOn(own, 'batch');
   let isConnected = true;
   const database = new NearDatabase({
-    near: near.database(),
+    near: own,
     isHealthy: () => isConnected && near.healthy,
     others: cluster.laneClient([2, 3]),
   });
   await database.batch(put('1'));
   isConnected = false;
   await cluster.stopServer(1);
-  await until('the others have a leader', () => cluster.servers.get(2)!.healthy, 20_000);
-  const startMs = performance.now();
+  await until('the others have a leader', () => cluster.servers.get(2)!.healthy);
+  asked.mockClear();
   await database.batch(put('2'));
   expect(Buffer.from((await database.get('t', key))!).toString()).toBe('2');
-  expect(performance.now() - startMs).toBeLessThan(3000);
+  // Its answer would come only with the deadline.
+  expect(asked).not.toHaveBeenCalled();
   await database.close();
 });
 

@@ -1,6 +1,7 @@
 import type { Batch } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import { asBuffer } from '../key_bytes.ts';
+import type { LogIndex } from '../raft/types.ts';
 import type { DbAddress } from './db_address.ts';
 import type { StateMachine } from '../state/state_machine.ts';
 
@@ -28,6 +29,24 @@ export async function announcedReplicas(state: StateMachine): Promise<DbAddress[
   const request = { table: memberTable, prefix: new Uint8Array(0), limit: maxMembers };
   const { items } = await state.scan(request);
   return items.map(({ value }) => checkAddress(JSON.parse(asBuffer(value).toString('utf8'))));
+}
+
+/**
+ * Follows the announcements of replicas. The rows are read only when the state has changed, because this is asked twice a
+ * second for as long as the process runs.
+ */
+export class Announcements {
+  #last:
+    { readonly state: StateMachine; readonly index: LogIndex; readonly replicas: DbAddress[] } | undefined;
+
+  /** Returns the same as `announcedReplicas`. */
+  async read(state: StateMachine): Promise<readonly DbAddress[]> {
+    const { index } = state.applied;
+    if (this.#last?.state !== state || this.#last.index !== index) {
+      this.#last = { state, index, replicas: await announcedReplicas(state) };
+    }
+    return this.#last.replicas;
+  }
 }
 
 /**

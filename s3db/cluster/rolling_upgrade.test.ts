@@ -58,7 +58,7 @@ it('a new version of commands is used only once every voter knows it, and then f
     await cluster.stopServer(id);
     await put(client, `without-${id}`);
     await cluster.startServer(id, { commandForms: later });
-    await cluster.servers.get(id)!.ready(10_000);
+    await cluster.servers.get(id)!.ready(60_000);
   }
   // The leader supports the new version, but one voter does not.
   for (let i = 0; i < 150; i++) {
@@ -70,7 +70,7 @@ it('a new version of commands is used only once every voter knows it, and then f
   await put(client, 'without-3');
   expect(await usesVersion2(1)).toBe(false);
   await cluster.startServer(3, { commandForms: later });
-  await until('all use the new version', () => versions().every((version) => version === 2), 20_000);
+  await until('all use the new version', () => versions().every((version) => version === 2));
   await put(client, 'after');
   const leader = [...cluster.servers.values()]
     .find((server) => server.status().role === 'leader')!

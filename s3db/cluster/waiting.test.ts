@@ -31,7 +31,7 @@ it('a replica that waits for others names them with their addresses', async () =
   expect(founding).toContain(nameOf(3));
 
   await Promise.all([cluster.startServer(2), cluster.startServer(3)]);
-  await Promise.all([...cluster.servers.values()].map((server) => server.ready(20_000)));
+  await Promise.all([...cluster.servers.values()].map((server) => server.ready(60_000)));
   for (const id of [1, 2, 3]) await cluster.stopServer(id);
   await cluster.startServer(1);
   const returning = await messageWith('that its disk is up to date');

@@ -58,7 +58,8 @@ describe('RaftDriver', () => {
         return storage.append(batch);
       },
       restart: (...args) => storage.restart(...args),
-      compact: (upTo) => storage.compact(upTo),
+      compact: (...args) => storage.compact(...args),
+      read: (range) => storage.read(range),
     }));
     await cluster.leader();
     sizes.length = 0;
@@ -239,8 +240,17 @@ describe('RaftDriver', () => {
     const away = cluster.ids.find((id) => id !== leader)!;
     await cluster.write(leader, put('gone', '1'));
     await cluster.stopReplica(away);
+    // The leader keeps the log for live followers.
+    await until('the leader misses it', () => {
+      const { progress } = cluster.get(leader).driver.status();
+      return progress.some(({ id, live }) => id === away && !live);
+    });
+    // Only whole segments are dropped, so the entries must fill some.
+    const padding = '.'.repeat(2000);
     for (let i = 0; i < 30; i++) {
-      await Promise.all(Array.from({ length: 10 }, (_, k) => cluster.write(leader, put(`k${k}`, `v${i}`))));
+      await Promise.all(
+        Array.from({ length: 10 }, (_, k) => cluster.write(leader, put(`k${k}`, `v${i}${padding}`))),
+      );
     }
     await cluster.write(leader, {
       conditions: [],
@@ -250,7 +260,8 @@ describe('RaftDriver', () => {
     cluster.sent.length = 0;
     await cluster.startReplica(away);
     await cluster.leader();
-    expect(await cluster.read(away, 'k9')).toBe('v29');
+    expect(await cluster.read(away, 'k9')).toBe(`v29${padding}`);
+    expect(cluster.sent.some(({ type }) => type === 'snapshot')).toBe(true);
     expect(await cluster.read(away, 'gone')).toBeUndefined();
     expect((await cluster.digests()).size).toBe(1);
     // Data from a snapshot survives a restart, and the log continues after it.
@@ -263,6 +274,23 @@ describe('RaftDriver', () => {
     expect((await cluster.digests()).size).toBe(1);
   });
 
+  it('sends a replica what it missed from the log on disk, if that is still there', async () => {
+    cluster = await DriverCluster.start(3, { retention: { entries: 20, bytes: 1024 * 1024 } });
+    const leader = await cluster.leader();
+    const away = cluster.ids.find((id) => id !== leader)!;
+    await cluster.stopReplica(away);
+    for (let i = 0; i < 30; i++) {
+      await Promise.all(Array.from({ length: 10 }, (_, k) => cluster.write(leader, put(`k${k}`, `v${i}`))));
+    }
+    expect(cluster.get(leader).driver.status().firstIndex).toBeGreaterThan(100);
+    cluster.sent.length = 0;
+    await cluster.startReplica(away);
+    await cluster.leader();
+    expect(await cluster.read(away, 'k9')).toBe('v29');
+    expect(cluster.sent.some(({ type }) => type === 'snapshot')).toBe(false);
+    expect((await cluster.digests()).size).toBe(1);
+  });
+
   it('stops for good at the first error of its log, and the others go on', async () => {
     cluster = await DriverCluster.start(3);
     const victim = await cluster.leader();
@@ -272,7 +300,8 @@ describe('RaftDriver', () => {
       append: (batch) =>
         broken && batch.entries.length > 0 ? Promise.reject(new Error('EIO')) : storage.append(batch),
       restart: (...args) => storage.restart(...args),
-      compact: (upTo) => storage.compact(upTo),
+      compact: (...args) => storage.compact(...args),
+      read: (range) => storage.read(range),
     });
     await cluster.startReplica(victim, breakable);
     await cluster.leader();

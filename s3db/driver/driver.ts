@@ -1,6 +1,7 @@
 import { given } from '../../base/given.ts';
 import type { AppliedState, DriverClock, RaftNetwork, RaftStorage } from './driver_ports.ts';
 import { NotLeaderError, ReplicaFailedError } from './driver_errors.ts';
+import { CatchUps } from './catch_up.ts';
 import { UnavailableError } from '../errors.ts';
 import { ProposalQueue } from './proposal_queue.ts';
 import { RaftCore, type RaftOptions } from '../raft/core.ts';
@@ -65,7 +66,6 @@ export interface DriverOptions {
 const defaultRetention: Retention = {
   entries: 10_000,
   bytes: 16 * 1024 * 1024,
-  catchUp: { entries: 200_000, bytes: 64 * 1024 * 1024 },
 };
 const maxInflightMessages = 64;
 const maxMessageBytes = 1024 * 1024;
@@ -80,6 +80,8 @@ const maxDelayedEntries = 64;
  * would keep the others from electing a leader that can write.
  */
 const stuckWriteElections = 2;
+/** Number of election timeouts in which a follower must store the entries of one message that it is sent from the disk. */
+const catchUpElections = 8;
 
 /** A log write under way, and the messages to send once it and all earlier writes are durable. */
 interface Write {
@@ -102,6 +104,7 @@ export class RaftDriver {
   readonly #reads: ReadBarriers;
   readonly #writes: Write[] = [];
   readonly #retained: LogRetention;
+  readonly #catchUps: CatchUps;
   readonly #retention: Retention;
   #writing: Promise<void> | undefined;
   #applying: Promise<void> | undefined;
@@ -135,6 +138,13 @@ export class RaftDriver {
     });
     this.#retained = new LogRetention(options.recovered.log.snapshot.index);
     this.#retained.append(options.recovered.log.entries);
+    this.#catchUps = new CatchUps({
+      storage: options.storage,
+      send: (message) => options.network.send(message),
+      status: () => this.status(),
+      patienceTicks: catchUpElections * timing.electionTicks,
+      maxMessageBytes,
+    });
     this.#proposals = new ProposalQueue();
     this.#reads = new ReadBarriers((requestId) => this.#core.readIndex(requestId));
   }
@@ -167,6 +177,7 @@ export class RaftDriver {
   /** Handles a message from a peer. */
   step(message: Message): void {
     if (this.#stopped()) return;
+    this.#catchUps.heard(message);
     this.#guard(() => this.#core.step(message));
     this.#planPump();
   }
@@ -228,6 +239,7 @@ export class RaftDriver {
     if (this.#closed) return;
     this.#closed = true;
     this.#stopTicks?.();
+    this.#catchUps.close();
     this.#refuseAll(new UnavailableError('the replica is closing'));
     await this.#writing;
     await this.#applying;
@@ -244,6 +256,7 @@ export class RaftDriver {
     this.#proposals.expire(nowMs);
     this.#reads.expire(nowMs);
     this.#ticked = true;
+    this.#catchUps.tick();
     this.#planPump();
   }
 
@@ -282,6 +295,7 @@ export class RaftDriver {
       if (ready.snapshot !== undefined) break;
     }
     this.#proposals.followRole(this.status());
+    this.#catchUps.progressed();
     this.#options.onChange?.();
   }
 
@@ -403,7 +417,7 @@ export class RaftDriver {
 
   #compactIfWorthwhile(applied: number): void {
     if (this.#compacting !== undefined || this.#installing || this.#stopped()) return;
-    const upTo = this.#retained.compactionPoint(applied, this.#retention, () => this.#neededByFollowers());
+    const upTo = this.#retained.compactionPoint(applied, this.#retention);
     // A snapshot that arrived meanwhile may have replaced the entries that were applied.
     if (upTo === undefined || upTo < this.#core.status().firstIndex) return;
     void this.#compact(upTo);
@@ -417,9 +431,9 @@ export class RaftDriver {
     const { id, progress } = this.#core.status();
     const followers = progress.filter((one) => one.id !== id && (one.live || one.installing));
     return Math.min(
-      ...followers.map(({ state, match, next, snapshotIndex }) => {
+      ...followers.map(({ id, state, match, next, snapshotIndex }) => {
         if (state === 'replicate') return match;
-        return state === 'snapshot' ? snapshotIndex : next - 1;
+        return state === 'snapshot' ? (this.#catchUps.placeOf(id) ?? snapshotIndex) : next - 1;
       }),
     );
   }
@@ -432,7 +446,7 @@ export class RaftDriver {
   /** Compacts the log. Never rejects: an error here stops the replica. */
   async #compactLog(upTo: number): Promise<void> {
     try {
-      const done = this.#options.storage.compact(this.#core.snapshotAt(upTo));
+      const done = this.#options.storage.compact(this.#core.snapshotAt(upTo), this.#neededByFollowers());
       this.#core.compact(upTo);
       this.#retained.compact(upTo);
       await done;
@@ -467,7 +481,25 @@ export class RaftDriver {
       this.#guard(() => this.#core.snapshotStatus(message.to, sent ? 'sent' : 'failed'));
       this.#planPump();
     };
-    this.#options.network.sendSnapshot(message).then(report, () => report(false));
+    this.#bringUpToDate(message).then(
+      (sent) => sent !== undefined && report(sent),
+      () => report(false),
+    );
+  }
+
+  /**
+   * Sends what a follower lacks: entries from the disk, if they are still there, or else a snapshot.
+   * @returns whether the snapshot was sent; undefined if none was needed
+   */
+  async #bringUpToDate(message: Extract<Message, { type: 'snapshot' }>): Promise<boolean | undefined> {
+    switch (await this.#catchUps.run(message)) {
+      case 'done':
+        return undefined;
+      case 'failed':
+        return false;
+      case 'snapshot':
+        return this.#options.network.sendSnapshot(message);
+    }
   }
 
   #stopped(): boolean {
@@ -492,6 +524,7 @@ export class RaftDriver {
     const text = cause instanceof Error ? cause.message : String(cause);
     this.#failure = new ReplicaFailedError(`the replica failed and must stop: ${text}`, { cause });
     this.#stopTicks?.();
+    this.#catchUps.close();
     this.#refuseAll(this.#failure);
     this.#options.onFatal(this.#failure);
   }

@@ -1,5 +1,17 @@
-import type { Entry, HardState, Message, ReplicaId, SnapshotMeta } from '../raft/types.ts';
+import type { Entry, HardState, LogIndex, Message, ReplicaId, SnapshotMeta, Term } from '../raft/types.ts';
 import type { Outcome } from '../tables/request_memory.ts';
+
+export interface StoredRange {
+  readonly after: LogIndex;
+  readonly to: LogIndex;
+  readonly maxBytes: number;
+}
+
+export interface StoredEntriesRead {
+  /** Term of the entry before the first one. */
+  readonly prevTerm: Term;
+  readonly entries: readonly Entry[];
+}
 
 /** Storage for a replica's log. After any rejection, it must not be used again, and the replica must stop. */
 export interface RaftStorage {
@@ -11,8 +23,16 @@ export interface RaftStorage {
   append(batch: { readonly hardState?: HardState; readonly entries: readonly Entry[] }): Promise<void>;
   /** Restarts the log after a snapshot that has become the state. */
   restart(snapshot: SnapshotMeta, hardState?: HardState): Promise<void>;
-  /** Allows the storage to drop all entries up to `upTo`. It frees only whole segments, so it may keep more. */
-  compact(upTo: SnapshotMeta): Promise<void>;
+  /**
+   * The log now begins after `upTo`. The storage may drop all entries up to `needed`, which followers have. It frees only
+   * whole segments, so it may keep more; and it keeps no more than there is free space.
+   */
+  compact(upTo: SnapshotMeta, needed?: LogIndex): Promise<void>;
+  /**
+   * Returns committed entries from disk, at least one: those after `after`, up to `to`, of about `maxBytes`. Resolves with
+   * undefined if one of them, or the one before, isn't there any more.
+   */
+  read(range: StoredRange): Promise<StoredEntriesRead | undefined>;
 }
 
 /** Called for each command in log order, once its entry is committed and its outcome is certain. */

@@ -1,21 +1,12 @@
 import type { Entry } from '../raft/types.ts';
 
-interface LogSize {
+/**
+ * How much of the log to keep in memory after it was applied, for followers that are behind. Compaction begins at twice
+ * this size. A follower that needs earlier entries is sent them from the disk, or else a snapshot.
+ */
+export interface Retention {
   readonly entries: number;
   readonly bytes: number;
-}
-
-/**
- * How much of the log to keep after it was applied, for followers that are behind. Compaction begins at twice this
- * size.
- */
-export interface Retention extends LogSize {
-  /**
-   * Higher limit for entries that a live follower still lacks, for example while it receives a snapshot. Otherwise the
-   * entries after the snapshot could be gone before it is installed, and the follower would need snapshot after
-   * snapshot while clients write. These entries are also held in memory. Default: 4 times the normal limit.
-   */
-  readonly catchUp?: LogSize;
 }
 
 /**
@@ -62,25 +53,14 @@ export class LogRetention {
   /**
    * Returns the index to compact up to, at most `applied`. Returns undefined while the log has less than twice the size
    * to keep, or if too little could be freed.
-   * @param neededBehind returns the last index that the slowest follower has; later entries are kept within the limit
-   * `catchUp`. Called only if the log is long enough to compact, to save time: this method runs for each round of
-   * entries.
    */
-  compactionPoint(
-    applied: number,
-    retention: Retention,
-    neededBehind: () => number = () => Infinity,
-  ): number | undefined {
-    const { catchUp = { entries: 4 * retention.entries, bytes: 4 * retention.bytes } } = retention;
+  compactionPoint(applied: number, retention: Retention): number | undefined {
     const tooMany = this.#sizes.length > 2 * retention.entries;
     if (!tooMany && this.#bytes <= 2 * retention.bytes) return undefined;
-    const needed = neededBehind();
     let upTo = this.#base;
     let bytes = this.#bytes;
     let count = this.#sizes.length;
-    while (upTo < applied) {
-      const limit = upTo < needed ? retention : catchUp;
-      if (count <= limit.entries && bytes <= limit.bytes) break;
+    while (upTo < applied && (count > retention.entries || bytes > retention.bytes)) {
       bytes -= this.#sizes[upTo - this.#base] ?? 0;
       count--;
       upTo++;

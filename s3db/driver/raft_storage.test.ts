@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Random, SimulatedDisk } from '../../base/files/testing/simulated_disk.ts';
 import { Log } from '../../wal/log.ts';
 import type { Configuration, Entry, SnapshotMeta } from '../raft/types.ts';
 import { RaftLogDamagedError, WalRaftStorage, type RecoveredLog } from './raft_storage.ts';
@@ -135,6 +136,38 @@ describe('WalRaftStorage', () => {
     }
   });
 
+  it('reads entries from disk as they are now, also where others were replaced', async () => {
+    await storage.restart(base(0, 0));
+    await storage.append({ entries: entries(1, 200) });
+    await storage.append({ entries: entries(150, 160, { term: 2 }) });
+    await storage.append({ entries: entries(161, 300, { term: 3 }) });
+    const read = await storage.read({ after: 140, to: 250, maxBytes: 1e6 });
+    expect(read).toEqual({
+      prevTerm: 1,
+      entries: [...entries(141, 149), ...entries(150, 160, { term: 2 }), ...entries(161, 250, { term: 3 })],
+    });
+    expect((await storage.read({ after: 149, to: 300, maxBytes: 25 }))?.entries).toHaveLength(3);
+    expect(await storage.read({ after: 0, to: 300, maxBytes: 1e6 })).toBeUndefined();
+    expect(await storage.read({ after: 300, to: 300, maxBytes: 1e6 })).toBeUndefined();
+    await storage.restart(base(400, 4));
+    expect(await storage.read({ after: 200, to: 300, maxBytes: 1e6 })).toBeUndefined();
+  });
+
+  it('keeps what followers need, and what was compacted stays out of memory at the next start', async () => {
+    await storage.restart(base(0, 0));
+    const large = { sizeBytes: 8000 };
+    for (let i = 1; i <= 60; i++) await storage.append({ entries: entries(i, i, large) });
+    await storage.compact(base(50), 20);
+    expect(await storage.read({ after: 20, to: 21, maxBytes: 1 })).toEqual({
+      prevTerm: 1,
+      entries: entries(21, 21, large),
+    });
+    expect(await storage.read({ after: 5, to: 60, maxBytes: 1 })).toBeUndefined();
+    expect(await reopen()).toMatchObject({ snapshot: base(50), entries: entries(51, 60, large) });
+    await storage.compact(base(60));
+    expect(storage.size().segments).toBeLessThan(4);
+  });
+
   it('frees the disk', async () => {
     const log = await Log.open({ directory: join(directory, 'other'), segmentSizeBytes: 64 * 1024 });
     const other = (await WalRaftStorage.open(log)).storage;
@@ -155,6 +188,26 @@ describe('WalRaftStorage', () => {
     await expect(open()).rejects.toThrow(RaftLogDamagedError);
     await rm(join(directory, 'log'), { recursive: true });
     await open();
+  });
+
+  it('stores nothing after entries for which there was no space', async () => {
+    const fileSystem = new SimulatedDisk(new Random(1));
+    const onDisk = async (): ReturnType<typeof WalRaftStorage.open> =>
+      WalRaftStorage.open(await Log.open({ directory: '/log', fileSystem, segmentSizeBytes: 64 * 1024 }));
+    const before = await onDisk();
+    await before.storage.restart(base(0, 0));
+    await before.storage.append({ entries: entries(1, 1) });
+    fileSystem.fill(4096);
+    const results = await Promise.allSettled([
+      before.storage.append({ entries: entries(2, 2, { sizeBytes: 8000 }) }),
+      before.storage.append({ entries: entries(3, 3) }),
+    ]);
+    const later = await Promise.allSettled([before.storage.append({ entries: entries(4, 4) })]);
+    expect([...results, ...later].map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected']);
+    await before.storage.close();
+    const after = await onDisk();
+    expect(after.recovered.entries).toEqual(entries(1, 1));
+    await after.storage.close();
   });
 
   it('refuses a log that ends before its commit index', async () => {

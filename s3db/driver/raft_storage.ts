@@ -1,8 +1,9 @@
-import type { AppendLog, LogRecord } from '../../wal/append_log.ts';
+import type { AppendLog, AppendOptions, LogRecord } from '../../wal/append_log.ts';
 import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
 import { readEntryHead, readSnapshotMeta, writeEntryHead, writeSnapshotMeta } from './log_record_codec.ts';
-import type { RaftStorage } from './driver_ports.ts';
-import type { Entry, HardState, SnapshotMeta } from '../raft/types.ts';
+import type { RaftStorage, StoredEntriesRead, StoredRange } from './driver_ports.ts';
+import { StoredEntries } from './stored_entries.ts';
+import type { Entry, HardState, LogIndex, SnapshotMeta } from '../raft/types.ts';
 
 /** Hard state and log that were found on disk. */
 export interface RecoveredLog {
@@ -33,6 +34,8 @@ export class WalRaftStorage implements RaftStorage {
   readonly #log: AppendLog;
   /** Highest entry index that was ever written to each segment. */
   readonly #highest: Map<number, number>;
+  /** The entries that were written since the start. */
+  readonly #stored = new StoredEntries();
   /** Resolves when the segments that are being dropped are gone. */
   #dropping: Promise<void> = Promise.resolve();
   /** For each append under way: the oldest segment that may contain its records. */
@@ -79,12 +82,14 @@ export class WalRaftStorage implements RaftStorage {
     const mark = { segment: this.#activeSegment() };
     this.#underWay.add(mark);
     // The calls do not wait for each other. The log keeps their order and can still sync them together.
-    const groups = await Promise.all(groupsOf(records).map((group) => this.#log.append(group, essential)));
+    const groups = await Promise.all(groupsOf(records).map((group) => this.#log.append(group, accepted)));
     const positions = groups.flat();
     const offset = records.length - batch.entries.length;
     for (const [i, entry] of batch.entries.entries()) {
-      const segment = positions[offset + i]?.segment;
-      if (segment === undefined) throw new Error('an append gives a position for each record');
+      const position = positions[offset + i];
+      if (position === undefined) throw new Error('an append gives a position for each record');
+      this.#stored.added(entry, position);
+      const { segment } = position;
       if (entry.index > (this.#highest.get(segment) ?? 0)) this.#highest.set(segment, entry.index);
     }
     this.#underWay.delete(mark);
@@ -92,15 +97,39 @@ export class WalRaftStorage implements RaftStorage {
 
   async restart(snapshot: SnapshotMeta, hardState?: HardState): Promise<void> {
     if (hardState !== undefined) this.#hardState = hardState;
+    this.#stored.clear();
     const first = await this.#writeMark(restartedType, snapshot);
     await this.#drop(this.#droppable(Infinity).filter((id) => id < first));
   }
 
-  async compact(upTo: SnapshotMeta): Promise<void> {
-    const droppable = this.#droppable(upTo.index);
-    if (droppable.length === 0) return;
+  async compact(upTo: SnapshotMeta, needed: LogIndex = upTo.index): Promise<void> {
+    const obsolete = this.#droppable(upTo.index);
+    if (obsolete.length === 0) return;
     const first = await this.#writeMark(compactedType, upTo);
+    const hasRoom = (await this.#log.freeBytes()) > this.size().bytes;
+    // To send the entries after `needed`, the term of that one must be known too.
+    const droppable = hasRoom ? this.#droppable(Math.min(upTo.index, needed - 1)) : obsolete;
     await this.#drop(droppable.filter((id) => id < first));
+  }
+
+  async read({ after, to, maxBytes }: StoredRange): Promise<StoredEntriesRead | undefined> {
+    const prevTerm = this.#stored.termOf(after);
+    const place = this.#stored.placeBefore(after + 1);
+    if (prevTerm === undefined || place === undefined || to <= after) return undefined;
+    const entries: Entry[] = [];
+    let bytes = 0;
+    for await (const item of this.#log.scan(place)) {
+      if (item.kind === 'damage') return undefined;
+      if (item.record.type !== entryType) continue;
+      const entry = decodeEntry(item.record.payload);
+      // An entry that was replaced by a later one with the same index has another term.
+      if (entry.index !== after + entries.length + 1 || entry.term !== this.#stored.termOf(entry.index))
+        continue;
+      entries.push(entry);
+      bytes += entry.data.length;
+      if (entry.index >= to || bytes >= maxBytes || entries.length >= maxEntriesRead) break;
+    }
+    return entries.length === 0 ? undefined : { prevTerm, entries };
   }
 
   /** Returns the size of the log on disk. */
@@ -122,7 +151,7 @@ export class WalRaftStorage implements RaftStorage {
    * in earlier segments is then not needed any more.
    */
   async #writeMark(type: number, snapshot: SnapshotMeta): Promise<number> {
-    const [mark] = await this.#log.append([markRecord(type, snapshot, this.#hardState)], essential);
+    const [mark] = await this.#log.append([markRecord(type, snapshot, this.#hardState)], accepted);
     if (mark === undefined) throw new Error('an append gives a position for each record');
     return mark.segment;
   }
@@ -152,6 +181,7 @@ export class WalRaftStorage implements RaftStorage {
         await this.#log.dropSegment(id);
         this.#highest.delete(id);
       }
+      this.#stored.dropped(this.#log.segments[0]?.id ?? 0);
     })();
     // The caller of this method handles the error. The next call only waits for the end.
     this.#dropping = dropping.catch(() => undefined);
@@ -164,10 +194,11 @@ export class WalRaftStorage implements RaftStorage {
 }
 
 /**
- * Lets appends use the log's reserve of free space. The free space is checked before Raft accepts a write; what Raft
- * has accepted must be stored.
+ * Lets appends use the log's reserve of free space: the free space is checked before Raft accepts a write, and what Raft
+ * has accepted must be stored. If the disk is full all the same, nothing may follow what is missing, or the next start
+ * would find a gap.
  */
-const essential = { essential: true };
+const accepted: AppendOptions = { essential: true, inOrder: true };
 const entryType = 1;
 const hardStateType = 2;
 const compactedType = 3;
@@ -176,6 +207,7 @@ const recordFormat = 1;
 const noKey = new Uint8Array(0);
 const maxAppendBytes = 16 * 1024 * 1024;
 const recordOverheadBytes = 64;
+const maxEntriesRead = 4096;
 
 /** Splits records into groups that are small enough for one append. */
 function groupsOf(records: readonly LogRecord[]): readonly (readonly LogRecord[])[] {
@@ -211,6 +243,21 @@ function hardStateRecord(hardState: HardState): LogRecord {
   return { type: hardStateType, key: noKey, payload: out.finish() };
 }
 
+function decodeEntry(payload: Uint8Array): Entry {
+  const input = openRecord(payload);
+  const head = readEntryHead(input);
+  return { ...head, data: input.raw(input.remaining) };
+}
+
+/** @throws UnknownFormatError */
+function openRecord(payload: Uint8Array): ByteReader {
+  const input = new ByteReader(payload);
+  const format = input.u8();
+  if (format !== recordFormat)
+    throw new UnknownFormatError(`the log has a record of the unsupported format ${format}`);
+  return input;
+}
+
 /**
  * Encodes a marker with the hard state. If they were two records, a crash between them could leave a commit index
  * beyond the end of the log.
@@ -243,17 +290,14 @@ class LogRecovery {
   #entries: Entry[] = [];
 
   take(type: number, payload: Uint8Array, segment: number): void {
-    const input = new ByteReader(payload);
-    const format = input.u8();
-    if (format !== recordFormat)
-      throw new UnknownFormatError(`the log has a record of the unsupported format ${format}`);
+    if (type === entryType) {
+      const entry = decodeEntry(payload);
+      this.#takeEntry(entry);
+      this.highest.set(segment, Math.max(entry.index, this.highest.get(segment) ?? 0));
+      return;
+    }
+    const input = openRecord(payload);
     switch (type) {
-      case entryType: {
-        const head = readEntryHead(input);
-        this.#takeEntry({ ...head, data: input.raw(input.remaining) });
-        this.highest.set(segment, Math.max(head.index, this.highest.get(segment) ?? 0));
-        break;
-      }
       case hardStateType:
         this.hardState = readHardState(input);
         break;

@@ -325,12 +325,33 @@ export class Leader {
       if (!this.#heardQuorum()) return { quorumLost: true, expired };
     }
     this.#heartbeatTicks++;
-    if (this.#heartbeatTicks >= this.#limits.heartbeatTicks) {
+    if (this.#heartbeatTicks >= this.#heartbeatInterval()) {
       this.#heartbeatTicks = 0;
       this.#commitAtHeartbeat = this.#log.commit;
       this.#broadcastHeartbeat();
     }
     return { quorumLost: false, expired };
+  }
+
+  /**
+   * Returns the ticks between two heartbeats. They are twice as rare while every follower has all that the leader knows,
+   * because then they only keep the followers from starting an election. That needs an election timeout in which two of
+   * them can be lost.
+   */
+  #heartbeatInterval(): number {
+    const { heartbeatTicks, electionTicks } = this.#limits;
+    const isSafe = 5 * heartbeatTicks < electionTicks;
+    return isSafe && this.#isQuiet() ? 2 * heartbeatTicks : heartbeatTicks;
+  }
+
+  #isQuiet(): boolean {
+    const { lastIndex, commit } = this.#log;
+    if (this.#transferee !== 0n || commit < lastIndex) return false;
+    for (const { id, state, match, sentCommit } of this.#progress.values()) {
+      if (id !== this.#id && (state !== 'replicate' || match < lastIndex || sentCommit < commit))
+        return false;
+    }
+    return true;
   }
 
   /**

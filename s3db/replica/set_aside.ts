@@ -1,5 +1,6 @@
 import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createDirectories } from '../../base/files/create_directories.ts';
 import { replaceFile, syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
 import { NumberedDirectories } from '../state/numbered_directories.ts';
 import {
@@ -72,7 +73,7 @@ export async function notedDamage(directory: string): Promise<Damage | undefined
 export async function setAside(directory: string, slot: number, damage: Damage): Promise<string> {
   const aside = asideDirectories.path(directory, damage.number);
   await removeUnfilled(directory, damage.number);
-  await mkdir(aside, { recursive: true });
+  await createDirectories(aside);
   if (!(await hasNewIdentity(directory, slot, damage.number))) {
     const joinsOnly = await formerCluster(directory, slot);
     for (const entry of await readdir(directory)) {

@@ -64,6 +64,10 @@ it('status and metrics say what an operator needs, to those who sign', async () 
   expect(text).toContain('s3d_db_write_seconds_bucket');
   expect((await cluster.send(id, get('/metrics'), { signed: false })).status).toBe(403);
   expect((await cluster.send(id, get('/status'), { signed: false })).status).toBe(403);
+  expect(cluster.log.filter((line) => line.includes('database login failed'))).toEqual([
+    expect.stringContaining('"client":"127.0.0.1","method":"GET","path":"/metrics"'),
+    expect.stringContaining('"path":"/status"'),
+  ]);
   await client.close();
 });
 
@@ -74,12 +78,12 @@ it('leadership goes to the replica that is preferred, and comes back to it', asy
   await Promise.all([1, 2, 3].map(start));
   const leads = (id: number): boolean =>
     [...cluster.servers.values()].every((server) => server.status().leader_id === id);
-  await until('the preferred one leads', () => leads(2), 20_000);
+  await until('the preferred one leads', () => leads(2));
   const client = await cluster.client();
   await cluster.stopServer(2);
-  await until('another leads', () => leads(1) || leads(3), 20_000);
+  await until('another leads', () => leads(1) || leads(3));
   await start(2);
-  await until('the preferred one leads again', () => leads(2), 20_000);
+  await until('the preferred one leads again', () => leads(2));
   const { term } = cluster.servers.get(2)!.status();
   await new Promise((resolve) => setTimeout(resolve, 2000));
   expect(cluster.servers.get(2)!.status()).toMatchObject({ role: 'leader', term });
@@ -105,16 +109,16 @@ it('leadership stays where an operator has put it, although another replica is p
   await Promise.all([1, 2, 3].map(start));
   const leads = (id: number): boolean =>
     [...cluster.servers.values()].every((server) => server.status().leader_id === id);
-  await until('the preferred one leads', () => leads(2), 20_000);
+  await until('the preferred one leads', () => leads(2));
   const body = Buffer.from(JSON.stringify({ id: 3 }));
   expect((await cluster.send(2, { method: 'POST', path: '/v1/transfer', body })).status).toBe(200);
-  await until('the chosen one leads', () => leads(3), 20_000);
+  await until('the chosen one leads', () => leads(3));
   const { term } = cluster.servers.get(3)!.status();
   await new Promise((resolve) => setTimeout(resolve, 2000));
   expect(cluster.servers.get(3)!.status()).toMatchObject({ role: 'leader', term });
   // If that replica goes away, the preferred one leads again.
   await cluster.stopServer(3);
-  await until('the preferred one leads again', () => leads(2), 20_000);
+  await until('the preferred one leads again', () => leads(2));
 });
 
 it('leadership goes to a replica with free space, and leases are renewed until then', async ({ skip }) => {
@@ -134,12 +138,12 @@ it('leadership goes to a replica with free space, and leases are renewed until t
       cluster.startServer(3, { ...common, reserveBytes }),
     ]);
     const full = cluster.servers.get(1)!;
-    await until('the one with the small disk leads', () => full.status().role === 'leader', 20_000);
+    await until('the one with the small disk leads', () => full.status().role === 'leader');
     await writeFile(join(mount, 'other'), Buffer.alloc(50 * 1024 * 1024));
     const client = await cluster.client();
     const lease: Operation = { type: 'put', table: 't', key: bytes('lease'), value: bytes('1') };
     await client.batch({ conditions: [essential], operations: [lease] });
-    await until('another one leads', () => full.status().role === 'follower', 20_000);
+    await until('another one leads', () => full.status().role === 'follower');
     const { index } = await client.batch({
       conditions: [],
       operations: [{ type: 'put', table: 't', key: bytes('k'), value: bytes('v') }],

@@ -83,7 +83,7 @@ class Workload {
 
 async function follower(): Promise<number> {
   const [server] = cluster.servers.values();
-  await server!.ready(10_000);
+  await server!.ready(60_000);
   return server!.status().leader_id === 3 ? 2 : 3;
 }
 
@@ -169,7 +169,7 @@ describe('a replica with', { timeout: 240_000 }, () => {
     await voterAgain(id);
     expect(await incarnation(id)).not.toBe(before);
     expect(await asideIn(id)).toHaveLength(what === 'its disk wiped' ? 0 : 1);
-    await until('it is read from', () => (workload.reads.get(id) ?? 0) > readsBefore + 20, 20_000);
+    await until('it is read from', () => (workload.reads.get(id) ?? 0) > readsBefore + 20);
     await workload.stop();
     // The new replica counts as a voter: with another one stopped, the two are a majority.
     const other = [1, 2, 3].find(
@@ -284,7 +284,7 @@ describe('a damaged replica', { timeout: 240_000 }, () => {
       await voterAgain(id);
     }
     // The oldest are deleted as soon as the replica itself knows that it is a voter.
-    await expect.poll(() => asideIn(3), { timeout: 20_000 }).toEqual(['damaged-000003', 'damaged-000004']);
+    await expect.poll(() => asideIn(3)).toEqual(['damaged-000003', 'damaged-000004']);
     const log = await stat(join(cluster.directoryOf(3), 'damaged-000004', 'log'));
     expect(log.isDirectory()).toBe(true);
     await client.close();
@@ -317,7 +317,7 @@ describe('a replica whose disk comes back from an older copy', { timeout: 240_00
     await cluster.stopServer(id);
     const copy = await copyOf(id);
     await cluster.startServer(id);
-    await cluster.servers.get(id)!.ready(20_000);
+    await cluster.servers.get(id)!.ready(60_000);
     await put(client, 5);
     const { commit_index } = cluster.servers.get(id)!.status();
     await until(
@@ -345,7 +345,7 @@ describe('a replica whose disk comes back from an older copy', { timeout: 240_00
     await cluster.stopServer(id);
     const copy = await copyOf(id);
     await cluster.startServer(id);
-    await cluster.servers.get(id)!.ready(20_000);
+    await cluster.servers.get(id)!.ready(60_000);
     await put(client, 20);
     for (const one of [1, 2, 3]) await cluster.stopServer(one);
     await bringBack(id, copy);

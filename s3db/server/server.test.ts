@@ -54,7 +54,7 @@ describe('a single replica', () => {
 async function leaderOf(): Promise<number> {
   const [server] = cluster.servers.values();
   if (server === undefined) throw new Error('no server runs');
-  await server.ready(10_000);
+  await server.ready(60_000);
   return server.status().leader_id!;
 }
 
@@ -98,6 +98,22 @@ describe.each([undefined, 'http2'] as const)('three replicas over %s', (driver) 
     expect(await read(back, 'a')).toBe('2');
     await back.close();
     await client.close();
+  });
+});
+
+describe('a new CA', () => {
+  it('is used by running replicas, which then reach one with a new certificate', async () => {
+    cluster = await TestCluster.start({ size: 3, driver: 'http2' });
+    const { authority } = cluster;
+    const next = new TestAuthority('new CA');
+    const tlsOf = (id: number, issuer: TestAuthority): ReturnType<TestAuthority['issue']> => ({
+      ...issuer.issue(`db-${id}.test.s3d`),
+      ca: next.ca + authority.ca,
+    });
+    for (const [id, server] of cluster.servers) await server.reloadCertificates(tlsOf(id, authority));
+    await cluster.stopServer(3);
+    const back = await cluster.startServer(3, { tls: tlsOf(3, next) });
+    await back.ready(15_000);
   });
 });
 
@@ -204,7 +220,7 @@ describe('membership', () => {
     await until('it finds the cluster', () => newcomer.status().role === 'learner');
     const { host, port, raftPort } = fourth;
     expect(await post('/v1/join', { id: 4, host, port, raft_port: raftPort })).toBe(200);
-    await until('it is a voter', () => newcomer.status().role === 'follower', 20_000);
+    await until('it is a voter', () => newcomer.status().role === 'follower');
     expect(newcomer.status().voters.toSorted()).toEqual([1, 2, 3, 4]);
     const through = await cluster.client([4]);
     expect(await read(through, 'before')).toBe('1');
@@ -214,7 +230,7 @@ describe('membership', () => {
     const follower = founders.find(({ id }) => id !== newcomer.status().leader_id)!.id;
     await cluster.stopServer(follower);
     const again = await cluster.startServer(follower, { peers: founders });
-    await again.ready(10_000);
+    await again.ready(60_000);
     await until('its name is known', () => again.status().voters.includes(4));
     expect(await post('/v1/leave', { id: follower })).toBe(200);
     await until('it is gone', () => newcomer.status().voters.length === 3);
@@ -262,7 +278,7 @@ describe('membership', () => {
     await cluster.stopServer(lost);
     await rename(cluster.directoryOf(lost), join(cluster.directory, 'old'));
     const successor = await cluster.startServer(lost);
-    await until('the newcomer votes', () => successor.status().role === 'follower', 20_000);
+    await until('the newcomer votes', () => successor.status().role === 'follower');
     await cluster.stopServer(lost);
     const failed = new Promise<Error>((resolve) => {
       void cluster.startServer(lost, { directory: join(cluster.directory, 'old'), onFatal: resolve });

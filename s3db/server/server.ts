@@ -23,7 +23,7 @@ import type { ReplicaFailedError } from '../driver/driver_errors.ts';
 import { UnavailableError } from '../errors.ts';
 import { LocalDatabase } from './local_database.ts';
 import { laneHandlers } from './lane_handlers.ts';
-import { announcedReplicas } from '../cluster/announced_replicas.ts';
+import { Announcements, announcedReplicas } from '../cluster/announced_replicas.ts';
 import { replicaMetrics, type ReplicaMetrics } from './metrics.ts';
 import { SlotHolders, peerIdOf, raftNotice } from '../cluster/peer_links.ts';
 import { PeerMemoryFile } from '../replica/peer_memory_file.ts';
@@ -58,6 +58,8 @@ import { ReplicaService } from './replica_service.ts';
  */
 export class S3dbServer {
   readonly #options: S3dbServerOptions;
+  /** CA by which other replicas are verified. Each new connection to them reads it. */
+  readonly #authority: { ca: string | Buffer };
   /** Files of the replica. Replaced after a quarantine. */
   #files: ReplicaFiles;
   readonly #peers: PeerSet;
@@ -80,12 +82,14 @@ export class S3dbServer {
   /** Reason why this replica cannot take part now, while it waits for others. */
   #obstacle: string | undefined;
   #onRaftNotice: ((from: PeerId, payload: Uint8Array) => void) | undefined;
+  readonly #announcements = new Announcements();
   #maintenanceTimer: NodeJS.Timeout | undefined;
   #maintaining: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
   private constructor(options: S3dbServerOptions, files: ReplicaFiles, peerMemory: PeerMemoryFile) {
     this.#options = options;
+    this.#authority = { ca: options.tls.ca };
     this.#files = files;
     this.#peerMemory = peerMemory;
     this.#identity = files.identity;
@@ -171,6 +175,7 @@ export class S3dbServer {
   }
 
   async reloadCertificates(tls: S3dbServerOptions['tls']): Promise<void> {
+    this.#authority.ca = tls.ca;
     this.#rest?.reloadCertificates(tls);
     await this.#transport?.reloadCertificates(tls);
   }
@@ -398,7 +403,7 @@ export class S3dbServer {
    * unless they are still members.
    */
   async #followAnnouncements(): Promise<void> {
-    const announced = await announcedReplicas(this.#files.state);
+    const announced = await this.#announcements.read(this.#files.state);
     const known = new Map([...this.#options.peers, ...announced].map((address) => [address.id, address]));
     for (const address of known.values()) {
       const before = this.#peers.bySlot.get(address.id);
@@ -445,14 +450,14 @@ export class S3dbServer {
   }
 
   #dial(address: DbAddress): ReturnType<typeof dialPeer> {
-    const { id, tls, transport, logger } = this.#options;
+    const { id, transport, logger } = this.#options;
     return dialPeer({
       ...transport,
       self: peerIdOf(id),
       peer: peerIdOf(address.id),
       host: address.host,
       port: address.raftPort,
-      tls: { ca: tls.ca },
+      tls: this.#authority,
       logger,
       onState: (state) => {
         if (state === 'down') this.#member?.peerDown(address.id);

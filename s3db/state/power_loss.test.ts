@@ -1,9 +1,11 @@
-import { mkdtemp, readdir, rename, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { PowerLoss } from '../../base/files/testing/power_loss.ts';
 import { LevelPowerLoss } from '../../base/level/testing/level_power_loss.ts';
 import type { Entry } from '../raft/types.ts';
+import { loadIdentity } from '../replica/replica_identity.ts';
 import { mintRequestId } from '../request_id.ts';
 import { encodeBatch, encodeBatchCommand } from '../wire/command.ts';
 import { StateMachine } from './state_machine.ts';
@@ -60,5 +62,23 @@ describe('a power loss', () => {
     expect(found.applied.index).toBe(2);
     expect(await found.get('t', bytes('b'))).toEqual(bytes('value'));
     await found.close();
+  });
+
+  it('takes no directory of a new replica', async () => {
+    const disk = join(directory, 'disk');
+    await mkdir(disk);
+    const files = await PowerLoss.watch(disk);
+    const replica = join(disk, 'srv/db');
+    const { replicaId } = await loadIdentity(replica, 1);
+    const other = await StateMachine.open(replica);
+    try {
+      await files.copy(left);
+    } finally {
+      files.stop();
+      await other.close();
+    }
+    // LevelDB syncs its own files, which PowerLoss can't see.
+    expect(await readdir(join(left, 'srv/db'))).toContain('state-000001');
+    expect((await loadIdentity(join(left, 'srv/db'), 1)).replicaId).toBe(replicaId);
   });
 });

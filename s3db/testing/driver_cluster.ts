@@ -175,6 +175,7 @@ export class DriverCluster {
         setImmediate(() => this.#reach(from, message.to)?.driver.step(decodeMessage(bytes)));
       },
       sendSnapshot: async (message) => {
+        this.sent.push(message);
         const source = this.get(from);
         const target = this.#reach(from, message.to);
         if (target === undefined) return false;

@@ -70,7 +70,7 @@ export class TestCluster {
   static async start(options: TestClusterOptions): Promise<TestCluster> {
     const cluster = await TestCluster.create(options);
     await Promise.all(cluster.addresses.map(({ id }) => cluster.startServer(id)));
-    await Promise.all([...cluster.servers.values()].map((server) => server.ready(20_000)));
+    await Promise.all([...cluster.servers.values()].map((server) => server.ready(60_000)));
     return cluster;
   }
 

@@ -100,14 +100,11 @@ async function expectAll(store: ShardStore, names: readonly number[]): Promise<v
 }
 
 // With the usual reserve, and without one. In the second case, the file system itself reports an error during a write.
-it.each([6 * MIB, 0])(
+it.for([6 * MIB, 0])(
   'a full disk: clear errors, deletes work, space comes back (reserve %d)',
-  async (reserveBytes) => {
+  async (reserveBytes, { skip }) => {
     const reason = await mount(disk);
-    if (reason !== undefined) {
-      process.stderr.write(`skipped: a file system of its own is needed (${reason})\n`);
-      return;
-    }
+    skip(reason !== undefined, reason);
     let store = await open(reserveBytes);
     let names = await fill(store, 1);
     expect(names.length).toBeGreaterThan(50);
@@ -147,12 +144,9 @@ it.each([6 * MIB, 0])(
   },
 );
 
-it('goes on by itself when something else frees the disk', async () => {
+it('goes on by itself when something else frees the disk', async ({ skip }) => {
   const reason = await mount(disk);
-  if (reason !== undefined) {
-    process.stderr.write(`skipped: a file system of its own is needed (${reason})\n`);
-    return;
-  }
+  skip(reason !== undefined, reason);
   const store = await open(4 * MIB);
   await writeFile(path.join(disk, 'other'), Buffer.alloc(14 * MIB));
   const names = await fill(store, 1);

@@ -330,7 +330,7 @@ describe('ShardStore', () => {
   it('catches up by itself once a second', async () => {
     const store = await open({ flushIntervalMs: 10 });
     await store.put(shard(1), OPTIONS, chunks(Buffer.alloc(10)));
-    await expect.poll(() => store.checkpointed, { timeout: 5000 }).toEqual(store.log.end);
+    await expect.poll(() => store.checkpointed).toEqual(store.log.end);
   });
 });
 

@@ -95,12 +95,12 @@ describe('Upkeep', () => {
     await store.delete(shard(1));
     const usage = vi.spyOn(store, 'usage');
     const calm = start({ pressureFreeBytes: 0 });
-    await expect.poll(() => usage.mock.calls.length, { timeout: 10_000 }).toBeGreaterThan(2);
+    await expect.poll(() => usage.mock.calls.length).toBeGreaterThan(2);
     expect(store.log.segments.map(({ id }) => id)).toEqual([1, 2]);
     await calm.stop();
 
     const pressed = start({ pressureFreeBytes: Infinity });
-    await expect.poll(() => store.log.segments.map(({ id }) => id), { timeout: 10_000 }).toEqual([2]);
+    await expect.poll(() => store.log.segments.map(({ id }) => id)).toEqual([2]);
     await pressed.stop();
     for (const name of [2, 3, 4]) await store.check(shard(name));
   });
@@ -119,17 +119,17 @@ describe('Upkeep', () => {
       onScrubbed: (report: ScrubReport) => void reports.push(report),
     };
     let upkeep = start(options);
-    await expect.poll(() => reports.length, { timeout: 10_000 }).toBe(1);
+    await expect.poll(() => reports.length).toBe(1);
     await upkeep.stop();
     expect(JSON.parse(await readFile(path.join(directory, 'scrub.json'), 'utf8'))).toEqual({
       startedAtMs: 1_000_000,
     });
     upkeep = start(options);
     const before = asked;
-    await expect.poll(() => asked - before, { timeout: 10_000 }).toBeGreaterThan(2);
+    await expect.poll(() => asked - before).toBeGreaterThan(2);
     expect(reports.length).toBe(1);
     nowMs += 5;
-    await expect.poll(() => reports.length, { timeout: 10_000 }).toBe(2);
+    await expect.poll(() => reports.length).toBe(2);
     await upkeep.stop();
   });
 });

@@ -9,6 +9,7 @@ const source = fileURLToPath(new URL('load_generator', import.meta.url));
 const run = promisify(execFile);
 
 export type Operation = 'put' | 'get' | 'stale';
+export type S3Operation = 'create' | 'put' | 'get' | 'head' | 'list';
 
 /**
  * Generates load from a separate Go program. It is the same for every server and uses little CPU compared with the
@@ -38,16 +39,18 @@ export class LoadGenerator {
 
   /**
    * Measures one kind of operation.
-   * @param server `ca` is the path of a PEM file, `options` are further flags of the program
+   * @param server `ca` is the path of a PEM file, `options` are further flags of the program. `url` may be several URLs
+   *   with commas between them if the target is `s3`
+   * @throws if a call fails or has a wrong answer
    */
   async measure(
     server: {
-      readonly target: 'etcd' | 'rest';
+      readonly target: 'etcd' | 'rest' | 's3';
       readonly url: string;
       readonly ca: string;
       readonly options?: Readonly<Record<string, string>>;
     },
-    operation: Operation,
+    operation: Operation | S3Operation,
     load: { readonly clients: number; readonly seconds: number },
   ): Promise<Measured> {
     const { target, url, ca, options = {} } = server;

@@ -5,7 +5,7 @@
  */
 import type { Credential } from '../../auth/credentials.ts';
 import type { Bucket } from '../../backend/backend.ts';
-import { knownActions } from '../../s3/access/actions.ts';
+import { knownActions, knownObjectActions } from '../../s3/access/actions.ts';
 import { isAllowed } from '../../s3/access/decide.ts';
 import { Policies } from '../../auth/bucket_policy/policies.ts';
 
@@ -34,7 +34,11 @@ const credential: Credential = {
   admin: false,
   policy: [{ bucket: '*', actions: ['s3:*'] }],
 };
-const policies = new Policies({ actions: knownActions, knownKey: (key) => key.startsWith('aws:') });
+const policies = new Policies({
+  actions: knownActions,
+  objectActions: knownObjectActions,
+  knownKey: (key) => key.startsWith('aws:'),
+});
 const values = (key: string): readonly string[] | undefined =>
   key === 'aws:referer'
     ? ['https://elsewhere.example.com/']

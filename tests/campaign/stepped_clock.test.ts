@@ -14,7 +14,7 @@ interface Clocks {
 const print = `setInterval(() => console.log(JSON.stringify({ wallMs: Date.now(), monotonicMs: performance.now() })), 50);`;
 
 test.skipIf(!(await canStepClocks()))(
-  'the wall clock of a process steps while it runs, its monotonic clock does not',
+  'the wall clock of a process steps while it runs, its monotonic clock does not (needs libfaketime)',
   async () => {
     const directory = await mkdtemp(join(tmpdir(), 's3d-stepped-clock-'));
     const clock = new SteppedClock(join(directory, 'clock'));

@@ -10,8 +10,12 @@ export interface StartOptions {
   /** Name for messages. */
   readonly name: string;
   readonly args: readonly string[];
-  /** Program to run. It must print a ready line like `bin/s3d`, which is the default. */
+  /** Program to run, `bin/s3d` by default. */
   readonly command?: string;
+  /**
+   * Matches the line that says that another program than s3d is ready, on stdout or stderr. The first group is its URL.
+   */
+  readonly readyLine?: RegExp;
   readonly env?: Readonly<Record<string, string>>;
   /** File for stderr, which contains the log. */
   readonly logFile: string;
@@ -58,10 +62,10 @@ export class ServerProcess {
       env: { ...process.env, ...options.env },
     });
     const server = new ServerProcess(child, options);
-    const ready = server.#readUntilReady(child);
+    const ready = server.#readUntilReady(child, options.readyLine);
     let timer: NodeJS.Timeout | undefined;
     const timeout = new Promise<never>((_resolve, reject) => {
-      const ms = options.readyMs ?? 60_000;
+      const ms = options.readyMs ?? 120_000;
       timer = setTimeout(
         () => reject(new Error(`${options.name} was not ready within ${ms} ms; see ${options.logFile}`)),
         ms,
@@ -113,15 +117,20 @@ export class ServerProcess {
     return this.#exit;
   }
 
-  async #readUntilReady(child: ChildProcess): Promise<string> {
-    if (child.stdout === null) throw new Error('stdout is not piped');
+  async #readUntilReady(child: ChildProcess, otherReadyLine?: RegExp): Promise<string> {
+    if (child.stdout === null || child.stderr === null) throw new Error('its output is not piped');
+    const { stderr } = child;
     const lines = createInterface({ input: child.stdout });
     return new Promise((resolve, reject) => {
+      const look = (line: string): void => {
+        const match = (otherReadyLine ?? /^s3d ready (\S+)$/).exec(line);
+        if (match?.[1] !== undefined) resolve(match[1]);
+      };
       lines.on('line', (line) => {
         this.#stdout.push(line);
-        const match = /^s3d ready (\S+)$/.exec(line);
-        if (match?.[1] !== undefined) resolve(match[1]);
+        look(line);
       });
+      if (otherReadyLine !== undefined) createInterface({ input: stderr }).on('line', look);
       child.once('error', reject);
       child.once('exit', (code, signal) =>
         reject(new Error(`${this.name} exited (${code ?? signal ?? ''}) before it was ready`)),

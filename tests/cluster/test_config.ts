@@ -56,7 +56,7 @@ export async function writeTestConfig(options: TestConfigOptions): Promise<TestC
     authTable(otherKeys, '222222222222', 'other', false),
   ];
   const file = join(directory, 'cluster.toml');
-  await writeFile(file, lines.join('\n'));
+  await writeFile(file, lines.join('\n'), { mode: 0o600 });
   return {
     file,
     directory,

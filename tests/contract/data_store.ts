@@ -15,6 +15,8 @@ interface OpenedStore {
   /** Applies the operations of a write together with the row that references it. Absent: the suite ignores them. */
   readonly commit?: (batch: Batch) => Promise<void>;
   readonly close: () => Promise<void>;
+  /** Maximum size of content that the store keeps in locators. Default: 0. */
+  readonly inlineBytes?: number;
 }
 
 /** Tests that every DataStore must pass. */
@@ -53,7 +55,8 @@ export function dataStoreContract(name: string, open: () => Promise<OpenedStore>
         for (const known of [true, false]) {
           const { locator, sizeBytes } = await write(content, { known });
           expect(sizeBytes).toBe(size);
-          expect(locator.length).toBeLessThan(1024);
+          const isInline = size <= (store().inlineBytes ?? 0);
+          expect(locator.length).toBeLessThan(1024 + (isInline ? size : 0));
           expect((await read(store().data, locator)).equals(content)).toBe(true);
         }
       },

@@ -15,6 +15,12 @@ dataStoreContract('DistributedDataStore over nodes in memory', async () => {
   return { data, commit: (batch) => state.batch(batch), close: () => data.close() };
 });
 
+dataStoreContract('DistributedDataStore with small content in the metadata', async () => {
+  const inlineBytes = 100_000;
+  const { store: data, state } = await openCluster({ data: 3, parity: 2 }, { inlineBytes });
+  return { data, commit: (batch) => state.batch(batch), close: () => data.close(), inlineBytes };
+});
+
 dataStoreContract('DistributedDataStore over shard stores', async () => {
   const directory = await mkdtemp(join(tmpdir(), 's3d-contract-'));
   const state = new MemoryState();

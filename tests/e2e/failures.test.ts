@@ -1,12 +1,16 @@
-import { readFileSync } from 'node:fs';
-import { get } from 'node:https';
-import { open, readdir, stat } from 'node:fs/promises';
+import { createHash, randomBytes } from 'node:crypto';
+import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CreateBucketCommand } from '@aws-sdk/client-s3';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { CreateBucketCommand, DeleteObjectsCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
+import { makeCertificates } from '../../cmd/commands/certs.ts';
+import { parseFlags } from '../../cmd/config/flags.ts';
+import type { Cluster } from '../cluster/cluster.ts';
 import { testKeys } from '../cluster/test_config.ts';
 import { awsSdk } from './clients/aws_sdk.ts';
+import type { Endpoint } from './clients/endpoint.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
+import { clusterStatus } from './cluster_status.ts';
 import { startDistributed } from './servers.ts';
 
 const MiB = 1 << 20;
@@ -16,22 +20,20 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
   /** What was acknowledged: key -> SHA-256. */
   const acknowledged = new Map<string, string>();
 
-  const gateway = (id: number): ReturnType<typeof awsSdk> => {
+  const endpoint = (id: number): Endpoint => {
     const server = store.cluster.nodes.get(id);
     if (server === undefined) throw new Error(`node ${id} was never started`);
-    return awsSdk({ url: server.url, caFile: store.cluster.caFile, keys: testKeys });
+    return { url: server.url, caFile: store.cluster.caFile };
   };
+  const gateway = (id: number): ReturnType<typeof awsSdk> => awsSdk({ ...endpoint(id), keys: testKeys });
   const put = async (id: number, key: string, sizeBytes: number): Promise<void> => {
     acknowledged.set(key, await putRandom(gateway(id), { bucket: 'failures', key, sizeBytes }));
   };
+  /** Returns how many objects are short of shards; undefined while the databases don't answer. */
+  const short = async (): Promise<number | undefined> => (await clusterStatus(endpoint(0))).repair?.objects;
   /** Resolves once no object is short of shards: what may be lost counts from there. */
-  const whole = async (): Promise<void> => {
-    const until = performance.now() + 120_000;
-    while ((await shortObjects(store)) > 0) {
-      if (performance.now() > until) throw new Error('objects are still short of shards after two minutes');
-      await new Promise((resolve) => setTimeout(resolve, 500));
-    }
-  };
+  const whole = (): Promise<void> =>
+    vi.waitFor(async () => expect(await short()).toBe(0), { timeout: 120_000, interval: 500 });
   const expectAllRight = async (id: number): Promise<void> => {
     const s3 = gateway(id);
     for (const [key, sha256] of acknowledged) {
@@ -60,32 +62,111 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
     await whole();
   });
 
-  test('two shard processes killed by -9 during a download: it finishes, and every object reads back', async () => {
-    let killed = false;
+  /** Kills shard nodes and the leading database at the same moment. */
+  const killWithLeader = async (nodes: readonly number[]): Promise<void> => {
+    const { db } = await clusterStatus(endpoint(0));
+    const leader = db.find(({ role }) => role === 'leader');
+    if (leader === undefined) throw new Error('no database leads');
+    await Promise.all([
+      store.cluster.databases.get(leader.id)?.kill('SIGKILL'),
+      ...nodes.map(async (id) => store.cluster.nodes.get(id)?.kill('SIGKILL')),
+    ]);
+  };
+  /** Reads the big object through gateway 0 and calls `action` once, when a part of it has arrived. */
+  const downloadDuring = async (action: () => Promise<void>): Promise<void> => {
+    let called = false;
     const sha256 = await sha256OfObject(gateway(0), {
       bucket: 'failures',
       key: 'big',
       onBytes: async (bytes) => {
-        if (killed || bytes < 20 * MiB) return;
-        killed = true;
-        await Promise.all([3, 4].map(async (id) => store.cluster.nodes.get(id)?.kill('SIGKILL')));
+        if (called || bytes < 20 * MiB) return;
+        called = true;
+        await action();
       },
     });
-    expect(killed).toBe(true);
+    expect(called).toBe(true);
     expect(sha256).toBe(acknowledged.get('big'));
+  };
+
+  test('two shard processes and the leading database killed at once during a download: reads go on', async () => {
+    await downloadDuring(() => killWithLeader([3, 4]));
     await expectAllRight(1);
   });
 
-  test('one shard process killed: writes go on, and what was written is right after it is back', async () => {
-    await store.cluster.nodes.get(2)?.kill('SIGKILL');
-    for (let i = 0; i < 5; i++) await put(i === 2 ? 0 : i, `degraded-${i}`, (i + 1) * 700_000);
+  test('one shard process and the leading database killed at once under load: reads and writes go on', async () => {
+    const enough = new AbortController();
+    const write = async (worker: number): Promise<void> => {
+      for (let i = 0; !enough.signal.aborted; i++)
+        await put(worker, `degraded-${worker}-${i}`, (i % 4) * 700_000);
+    };
+    const writers = Promise.all([0, 1, 3].map(write));
+    // A failed write is an error of this test, and must end the others.
+    writers.catch(() => enough.abort());
+    try {
+      await downloadDuring(() => killWithLeader([2]));
+      const before = acknowledged.size;
+      await expect.poll(() => acknowledged.size - before, { timeout: 60_000 }).toBeGreaterThanOrEqual(10);
+    } finally {
+      enough.abort();
+      await writers;
+    }
     await expectAllRight(0);
+  });
+
+  test('objects that lack a shard count as short until they are deleted, also while the node is down', async () => {
+    await store.cluster.nodes.get(2)?.kill('SIGKILL');
+    const keys = Array.from({ length: 20 }, (_, i) => `short-${i}`);
+    for (const key of keys) await putRandom(gateway(0), { bucket: 'failures', key, sizeBytes: 10_000 });
+    await expect.poll(short, { timeout: 60_000, interval: 500 }).toBe(keys.length);
+    const Objects = keys.map((Key) => ({ Key }));
+    await gateway(0).send(new DeleteObjectsCommand({ Bucket: 'failures', Delete: { Objects } }));
+    await expect.poll(short, { timeout: 60_000, interval: 500 }).toBe(0);
   });
 
   test.each([1, 2, 3])('database process %i killed: writes and reads go on', async (id) => {
     await store.cluster.databases.get(id)?.kill('SIGKILL');
     for (let i = 0; i < 5; i++) await put(i, `without-db-${id}-${i}`, 10_000);
     await expectAllRight(id);
+  });
+
+  test('new certificates for all processes at once: clients notice nothing', async () => {
+    const { cluster } = store;
+    const all = [...cluster.nodes.values(), ...cluster.databases.values()];
+    const enough = new AbortController();
+    const failures: unknown[] = [];
+    let requests = 0;
+    const work = async (worker: number): Promise<void> => {
+      const s3 = gateway(worker);
+      for (let i = 0; !enough.signal.aborted; i++) {
+        const target = { bucket: 'failures', key: `renewed-${worker}-${i % 10}` };
+        try {
+          const sha256 = await putRandom(s3, { ...target, sizeBytes: (i % 4) * 400_000 });
+          expect(await sha256OfObject(s3, target)).toBe(sha256);
+        } catch (error) {
+          failures.push(error);
+        }
+        requests += 1;
+      }
+      s3.destroy();
+    };
+    const workers = Promise.all([0, 1, 2, 3, 4].map(work));
+    const before = await Promise.all(all.map(({ name }) => reloads(cluster, name)));
+    await rm(join(cluster.config.base_path, 'certs/127.0.0.1.pem'));
+    await makeCertificates(parseFlags(['-config', cluster.config.file], {}));
+    for (const server of all) server.signal('SIGHUP');
+    const pending = async (): Promise<string[]> => {
+      const now = await Promise.all(all.map(({ name }) => reloads(cluster, name)));
+      return all.filter((_, i) => now[i] === before[i]).map(({ name }) => name);
+    };
+    try {
+      await expect.poll(pending, { timeout: 120_000, interval: 500 }).toEqual([]);
+      const reloaded = requests;
+      await expect.poll(() => requests, { timeout: 120_000 }).toBeGreaterThan(reloaded + 50);
+    } finally {
+      enough.abort();
+      await workers;
+    }
+    expect(failures).toEqual([]);
   });
 
   test('everything killed by -9 at once under load: every acknowledged object is there and right', async () => {
@@ -102,7 +183,7 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
     };
     const before = acknowledged.size;
     const workers = Array.from({ length: 10 }, (_, worker) => load(worker));
-    const until = performance.now() + 30_000;
+    const until = performance.now() + 90_000;
     while (acknowledged.size < before + 100 && performance.now() < until)
       await new Promise((resolve) => setTimeout(resolve, 10));
     const all = [...store.cluster.nodes.values(), ...store.cluster.databases.values()];
@@ -112,6 +193,35 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
     expect(acknowledged.size - before).toBeGreaterThanOrEqual(100);
     await store.cluster.startAll();
     await expectAllRight(2);
+  });
+
+  test('the scrubber finds a flipped bit that nobody reads, and the shard is repaired', async () => {
+    const { cluster } = store;
+    const body = randomBytes(300_000);
+    await gateway(0).send(new PutObjectCommand({ Bucket: 'failures', Key: 'scrubbed', Body: body }));
+    await whole();
+    // The first bytes of the object are in its first data shard, as they are.
+    const start = body.subarray(0, 1000);
+    const found = await Promise.all(
+      cluster.config.nodes.map(async ({ id, path }) => ({ id, path, place: await findBytes(path, start) })),
+    );
+    const holder = found.find(({ place }) => place !== undefined);
+    if (holder?.place === undefined) throw new Error('no node has the first data shard');
+    await cluster.nodes.get(holder.id)?.kill('SIGTERM');
+    await flipBits(holder.place.file, [holder.place.at]);
+    expect(await findBytes(holder.path, start)).toBeUndefined();
+    // Without this file, a scrub is due at the start instead of a week after the last one.
+    await rm(join(holder.path, 'scrub.json'));
+    await cluster.startNode(holder.id);
+    await expect
+      .poll(() => findBytes(holder.path, start), { timeout: 120_000, interval: 1000 })
+      .not.toBeUndefined();
+    await whole();
+    // With two other nodes down, the object can't be read without the repaired shard.
+    const others = [1, 2, 3, 4].filter((id) => id !== holder.id).slice(0, 2);
+    await Promise.all(others.map(async (id) => cluster.nodes.get(id)?.kill('SIGKILL')));
+    const sha256 = createHash('sha256').update(body).digest('hex');
+    expect(await sha256OfObject(gateway(0), { bucket: 'failures', key: 'scrubbed' })).toBe(sha256);
   });
 
   test('flipped bytes in the segments of two nodes are never served', async () => {
@@ -125,43 +235,53 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
   });
 });
 
-/** How many objects wait for repair, as the admin listener of the first gateway says. */
-async function shortObjects(store: Awaited<ReturnType<typeof startDistributed>>): Promise<number> {
-  const url = new URL(store.endpoints[0].url);
-  const options = {
-    host: url.hostname,
-    port: Number(url.port) + 1000,
-    path: '/cluster',
-    auth: `${testKeys.accessKeyId}:${testKeys.secretAccessKey}`,
-    ca: readFileSync(store.endpoints[0].caFile),
-    agent: false as const,
-  };
-  return new Promise((resolve, reject) => {
-    const outgoing = get(options, (response) => {
-      let text = '';
-      response.setEncoding('utf8').on('data', (chunk: string) => (text += chunk));
-      response.on('end', () => resolve((JSON.parse(text) as { repair: { objects: number } }).repair.objects));
-    });
-    outgoing.on('error', reject);
-  });
+/** Returns how often a process has read the certificate of its listener for other processes again, after SIGHUP. */
+async function reloads({ config }: Cluster, name: string): Promise<number> {
+  const log = await readFile(join(config.base_path, 'logs', `${name}.log`), 'utf8');
+  return [...log.matchAll(/"part":"(?:transport|database)[^"]*".*"read again"/g)].length;
 }
 
-/** Flips one bit in every 64 KiB of every segment file below a directory, while its node runs. */
+/** Flips one bit in every 64 KiB of every segment file of a node, while it runs. */
 async function flipBytes(directory: string): Promise<number> {
-  const names = await readdir(directory, { recursive: true });
   let flips = 0;
-  for (const name of names.filter(
-    (file) => /\.(seg|segment|log|wal)$/.test(file) && !file.includes('index'),
-  )) {
-    const file = await open(join(directory, name), 'r+');
-    const { size } = await stat(join(directory, name));
+  for (const file of await segmentsOf(directory)) {
+    const { size } = await stat(file);
+    const places: number[] = [];
+    for (let at = 40_000; at < size; at += 65_536) places.push(at);
+    await flipBits(file, places);
+    flips += places.length;
+  }
+  return flips;
+}
+
+/** Flips one bit at each of the positions. */
+async function flipBits(path: string, places: readonly number[]): Promise<void> {
+  const file = await open(path, 'r+');
+  try {
     const byte = Buffer.alloc(1);
-    for (let at = 40_000; at < size; at += 65_536, flips++) {
+    for (const at of places) {
       await file.read(byte, 0, 1, at);
       byte[0] = (byte[0] ?? 0) ^ 0x10;
       await file.write(byte, 0, 1, at);
     }
+  } finally {
     await file.close();
   }
-  return flips;
+}
+
+/** Returns where these bytes are in the segment files of a node. */
+async function findBytes(
+  directory: string,
+  bytes: Uint8Array,
+): Promise<{ readonly file: string; readonly at: number } | undefined> {
+  for (const file of await segmentsOf(directory)) {
+    const at = (await readFile(file)).indexOf(bytes);
+    if (at >= 0) return { file, at };
+  }
+  return undefined;
+}
+
+async function segmentsOf(directory: string): Promise<string[]> {
+  const log = join(directory, 'log');
+  return (await readdir(log)).filter((name) => name.endsWith('.seg')).map((name) => join(log, name));
 }

@@ -19,6 +19,7 @@ const programs = ['rclone', 's3cmd', 'restic', 'docker-registry', 'nats-server']
 export default async function installClients(): Promise<void> {
   await installPython();
   await installPrograms();
+  process.env['PATH'] = `${join(venv, 'bin')}:${process.env['PATH'] ?? ''}`;
 }
 
 async function installPython(): Promise<void> {

@@ -64,7 +64,7 @@ describe('shard nodes that come and go, as real processes', () => {
     await s3(0).send(new CreateBucketCommand({ Bucket: bucket }));
     for (let i = 0; i < objects; i += 1) {
       const key = `k${i}`;
-      acknowledged.set(key, await putRandom(s3(i % 5), { bucket, key, sizeBytes: 100 + i * 300 }));
+      acknowledged.set(key, await putRandom(s3(i % 5), { bucket, key, sizeBytes: 5000 + i * 300 }));
     }
   });
   afterAll(async () => {

@@ -43,7 +43,11 @@ export async function closePlace({ store, work }: Place): Promise<void> {
 
 /** Starts three database processes and five shard nodes with a gateway each. */
 export async function startDistributed(): Promise<Store & { readonly cluster: Cluster }> {
-  const config = await writeTestConfig({ nodes: 5, databases: 3 });
+  const config = await writeTestConfig({
+    nodes: 5,
+    databases: 3,
+    extra: '[objects]\ninline = "4KiB"',
+  });
   const cluster = await Cluster.start(config.file);
   const endpoints = [...cluster.nodes.values()].map((server) => ({
     url: server.url,

@@ -62,10 +62,11 @@ export class DrivenLife implements Life {
       retention: {
         entries: settings.retainedEntries * random.pick([0, 1, 1, 4]),
         bytes: 2 ** 20,
-        catchUp: { entries: 1000, bytes: 2 ** 20 },
       },
       onFatal: (failure) => {
-        if (failure.cause instanceof DiskFailedError) world.failed();
+        // The process needs some time to end. What was handed to the disk may still be written.
+        if (failure.cause instanceof DiskFailedError)
+          this.#after(3 * settings.disk.syncDelay, () => world.failed());
         else world.violated(failure.cause instanceof Error ? failure.cause : failure);
       },
       onChange: () => {
@@ -141,11 +142,11 @@ export class DrivenLife implements Life {
   }
 
   change(change: ConfigurationChange): string {
-    return this.#driver.proposeConfiguration(change);
+    return this.#hasFailed ? 'failed' : this.#driver.proposeConfiguration(change);
   }
 
   transfer(to: ReplicaId): void {
-    this.#driver.transferLeadership(to);
+    if (!this.#hasFailed) this.#driver.transferLeadership(to);
   }
 
   kill(): void {
@@ -154,6 +155,11 @@ export class DrivenLife implements Life {
     this.#state.kill();
     this.#log.kill();
     this.disk.crash(this.#world.random);
+  }
+
+  /** Whether the process is about to end. */
+  get #hasFailed(): boolean {
+    return this.#driver.failure !== undefined;
   }
 
   #deadlineMs(): number {

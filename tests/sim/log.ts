@@ -1,5 +1,5 @@
-import type { RaftStorage } from '../../s3db/driver/driver_ports.ts';
-import type { Entry, HardState, SnapshotMeta } from '../../s3db/raft/types.ts';
+import type { RaftStorage, StoredEntriesRead, StoredRange } from '../../s3db/driver/driver_ports.ts';
+import type { Entry, HardState, LogIndex, SnapshotMeta } from '../../s3db/raft/types.ts';
 import type { ReplicaPlace } from './state.ts';
 
 /** The simulated disk reported an error. The replica must stop. */
@@ -40,6 +40,8 @@ export class ModelLog implements SimulatedLog {
   readonly #place: ReplicaPlace;
   /** Writes that wait until their data is durable. */
   #waiting: { readonly resolve: () => void; readonly reject: (error: Error) => void }[] = [];
+  /** Entries that were compacted and are still needed by followers. */
+  #kept: Entry[] = [];
   #syncing = false;
   #dead = false;
   hangs = false;
@@ -53,12 +55,25 @@ export class ModelLog implements SimulatedLog {
   }
 
   restart(snapshot: SnapshotMeta, hardState?: HardState): Promise<void> {
+    this.#kept = [];
     return this.#write(hardState, [], snapshot);
   }
 
-  async compact(upTo: SnapshotMeta): Promise<void> {
+  async compact(upTo: SnapshotMeta, needed: LogIndex = upTo.index): Promise<void> {
     if (this.#dead) return never();
+    const { disk } = this.#place;
+    const compacted = disk.entries.slice(0, Math.max(0, upTo.index - disk.snapshot.index));
+    this.#kept = [...this.#kept, ...compacted].filter(({ index }) => index >= needed);
     compactModel(this.#place, upTo);
+  }
+
+  async read({ after, to, maxBytes }: StoredRange): Promise<StoredEntriesRead | undefined> {
+    if (this.#dead) return never();
+    const all = [...this.#kept, ...this.#place.disk.entries];
+    const at = after - (all[0]?.index ?? Infinity);
+    const prevTerm = all[at]?.term;
+    const entries = all.slice(at + 1, at + 1 + Math.max(1, Math.min(to - after, maxBytes / 100)));
+    return prevTerm === undefined || entries.length === 0 ? undefined : { prevTerm, entries };
   }
 
   kill(): void {

@@ -29,6 +29,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 });
 
+const seedsPerReport = 1000;
+
 function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
@@ -67,6 +69,7 @@ async function runSeeds(from: number, count: number): Promise<void> {
       process.exitCode = 1;
       return;
     }
+    if ((seed - from + 1) % seedsPerReport === 0) print(`clean up to seed ${seed}`);
   }
   const seconds = (performance.now() - began) / 1000;
   print(

@@ -39,6 +39,8 @@ export interface Settings {
   readonly disk: {
     readonly syncDelay: number;
     readonly applyDelay: number;
+    /** Additional time that the installation of a snapshot takes, with the real driver. */
+    readonly installDelay: number;
     /** Chance that a sync takes a hundred times as long. */
     readonly stall: number;
     /** Chance that a sync fails. The replica then stops, and unsynced data may be lost. */
@@ -48,6 +50,8 @@ export interface Settings {
      * replica crashes.
      */
     readonly hang: number;
+    /** Chance that the disk is full after a sync, with the real log, until the replica has stopped. */
+    readonly full: number;
   };
   /** Mean time between two faults of a kind in the whole cluster; 0 for never. */
   readonly faults: {
@@ -97,6 +101,18 @@ function drawHang(seed: number): number {
   return random.chance(0.25) ? random.float() * 0.002 : 0;
 }
 
+/** Like `drawOlderCopy`. */
+function drawFull(seed: number): number {
+  const random = new Random(seed + 2 ** 43);
+  return random.chance(0.25) ? random.float() * 0.005 : 0;
+}
+
+/** Like `drawOlderCopy`. */
+function drawInstallDelay(seed: number): number {
+  const random = new Random(seed + 2 ** 44);
+  return random.chance(0.25) ? random.between(10, 500) * 1000 : 0;
+}
+
 /**
  * Draws the settings of a seed. Some seeds lack some kinds of faults, so that the effects of the others aren't
  * disturbed.
@@ -138,6 +154,8 @@ export function drawSettings(seed: number, overrides: Overrides = {}): Settings 
       stall: sometimes(0.3, () => random.float() * 0.02),
       failure: sometimes(0.3, () => random.float() * 0.003),
       hang: drawHang(seed),
+      full: drawFull(seed),
+      installDelay: drawInstallDelay(seed),
     },
     faults: {
       crash: sometimes(0.7, () => random.between(500, 5000) * ms),

@@ -22,7 +22,10 @@ export async function simulateSeed(seed: number, options: Options = {}): Promise
   if (real === undefined) return new Simulation(seed, { overrides, parts }).run();
   if (real === 'driver') {
     const newLife: Parts['newLife'] = (id, disk, world) => new DrivenLife(id, disk, world);
-    return new Simulation(seed, { overrides, parts: { ...parts, newLife } }).runAsync();
+    return new Simulation(seed, {
+      overrides,
+      parts: { ...parts, newLife, keepsLogForFollowers: true },
+    }).runAsync();
   }
   await using world = new StoredWorld();
   return await new Simulation(seed, { overrides, parts: { ...parts, ...storedParts(world) } }).runAsync();

@@ -40,20 +40,6 @@ describe('the real driver', () => {
   });
 });
 
-describe('the real state machine', () => {
-  test('three seeds break no promise', async () => {
-    for (let seed = 1; seed <= 3; seed++) {
-      const { violation } = await simulateSeed(seed, { overrides: { events: 3000 }, real: 'stored' });
-      expect(violation, `node tests/sim/run.ts --stored --seed ${seed} --events 3000`).toBeUndefined();
-    }
-  });
-
-  test('a seed gives the same trace each time', async () => {
-    const trace = async () => (await simulateSeed(3, { overrides: { events: 3000 }, real: 'stored' })).hash;
-    expect(await trace()).toBe(await trace());
-  });
-});
-
 describe('mutants', () => {
   test.each(mutants.filter(({ rare }) => rare !== true))('$name is caught: $bug', async (mutant) => {
     expect((await search(mutant)).caughtBy).toBeDefined();

@@ -31,6 +31,8 @@ export interface Parts {
   readonly newLife?: (id: ReplicaId, disk: Disk, world: Surroundings) => Life;
   /** Resolves when no replica does real work, such as reading a file. Simulated time stands still until then. */
   readonly settled?: () => Promise<void>;
+  /** Whether leaders keep the log for a follower that installs a snapshot, so that it needs no second one. */
+  readonly keepsLogForFollowers?: boolean;
   /** A replica that lost its disk starts again with an empty disk and its old id. */
   readonly forgetsIdentity?: boolean;
   /** A replica starts although its disk is damaged. */
@@ -57,6 +59,8 @@ interface Seat {
   returning: ReturnCheck | undefined;
   /** Set if its disk is an older copy. */
   outdated: Outdated | undefined;
+  /** Whether it votes, for a long time, only for logs that reach as far as one it has heard of. */
+  awaitsLog: boolean;
   pausedUntil: number;
   /** Whether the replica must not be started again. */
   gone: boolean;
@@ -98,6 +102,11 @@ const MAX_SEATS = 9;
 const saveEvery = 300_000;
 /** Number of election timeouts for which a majority waits for a silent replica. */
 const patienceElections = 3;
+/**
+ * The same for a replica with an older copy of its disk: longer than any fault, but shorter than the time to recover.
+ * The log that it waits for may have been lost with entries that nobody had committed.
+ */
+const longPatienceElections = 150;
 /** Number of calls whose order is checked across all groups. */
 const wholeStoreCalls = 150;
 
@@ -261,6 +270,7 @@ export class Simulation {
       life: undefined,
       returning: undefined,
       outdated: undefined,
+      awaitsLog: false,
       pausedUntil: 0,
       gone: false,
       isNew: true,
@@ -272,6 +282,8 @@ export class Simulation {
 
   #start(seat: Seat): void {
     if (seat.life !== undefined || seat.returning !== undefined || seat.gone) return;
+    // What the replica did last may have become durable after the crash.
+    if (seat.outdated !== undefined && hasCaughtUp(seat, seat.outdated)) seat.outdated = undefined;
     if (seat.disk.destroyed && this.#parts.forgetsIdentity !== true && this.#parts.acceptsDamage !== true)
       return;
     // If no disk can be an older copy, all replicas start at once. With the others' consent they would do the same,
@@ -373,7 +385,8 @@ export class Simulation {
         seat.returning = undefined;
         seat.disk.hardState = verdict.hardState;
         if (seat.outdated !== undefined) seat.outdated.lost = undefined;
-        const ticks = seat.outdated === undefined ? patienceElections * electionTicks : Infinity;
+        seat.awaitsLog = seat.outdated !== undefined && verdict.logToMatch !== undefined;
+        const ticks = (seat.awaitsLog ? longPatienceElections : patienceElections) * electionTicks;
         this.#enter(seat, verdict.logToMatch === undefined ? undefined : { ...verdict.logToMatch, ticks });
         return;
       }
@@ -539,7 +552,7 @@ export class Simulation {
     seat.life.kill();
     seat.life = undefined;
     seat.memory = new PeerMemory(seat.saved.positions);
-    if (seat.outdated !== undefined && hasCaughtUp(seat, seat.outdated)) seat.outdated = undefined;
+    seat.awaitsLog = false;
     this.#restarts++;
     this.#timeline.after(this.#duration(), () => this.#start(seat));
   }
@@ -753,8 +766,14 @@ export class Simulation {
     this.#calm = true;
     this.#network.heal();
     const down = new Set<Seat>();
+    // The log that a replica waits for may be on any disk.
+    const isLogAwaited = [...this.#seats.values()].some((seat) => seat.awaitsLog);
     for (const seat of this.#random.shuffled([...this.#seats.values()])) {
-      if (this.#random.chance(0.5) && this.#majorityWithout((other) => other === seat || down.has(other)))
+      if (
+        this.#random.chance(0.5) &&
+        !isLogAwaited &&
+        this.#majorityWithout((other) => other === seat || down.has(other))
+      )
         down.add(seat);
     }
     for (const seat of this.#seats.values()) {
@@ -783,10 +802,12 @@ export class Simulation {
   #hasRecovered(target: number): boolean {
     const leader = this.#leader();
     if (leader === undefined || leader.status().commit <= target) return false;
-    const { configuration, term } = leader.status();
+    const { configuration, term, progress } = leader.status();
+    const follows = new Set(progress.filter(({ state }) => state === 'replicate').map(({ id }) => id));
     return [...this.#seats.values()].every(({ id, life, returning, outdated }) => {
       if (returning !== undefined && outdated === undefined) return !isMember(configuration, id);
       if (life === undefined || life.hangs || !isMember(configuration, id)) return true;
+      if (this.#parts.keepsLogForFollowers === true && id !== leader.id && !follows.has(id)) return false;
       const status = life.status();
       return status.term === term && status.applied > target;
     });

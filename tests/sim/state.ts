@@ -54,7 +54,7 @@ export class ModelState implements SimulatedState {
   }
 
   install(snapshot: SnapshotMeta): Promise<void> {
-    return this.#slowly(() => this.#install(snapshot));
+    return this.#slowly(() => this.#install(snapshot), this.#place.world.settings.disk.installDelay);
   }
 
   entryOf(command: Uint8Array): Uint8Array {
@@ -78,10 +78,10 @@ export class ModelState implements SimulatedState {
     // Everything that was applied is on the disk.
   }
 
-  #slowly(run: () => void): Promise<void> {
+  #slowly(run: () => void, moreDelay = 0): Promise<void> {
     const { settings, random } = this.#place.world;
     return new Promise((resolve, reject) => {
-      this.#place.after(random.around(settings.disk.applyDelay), () => {
+      this.#place.after(random.around(settings.disk.applyDelay) + moreDelay, () => {
         try {
           run();
           resolve();

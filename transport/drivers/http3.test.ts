@@ -1,9 +1,10 @@
 import { connect as connectHttp2 } from 'node:http2';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Driver } from '../driver.ts';
 import { until } from '../testing/bodies.ts';
 import { transportContract } from '../../tests/contract/transport.ts';
-import { Rig, authority, clusterId, echo, host } from '../testing/rig.ts';
+import { Rig, authority, certificate, clusterId, echo, host } from '../testing/rig.ts';
 import { autoDriver } from './auto.ts';
 import { http2Driver } from './http2.ts';
 import { http3Driver } from './http3.ts';
@@ -37,15 +38,50 @@ describe('http3', () => {
     expect(status).toBe(404);
   });
 
+  it('ends no call when the certificates are the same as before', async () => {
+    const gate = Promise.withResolvers<undefined>();
+    const server = await rig.serve({
+      wait: async () => {
+        await gate.promise;
+        return {};
+      },
+    });
+    const states: string[] = [];
+    const peer = rig.dial(server.port, { onState: (state) => states.push(state) });
+    await peer.connected(60_000);
+    const call = peer.call('wait', {}, { deadlineMs: 60_000 });
+    await server.reloadCertificates({ ...certificate });
+    gate.resolve(undefined);
+    await call;
+    expect(states).not.toContain('down');
+  });
+
+  it('changes its certificates although clients over HTTP/2 connect again at the same moment', async () => {
+    const server = await rig.serve({ echo });
+    const peers = Array.from({ length: 12 }, () => rig.dial(server.port, { driver: http2Driver }));
+    const enough = new AbortController();
+    const callers = peers.map(async (peer) => {
+      while (!enough.signal.aborted)
+        await peer.call('echo', {}, { deadlineMs: 60_000 }).catch(() => undefined);
+    });
+    for (let i = 0; i < 20; i += 1) {
+      await server.reloadCertificates(authority.issue(`node-1.${clusterId}.s3d`));
+      // Clients connect again after about 50 ms. The next change should meet them at it.
+      await sleep(30 + (i % 5) * 10);
+    }
+    enough.abort();
+    await Promise.all(callers);
+  });
+
   it('keeps its peers over a change of certificates', async () => {
     const server = await rig.serve({ echo });
     const peer = rig.dial(server.port);
-    await peer.call('echo', {}, { deadlineMs: 5000 });
+    await peer.call('echo', {}, { deadlineMs: 60_000 });
     expect(peer.via).toBe('http3');
     await server.reloadCertificates(authority.issue(`node-1.${clusterId}.s3d`));
     // The connection is closed and reconnects. Calls on the old connection fail.
     await until(() => peer.state === 'down');
-    await peer.connected(10_000);
-    await peer.call('echo', {}, { deadlineMs: 5000 });
+    await peer.connected(60_000);
+    await peer.call('echo', {}, { deadlineMs: 60_000 });
   });
 });

@@ -1,6 +1,7 @@
 import { given } from '../../base/given.ts';
 import type * as Http3 from '@currentspace/http3';
 import { formatAddress } from '../../base/address.ts';
+import { withTimeout } from '../../base/waiting.ts';
 import { CreditBudget } from '../body_reader.ts';
 import { connectAny } from '../connect_any.ts';
 import type {
@@ -14,7 +15,7 @@ import type {
   ServerTls,
 } from '../driver.ts';
 import { TransportError, messageOf } from '../errors.ts';
-import { mib, receiveBudgetBytes } from '../limits.ts';
+import { closeGraceMs, mib, receiveBudgetBytes } from '../limits.ts';
 import { listenAny, requireFreePort } from '../listen_any.ts';
 import { DuplexByteStream } from './duplex.ts';
 import {
@@ -117,7 +118,10 @@ class Http3Listener implements Listener {
         maxConcurrentStreams: maxStreamsPerConnection,
       },
     });
-    server.on('session', (session: Http3.Http3ServerSession) => this.#session(session, sessions));
+    server.on('session', (session: Http3.Http3ServerSession) => {
+      this.#session(session, sessions);
+      if (this.#closing.has(server)) session._h2Session?.destroy();
+    });
     server.on('stream', (stream: Http3.ServerHttp3Stream, headers: Http3.IncomingHeaders) => {
       this.#stream(stream, headers, sessions);
     });
@@ -184,10 +188,19 @@ class Http3Listener implements Listener {
     });
   }
 
+  /**
+   * Servers that are closing. The library ends their HTTP/2 connections first and then waits until there is none, so it
+   * would wait for ever for a client that connects again in between.
+   */
+  readonly #closing = new WeakSet<Http3.Http3SecureServer>();
+
   async reload(tls: ServerTls): Promise<void> {
     checkServerTls(tls);
     const before = this.#tls;
-    await this.close();
+    // The library can't change the certificate of an open port. Closing it ends the calls under way.
+    if (before?.cert === tls.cert && before.key === tls.key) return;
+    // The ports are free long before the last connection has ended, which may be one that never says anything.
+    await withTimeout(this.close(), { ms: closeGraceMs, late: () => undefined });
     try {
       await this.open(tls, this.#port);
     } catch (error) {
@@ -203,6 +216,7 @@ class Http3Listener implements Listener {
     const server = this.#server;
     this.#server = undefined;
     if (server === undefined) return Promise.resolve();
+    this.#closing.add(server);
     return new Promise((resolve, reject) => {
       server.close((error) => (error === undefined ? resolve() : reject(error))).catch(reject);
     });

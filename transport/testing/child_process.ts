@@ -48,7 +48,7 @@ async function visit(): Promise<void> {
     secret,
     tls: options.tls,
   });
-  const response = await peer.call('echo', { header: Buffer.from('hello') }, { deadlineMs: 10_000 });
+  const response = await peer.call('echo', { header: Buffer.from('hello') }, { deadlineMs: 60_000 });
   process.stdout.write(Buffer.from(response.header).toString());
   await peer.close();
   await server.close();

@@ -77,7 +77,7 @@ export class RawLane {
       host: target.host,
       port: target.port,
       servername: certificateName(target.peer, target.clusterId),
-      timeoutMs: 5000,
+      timeoutMs: 60_000,
       ...given({ tls: target.tls }),
     });
     return new RawLane(connection, await connection.openStream());

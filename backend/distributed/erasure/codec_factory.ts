@@ -4,8 +4,8 @@ import { checkShape } from './codec.ts';
 import type { Allocate, Codec, CodeShape } from './codec.ts';
 import { CrateCodec } from './crate_codec.ts';
 import { KernelCodec } from './kernel_codec.ts';
-import { webAssembly } from './webassembly.ts';
-import type { CompiledModule } from './webassembly.ts';
+import { webAssembly } from '../../../base/webassembly.ts';
+import type { CompiledModule } from '../../../base/webassembly.ts';
 
 /** Path of the SIMD kernel, a WebAssembly file next to this one. */
 const kernelPath = new URL('kernel.wasm', import.meta.url);

@@ -1,3 +1,4 @@
+import { makeRoom } from '../../../base/make_room.ts';
 import assert from 'node:assert/strict';
 
 import type { Allocate, Codec, CodeShape, Pieces, ReconstructRequest } from './codec.ts';
@@ -5,8 +6,8 @@ import { multiply } from './galois.ts';
 import { encodingMatrix, inverse, pickRows, product } from './matrix.ts';
 import type { Matrix } from './matrix.ts';
 import { PiecesCursor, piecesLength } from './pieces.ts';
-import { webAssembly } from './webassembly.ts';
-import type { CompiledModule } from './webassembly.ts';
+import { webAssembly } from '../../../base/webassembly.ts';
+import type { CompiledModule } from '../../../base/webassembly.ts';
 
 /** Amount of data that the kernel processes at once, so that it fits into the second-level cache of a core. */
 const workingSetBytes = 512 * 1024;
@@ -112,10 +113,7 @@ export class KernelCodec implements Codec {
     if (tables === undefined) {
       const decoding = inverse(pickRows(this.#matrix, indexes));
       tables = nibbleTables(product(pickRows(this.#matrix, wanted), decoding));
-      const oldest = this.#patterns.keys().next();
-      if (this.#patterns.size >= maxCachedPatterns && oldest.done !== true) {
-        this.#patterns.delete(oldest.value);
-      }
+      makeRoom(this.#patterns, maxCachedPatterns);
       this.#patterns.set(key, tables);
     }
     return tables;

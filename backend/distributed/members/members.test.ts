@@ -123,6 +123,37 @@ describe('MemberRegistry', () => {
     await Promise.all(registries.map((registry) => registry.close()));
   });
 
+  it('does not undo a change that another process made since it looked for the row', async () => {
+    const state = new MemoryState();
+    const read = state.get.bind(state);
+    state.get = async () => {
+      state.get = read;
+      const other = await open(state);
+      await other.change((set) => weighMember(set, { id: 1, weight: 2 }));
+      await other.close();
+      return undefined;
+    };
+    const registry = await open(state);
+    expect(registry.current.version).toBe(2);
+    expect(decodeMembers((await state.get('state', membersKey))!)).toEqual(registry.current);
+    await registry.close();
+  });
+
+  it('does not go back to a row that it read before its own change', async () => {
+    const state = new MemoryState();
+    const [registry, other] = [await open(state), await open(state)];
+    await other.change((set) => weighMember(set, { id: 1, weight: 2 }));
+    const read = state.get.bind(state);
+    state.get = async (...args) => {
+      state.get = read;
+      const row = await read(...args);
+      await registry.change((set) => weighMember(set, { id: 1, weight: 3 }));
+      return row;
+    };
+    expect((await registry.refresh()).version).toBe(3);
+    await Promise.all([registry.close(), other.close()]);
+  });
+
   it('goes by its config while the database does not answer, and by the row from then on', async () => {
     const state = new MemoryState();
     const clock = new ManualClock();

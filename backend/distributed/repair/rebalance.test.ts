@@ -120,7 +120,7 @@ function join(id: number): MemoryNode {
 /** Runs the rebalancer until it is done. Epochs of finished uploads are released in the meantime. */
 async function settle(worker: Rebalancer): Promise<void> {
   const turn = (): Promise<string> => worker.turn({ signal, keep, turnMs: 10_000 });
-  await expect.poll(turn, { timeout: 5000, interval: 20 }).toBe('settled');
+  await expect.poll(turn, { interval: 20 }).toBe('settled');
 }
 
 async function sweep(delayMs = 0): Promise<void> {
@@ -187,15 +187,31 @@ describe('a node that joins', () => {
     expect(await rebalancer({ mover: spy }).turn({ signal, keep, turnMs: 0 })).toBe('more');
     const row = decodeRebalanceRow((await cluster.state.get('state', rebalanceKey))!);
     expect(rebalanceLeft(row, clock.nowMs()).objects).toBeGreaterThan(0);
-    await expect
-      .poll(() => rebalancer({ mover: spy }).turn({ signal, keep, turnMs: 0 }), { timeout: 5000 })
-      .toBe('settled');
+    await expect.poll(() => rebalancer({ mover: spy }).turn({ signal, keep, turnMs: 0 })).toBe('settled');
     // No content was moved twice: each was processed once, in order.
     expect(looked).toEqual([...looked].sort((a, b) => a - b));
   });
 });
 
 describe('a node that is drained', () => {
+  it('shows what is left while the first objects move', async () => {
+    join(5);
+    await settle(rebalancer());
+    for (let i = 0; i < 28; i += 1) await commit(randomBytes(5000));
+    follow(emptyMember(members, { id: 2, remove: false, shards: 5 }));
+    const left: number[] = [];
+    const spy: Pick<ShardMover, 'place'> = {
+      place: async (contentId, options) => {
+        const row = decodeRebalanceRow((await cluster.state.get('state', rebalanceKey))!);
+        left.push(rebalanceLeft(row, clock.nowMs()).objects);
+        return mover.place(contentId, options);
+      },
+    };
+    await settle(rebalancer({ mover: spy }));
+    expect(left.length).toBeGreaterThan(0);
+    expect(left[0]).toBe(left.length);
+  });
+
   it('is empty in the end, and says so only then', async () => {
     join(5);
     await settle(rebalancer());

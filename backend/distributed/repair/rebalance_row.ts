@@ -1,5 +1,6 @@
 import { encode } from 'cborg';
 import { decodeList } from '../../../base/cbor_record.ts';
+import { positionOf } from './repair_sample.ts';
 
 const version = 1;
 
@@ -38,13 +39,30 @@ export interface RebalanceRow {
   /** Number of objects (or parts of multipart objects) moved since `startedMs`. */
   readonly movedObjects: number;
   readonly movedBytes: number;
+  /** Objects after `at` that were found and must still be moved. Absent between two pages of content. */
+  readonly ahead?: RebalanceAhead | undefined;
+}
+
+/** What the rebalancing has found in the page of content that it processes. */
+export interface RebalanceAhead {
+  readonly objects: number;
+  readonly bytes: number;
+  /** Last content ID of the page. Undefined for the last page of the pass. */
+  readonly until: Uint8Array | undefined;
 }
 
 export function encodeRebalanceRow(row: RebalanceRow): Uint8Array {
-  const { at, reasons, ...rest } = row;
+  const { at, reasons, ahead, ...rest } = row;
   return encode([
     version,
-    { ...rest, at: at ?? null, reasons: reasons.map((reason) => [reason.node, reason.why]) },
+    {
+      ...rest,
+      at: at ?? null,
+      reasons: reasons.map((reason) => [reason.node, reason.why]),
+      ...(ahead === undefined
+        ? {}
+        : { aheadObjects: ahead.objects, aheadBytes: ahead.bytes, until: ahead.until ?? null }),
+    },
   ]);
 }
 
@@ -64,21 +82,34 @@ export function decodeRebalanceRow(value: Uint8Array): RebalanceRow {
     passMovedBytes: fields.number('passMovedBytes'),
     movedObjects: fields.number('movedObjects'),
     movedBytes: fields.number('movedBytes'),
+    ahead: fields.has('aheadObjects')
+      ? {
+          objects: fields.number('aheadObjects'),
+          bytes: fields.number('aheadBytes'),
+          until: fields.has('until') ? fields.bytes('until') : undefined,
+        }
+      : undefined,
   };
 }
 
-/** Estimates what is left of a pass from its progress so far. This works because content IDs are evenly distributed. */
+/**
+ * Estimates what is left of a pass: what is known, and the rest by the progress so far. This works because content IDs
+ * are evenly distributed.
+ */
 export function rebalanceLeft(
   row: RebalanceRow,
   nowMs: number,
 ): { readonly objects: number; readonly bytes: number; readonly etaSeconds: number } {
-  if (row.at === undefined) return { objects: row.waiting, bytes: 0, etaSeconds: 0 };
-  const passed = Math.max(Buffer.from(row.at).readUInt32BE(0) / 2 ** 32, 1e-6);
+  const { at, ahead, passMoved, passMovedBytes } = row;
+  if (at === undefined) return { objects: row.waiting, bytes: 0, etaSeconds: 0 };
+  const { objects, bytes, until } = ahead ?? { objects: 0, bytes: 0, until: at };
+  const passed = until === undefined ? 1 : positionOf(until);
   const rest = (1 - passed) / passed;
+  const left = objects + Math.ceil((passMoved + objects) * rest);
   const elapsedMs = Math.max(nowMs - row.passStartedMs, 0);
   return {
-    objects: Math.ceil(row.passMoved * rest) + row.waiting,
-    bytes: Math.ceil(row.passMovedBytes * rest),
-    etaSeconds: Math.ceil((elapsedMs * rest) / 1000),
+    objects: left + row.waiting,
+    bytes: bytes + Math.ceil((passMovedBytes + bytes) * rest),
+    etaSeconds: passMoved === 0 ? 0 : Math.ceil((elapsedMs * left) / passMoved / 1000),
   };
 }

@@ -8,7 +8,7 @@ import type { ContentId } from '../../data_store.ts';
 import { scanPages } from '../../state_rows.ts';
 import type { ContentIndex } from '../content_index.ts';
 import { decodeEpochRow, epochPrefix } from '../epochs.ts';
-import { decodeLocator } from '../locator.ts';
+import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { isEmptying, type Member, type MemberSet } from '../members/members.ts';
 import { NodeRings, signatureOf } from '../members/node_rings.ts';
 import type { Pace } from '../../../base/pace.ts';
@@ -47,6 +47,8 @@ export interface RebalancerOptions {
 export type RebalanceOutcome = 'settled' | 'more' | 'waiting';
 
 const contentsPerPage = 200;
+/** Minimum time between two updates of the progress inside a page. */
+const showMs = 2000;
 
 /**
  * Moves content to the nodes that the hash ring of the current members selects. This is needed after a member has
@@ -115,12 +117,12 @@ export class Rebalancer {
     const { contents, pace } = this.#options;
     await pace.take(contentsPerPage, work.signal);
     const page = await contents.list({ startAfter: row.at, limit: contentsPerPage });
-    const queue: ContentId[] = [];
+    const queue: { readonly contentId: ContentId; readonly bytes: number }[] = [];
     let { waiting } = row;
     for (const { contentId, locator } of page.contents) {
       const content = decodeLocator(locator);
       const order = work.goal.order(contentId);
-      if (!isPlaced(content, order)) queue.push(contentId);
+      if (!isPlaced(content, order)) queue.push({ contentId, bytes: bytesToMove(content, order) });
       // The shard should leave its node, but no other node is available.
       else if (wantedPlacement(content, order).some((id) => id !== null && work.goal.leaving.has(id)))
         waiting += 1;
@@ -128,26 +130,51 @@ export class Rebalancer {
     queue.reverse();
     let moved = 0;
     let movedBytes = 0;
-    const lanes = Array.from({ length: this.#options.atOnce ?? 4 }, async () => {
-      for (let id = queue.pop(); id !== undefined; id = queue.pop()) {
-        const outcome = await this.#move(id, work);
-        if (outcome.state === 'waiting') waiting += 1;
-        if (outcome.movedBytes > 0) moved += 1;
-        movedBytes += outcome.movedBytes;
-      }
-    });
-    await Promise.all(lanes);
-    work.signal.throwIfAborted();
-    return {
+    const left = { objects: queue.length, bytes: queue.reduce((sum, { bytes }) => sum + bytes, 0) };
+    const progress = (): RebalanceRow => ({
       ...row,
-      at: page.next,
       waiting,
       passMoved: row.passMoved + moved,
       passMovedBytes: row.passMovedBytes + movedBytes,
       movedObjects: row.movedObjects + moved,
       movedBytes: row.movedBytes + movedBytes,
+      ahead: { ...left, until: page.next },
+    });
+    if (queue.length > 0) await this.#show(progress());
+    let shownMs = this.#options.clock.monotonicMs();
+    const lanes = Array.from({ length: this.#options.atOnce ?? 4 }, async () => {
+      for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
+        const outcome = await this.#move(next.contentId, work);
+        if (outcome.state === 'waiting') waiting += 1;
+        if (outcome.movedBytes > 0) moved += 1;
+        movedBytes += outcome.movedBytes;
+        left.objects -= 1;
+        left.bytes -= next.bytes;
+        const nowMs = this.#options.clock.monotonicMs();
+        if (nowMs - shownMs < showMs) continue;
+        // Other moves go on meanwhile, but none of them shows an older progress after this one.
+        shownMs = Infinity;
+        await this.#show(progress());
+        shownMs = nowMs;
+      }
+    });
+    await Promise.all(lanes);
+    work.signal.throwIfAborted();
+    return {
+      ...progress(),
+      at: page.next,
+      ahead: undefined,
       finishedMs: page.next === undefined ? this.#options.clock.nowMs() : 0,
     };
+  }
+
+  /** Stores the progress inside a page, for operators alone: a run that continues goes through the whole page again. */
+  async #show(row: RebalanceRow): Promise<void> {
+    try {
+      await this.#options.state.set('state', rebalanceKey, encodeRebalanceRow(row));
+    } catch (error) {
+      this.#options.logger.warn({ err: error }, 'the progress of rebalancing could not be stored');
+    }
   }
 
   async #move(
@@ -245,6 +272,12 @@ interface Goal {
   readonly leaving: ReadonlySet<number>;
   readonly reasons: readonly RebalanceReason[];
   readonly order: (contentId: ContentId) => readonly ShardNode[];
+}
+
+/** Returns how many bytes of shards change their node. */
+function bytesToMove(content: ContentLayout, order: readonly ShardNode[]): number {
+  const shards = wantedPlacement(content, order).filter((id, index) => id !== content.placement[index]);
+  return Math.ceil(content.sizeBytes / content.data) * shards.length;
 }
 
 /** Returns whether the finished pass found nothing more to do. */

@@ -49,6 +49,10 @@ it('deletes what is left on a node once it is back, and forgets nodes that never
   await queue.drain(run);
   expect(shardCount(cluster)).toBe(60);
   await state.delete('state', auditHaltedKey);
+  // Another process has the lease, or this one stops.
+  await queue.drain({ ...run, keep: () => Promise.resolve(false) });
+  await queue.drain({ ...run, signal: AbortSignal.abort() });
+  expect(shardCount(cluster)).toBe(60);
 
   away[0]!.onDelete = 'fail';
   await queue.drain(run);

@@ -1,16 +1,18 @@
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { randomBytes } from 'node:crypto';
 
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 import { systemClock } from '../../../base/clock.ts';
 import { ContentDamagedError } from '../../data_store.ts';
 import { deletedKey } from '../../engine/rows/row_keys.ts';
 import { encodeContent, encodeDeleted } from '../../engine/rows/rows.ts';
 import { EngineContentIndex } from '../content_index.ts';
-import { decodeLocator } from '../locator.ts';
+import { decodeLocator, encodeLocator } from '../locator.ts';
 import { Pace } from '../../../base/pace.ts';
 import { defaultTiming } from '../ports.ts';
+import { RepairCleanup } from './repair_cleanup.ts';
+import { decodeRepairRow, repairOperation, repairPrefix } from './repair_rows.ts';
 import { RepairScanner } from './repair_scanner.ts';
 import { RepairWorker } from './repair_worker.ts';
 import type { RepairWorkerOptions } from './repair_worker.ts';
@@ -50,6 +52,10 @@ async function commit(bytes: Uint8Array): Promise<Uint8Array> {
     operations: [{ type: 'put', table: 'objects', key: contentId, value: row }, ...written.operations],
   });
   return contentId;
+}
+
+function idOf(contentId: Uint8Array): string {
+  return Buffer.from(contentId).toString('hex');
 }
 
 async function locatorOf(contentId: Uint8Array): Promise<Uint8Array> {
@@ -233,6 +239,50 @@ describe('Repairer', () => {
   });
 });
 
+describe('RepairCleanup', () => {
+  /** Marks content as deleted. Its row stays until the garbage collection. */
+  const markDeleted = (contentId: Uint8Array): Promise<void> =>
+    cluster.state.set('objects', deletedKey(contentId), encodeDeleted({ deletedMs: Date.now() }));
+
+  it('takes deleted content out of the queue while its node is down, and leaves the rest', async () => {
+    cluster.nodes[2]!.current = 'down';
+    const [kept, deleted, collected] = await Promise.all([1, 2, 3].map((n) => commit(randomBytes(n * 1000))));
+    // The repair worker leaves the rows in the queue, because the shards wait for their node.
+    const worker = work();
+    await markDeleted(deleted!);
+    await cluster.state.delete('objects', collected!);
+    const cleanup = RepairCleanup.open({
+      contents,
+      state: cluster.state,
+      clock: systemClock,
+      logger: quietLogger,
+      randomBytes,
+      holder: 'cleanup',
+      pauseMs: 5,
+    });
+    const queued = async (): Promise<string[]> => {
+      const { items } = await cluster.state.scan({ table: 'state', prefix: repairPrefix, limit: 10 });
+      return items.map(({ value }) => idOf(decodeLocator(decodeRepairRow(value).locator).contentId));
+    };
+    await expect.poll(queued).toEqual([idOf(kept!)]);
+    // A later run finds content that is deleted after this one.
+    await markDeleted(kept!);
+    await expect.poll(queued).toEqual([]);
+    await cleanup.close();
+    await worker.close();
+    expect(await cluster.state.exists('state', Buffer.from('repair-cleanup-lease'))).toBe(false);
+  });
+
+  it('has nothing to do with deleted content that a comparison finds, as that is not queued', async () => {
+    const [kept, deleted] = [await commit(randomBytes(1000)), await commit(randomBytes(1000))];
+    await markDeleted(deleted);
+    cluster.nodes[2]!.shards.clear();
+    await scanner().scanIfDue({ signal, keep: () => Promise.resolve(true) });
+    const { items } = await cluster.state.scan({ table: 'state', prefix: repairPrefix, limit: 10 });
+    expect(items.map(({ key }) => idOf(key.subarray(-32)))).toEqual([idOf(kept)]);
+  });
+});
+
 describe('RepairWorker', () => {
   it('works off what writes and reads have queued', async () => {
     cluster.nodes[2]!.current = 'down';
@@ -244,7 +294,7 @@ describe('RepairWorker', () => {
     await get(cluster.store, locator);
     await expect.poll(async () => (await repairs(cluster.state)).length).toBe(4);
     const worker = work();
-    await expect.poll(() => repairs(cluster.state), { timeout: 5000 }).toEqual([]);
+    await expect.poll(() => repairs(cluster.state)).toEqual([]);
     expect(worker.progress.failed).toBe(0);
     await worker.close();
     for (const contentId of [...written, other]) {
@@ -269,7 +319,6 @@ describe('RepairWorker', () => {
     }
     expect((await repairs(cluster.state)).map((missing) => missing.length)).toEqual([2, 1]);
     const spy: RepairWorkerOptions['repairer'] = {
-      isWorthwhile: () => true,
       spareShards: () => 1,
       repair: (contentId) => {
         order.push(Buffer.from(contentId).toString('hex'));
@@ -282,9 +331,17 @@ describe('RepairWorker', () => {
     expect(order).toEqual([ids[1], ids[0]].map((id) => Buffer.from(id!).toString('hex')));
   });
 
-  it('takes content first that a lost node has made urgent', async () => {
+  /**
+   * Opens another cluster, stores 60 objects and removes one shard of each. The missing shard can be rebuilt, because its
+   * own node is up.
+   * @returns the objects that also have a shard on node 7
+   */
+  async function queueOneMissingShardEach(of: {
+    readonly parity: number;
+    readonly nodes: number;
+  }): Promise<Set<string>> {
     await cluster.store.close();
-    cluster = await openCluster({ data: 3, parity: 2 }, { count: 8 });
+    cluster = await openCluster({ data: 3, parity: of.parity }, { count: of.nodes });
     contents = new EngineContentIndex(cluster.state);
     const pace = new Pace({ perSecond: 1e10, clock: systemClock });
     ({ repairer } = cluster.store.repairTools({ contents, pace }));
@@ -293,18 +350,21 @@ describe('RepairWorker', () => {
       const contentId = await commit(randomBytes(100));
       const locator = await locatorOf(contentId);
       const { placement } = decodeLocator(locator);
-      // The missing shard can be rebuilt, because its own node is up.
       const index = placement[0] === 7 ? 1 : 0;
       await holder(cluster, locator, index).delete({ objectHash: contentId, index });
       if (placement.includes(7)) urgent.add(Buffer.from(contentId).toString('hex'));
     }
     await scanner().scanIfDue({ signal, keep: () => Promise.resolve(true) });
+    return urgent;
+  }
+
+  it('takes content first that a lost node has made urgent', async () => {
+    const urgent = await queueOneMissingShardEach({ parity: 2, nodes: 8 });
     // With this node, some content loses a second shard, and can't lose another one.
     cluster.nodes[7]!.current = 'down';
     const order: string[] = [];
     const worker = work({
       repairer: {
-        isWorthwhile: (row) => repairer.isWorthwhile(row),
         spareShards: (row) => repairer.spareShards(row),
         repair: (contentId) => {
           order.push(Buffer.from(contentId).toString('hex'));
@@ -318,6 +378,55 @@ describe('RepairWorker', () => {
     await worker.close();
     expect(urgent.size).toBeGreaterThan(5);
     expect(new Set(order.slice(0, urgent.size))).toEqual(urgent);
+  });
+
+  it('begins with what a lost node has made urgent, although other repairs are running', async () => {
+    const urgent = await queueOneMissingShardEach({ parity: 3, nodes: 9 });
+    const order: string[] = [];
+    const long = Promise.withResolvers<'whole'>();
+    const worker = work({
+      repairer: {
+        spareShards: (row) => repairer.spareShards(row),
+        repair: (contentId) => {
+          order.push(Buffer.from(contentId).toString('hex'));
+          return order.length === 1 ? long.promise : Promise.resolve('whole');
+        },
+      },
+      nodes: () => cluster.nodes,
+      atOnce: 1,
+    });
+    await expect.poll(() => order.length).toBe(1);
+    // Content on this node can now lose one more shard, and the other content two.
+    cluster.nodes[7]!.current = 'down';
+    await expect.poll(() => order.length).toBe(60);
+    long.resolve('whole');
+    await worker.close();
+    const [first, ...others] = order;
+    urgent.delete(first!);
+    expect(urgent.size).toBeGreaterThan(5);
+    expect(new Set(others.slice(0, urgent.size))).toEqual(urgent);
+  });
+
+  it('reads a long queue rarely while all of it waits for a node', async () => {
+    cluster.nodes[2]!.current = 'down';
+    const content = decodeLocator(await locatorOf(await commit(randomBytes(100))));
+    const missing = [content.placement.indexOf(2)];
+    const operations = Array.from({ length: 2000 }, () => {
+      const other = { ...content, contentId: randomBytes(32) };
+      return repairOperation(other, { locator: encodeLocator(other), missing });
+    });
+    await cluster.state.batch({ conditions: [], operations });
+    const pauses: number[] = [];
+    const clock = {
+      ...systemClock,
+      after: (ms: number, callback: () => void) => {
+        pauses.push(ms);
+        return systemClock.after(ms, callback);
+      },
+    };
+    const worker = work({ clock, nodes: () => cluster.nodes });
+    await expect.poll(() => Math.max(...pauses)).toBeGreaterThanOrEqual(2000);
+    await worker.close();
   });
 
   it('repairs what a scan has found while the scan goes on, and as soon as a node is back', async () => {
@@ -338,7 +447,7 @@ describe('RepairWorker', () => {
     const worker = work({ scanner: slow, nodes: () => cluster.nodes, idleMs: 60_000 });
     await expect.poll(() => cluster.state.exists('state', Buffer.from('repair-scan'))).toBe(true);
     node.current = 'up';
-    await expect.poll(() => node.shards.size, { timeout: 3000 }).toBe(3);
+    await expect.poll(() => node.shards.size).toBe(3);
     wait.resolve(undefined);
     await worker.close();
   });
@@ -386,10 +495,20 @@ describe('RepairScanner', () => {
     await new Promise((resolve) => setTimeout(resolve, 200));
     node.shards.clear();
     node.current = 'up';
-    await expect.poll(() => shardCount(cluster), { timeout: 10_000 }).toBe(before);
-    await expect.poll(() => repairs(cluster.state), { timeout: 10_000 }).toEqual([]);
+    await expect.poll(() => shardCount(cluster)).toBe(before);
+    await expect.poll(() => repairs(cluster.state)).toEqual([]);
     await worker.close();
     for (const id of ids) expect(await repairer.repair(id, { suspected: [], signal })).toBe('whole');
+  });
+
+  it('asks a node only for the shards that a page of content can have', async () => {
+    for (let i = 0; i < 3; i += 1) await commit(randomBytes(10));
+    const limits = cluster.nodes.map((node) => {
+      const scan = vi.spyOn(node, 'scan');
+      return () => scan.mock.calls.map(([{ limit }]) => limit);
+    });
+    await scanner().scanIfDue({ signal, keep: () => Promise.resolve(true) });
+    for (const limit of limits) expect(limit()).toEqual([expect.toSatisfy((most: number) => most < 50)]);
   });
 
   it('queues nothing for nodes that are away, and does not scan before it is time', async () => {

@@ -1,3 +1,4 @@
+import { makeRoom } from '../../../base/make_room.ts';
 import { essential } from '../../../s3db/database.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -38,8 +39,7 @@ export class RepairReporter {
     if (lastMs !== undefined && nowMs - lastMs < quietMs) return;
     if (this.#writing.size >= maxWriting) return;
     this.#reported.delete(key);
-    const oldest = this.#reported.keys().next();
-    if (this.#reported.size >= maxRemembered && oldest.done !== true) this.#reported.delete(oldest.value);
+    makeRoom(this.#reported, maxRemembered);
     this.#reported.set(key, nowMs);
     const writing = this.#write(content, missing).catch((error: unknown) => {
       this.#reported.delete(key);

@@ -1,4 +1,5 @@
 import { essential, type Operation } from '../../../s3db/database.ts';
+import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { LeasedRun } from '../../lease.ts';
 import type { RepairPorts } from './repair_ports.ts';
 import { decodeLocator } from '../locator.ts';
@@ -34,7 +35,8 @@ interface RepairScannerOptions extends RepairPorts {
  */
 const askAgainMs = 30_000;
 const contentsPerPage = 500;
-const shardsPerPage = 5000;
+/** Number of shards to read from a node beyond those that it should have, for shards that no metadata references. */
+const moreShards = 20;
 /** Number of rows in one batch, far below the database's limit. */
 const operationsPerBatch = 500;
 
@@ -71,7 +73,7 @@ export class RepairScanner {
     const endMs = clock.monotonicMs() + (run.turnMs ?? Infinity);
     this.#noticeReturns();
     await this.#takeRequests();
-    const row = await state.get('state', cursorKey);
+    let row = await state.get('state', cursorKey);
     let cursor = row === undefined ? notBegun : decodeCursor(row);
     if (this.#restart || (cursor.at === undefined && this.#isDue(cursor))) cursor = withLap(cursor);
     this.#restart = false;
@@ -83,12 +85,31 @@ export class RepairScanner {
       const checked = await this.#check(page.contents);
       found += checked.found;
       cursor = advanced(cursor, { ...checked, next: page.next, nowMs: clock.nowMs() });
-      await state.set('state', cursorKey, encodeCursor(cursor));
+      const next = encodeCursor(cursor);
+      // Another process may have had the lease meanwhile. Overwriting its row could lose requests that it took.
+      if (!(await this.#replaceCursor(row, next))) return true;
+      row = next;
       await this.#options.pace.take(contentsPerPage, run.signal);
     }
     if (found > 0)
       logger.warn({ contents: found }, 'a scan found content with missing shards; it is queued for repair');
     return cursor.at !== undefined;
+  }
+
+  /** Stores the cursor. Resolves with false if the row is no longer the one that was read. */
+  async #replaceCursor(before: Uint8Array | undefined, value: Uint8Array): Promise<boolean> {
+    const row = { table: 'state', key: cursorKey };
+    const unchanged = before === undefined ? { ...row, exists: false } : { ...row, equals: before };
+    try {
+      await this.#options.state.batch({
+        conditions: [essential, unchanged],
+        operations: [{ type: 'put', ...row, value }],
+      });
+      return true;
+    } catch (error) {
+      if (error instanceof ConditionFailedError) return false;
+      throw error;
+    }
   }
 
   #isDue({ finishedMs, requests }: ScanCursor): boolean {
@@ -157,14 +178,24 @@ export class RepairScanner {
     const held = new Map<number, ReadonlyMap<string, number> | undefined>();
     await Promise.all(
       members.map(async (node) => {
-        held.set(node.id, node.state() === 'up' ? await this.#shardsOf(node, { first, last }) : undefined);
+        held.set(
+          node.id,
+          node.state() === 'up'
+            ? await this.#shardsOf(node, { first, last, contents: contents.length })
+            : undefined,
+        );
       }),
     );
     const known = new Set(members.map((node) => node.id));
-    const operations = contents.flatMap((content) => {
+    const short = contents.flatMap((content) => {
       const missing = missingOf(content, { held, known });
       return missing.length === 0 ? [] : [{ content, missing }];
     });
+    // Deleted content has a row until its garbage collection. It needs no repair.
+    const isLive = await Promise.all(
+      short.map(async ({ content }) => (await this.#options.contents.find(content.contentId)) !== undefined),
+    );
+    const operations = short.filter((_, i) => isLive[i]);
     const locators = new Map(
       page.map(({ contentId, locator }) => [Buffer.from(contentId).toString('hex'), locator]),
     );
@@ -190,15 +221,17 @@ export class RepairScanner {
    */
   async #shardsOf(
     node: ShardNode,
-    range: { readonly first: Uint8Array; readonly last: Uint8Array },
+    range: { readonly first: Uint8Array; readonly last: Uint8Array; readonly contents: number },
   ): Promise<ReadonlyMap<string, number> | undefined> {
     const { clock, timing, logger } = this.#options;
     const sizes = new Map<string, number>();
     // Start after index 255 of the previous hash, so that all shards of the first content are included.
     let startAfter = { objectHash: hashBefore(range.first) ?? range.first, index: 255 };
+    // A node has at most one shard of each content, so a single request is usually enough.
+    const limit = range.contents + moreShards;
     try {
       for (;;) {
-        const stats = await withDeadline(node.storage.scan({ startAfter, limit: shardsPerPage }), {
+        const stats = await withDeadline(node.storage.scan({ startAfter, limit }), {
           clock,
           ms: timing.callMs,
         });
@@ -207,7 +240,7 @@ export class RepairScanner {
           sizes.set(shardName(stat), stat.sizeBytes);
         }
         const end = stats.at(-1);
-        if (end === undefined || stats.length < shardsPerPage) return sizes;
+        if (end === undefined || stats.length < limit) return sizes;
         startAfter = { objectHash: end.objectHash, index: end.index };
       }
     } catch (error) {

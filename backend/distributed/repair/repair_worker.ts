@@ -1,21 +1,13 @@
+import { sleep, type Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { Clock } from '../../../base/clock.ts';
 import type { GlobalState } from '../../global_state.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop } from '../../leased_loop.ts';
-import { removeUnchanged, scanPages, type Row } from '../../state_rows.ts';
-import { decodeLocator } from '../locator.ts';
-import type { Membership } from '../ports.ts';
-import { withDeadline } from '../waiting.ts';
-import { decodeRepairRow, repairPrefix, type RepairRow } from './repair_rows.ts';
 import type { Rebalancer } from './rebalancer.ts';
+import { RepairQueue, type RepairProgress, type RepairQueueOptions } from './repair_queue.ts';
 import type { RepairScanner } from './repair_scanner.ts';
-import type { Repairer } from './repairer.ts';
 
-export interface RepairWorkerOptions {
-  readonly repairer: Pick<Repairer, 'repair' | 'isWorthwhile' | 'spareShards'>;
-  /** Returns the members. The worker begins a pass when the state of one changes. */
-  readonly nodes?: Membership;
+export interface RepairWorkerOptions extends RepairQueueOptions {
   /** Regularly searches for missing shards that nobody has noticed. */
   readonly scanner?: RepairScanner;
   /** Moves content to the right nodes once nothing needs repair. */
@@ -30,26 +22,20 @@ export interface RepairWorkerOptions {
   readonly idleMs?: number;
   /** Length of the lease in milliseconds (default 30 s). */
   readonly leaseMs?: number;
-  /** Number of objects (or parts of multipart objects) repaired in parallel (default 4). */
-  readonly atOnce?: number;
 }
 
-/** Work done since the worker was opened. */
-interface RepairProgress {
-  readonly repaired: number;
-  /** Number of rows that the last pass left in the queue. */
-  readonly waiting: number;
-  readonly failed: number;
-}
-
-const rowsPerPage = 200;
 /** Rebalancing is interrupted after this time, so that new repairs are processed first. */
 const rebalanceTurnMs = 5000;
 const scanTurnMs = 5000;
 /** Interval at which the worker looks for changed nodes and, during a scan, for repairs that the scan has queued. */
 const pollMs = 250;
-const passMs = 60_000;
 const defaultIdleMs = 5000;
+/**
+ * Minimum pause for each row that waits, when a pass could repair nothing. Each pass reads the whole queue, which can
+ * have a row for every object while a node is down.
+ */
+const pausePerRowMs = 2;
+const longestPauseMs = 10 * 60_000;
 const leaseKey = Buffer.from('repair-lease');
 
 /**
@@ -59,18 +45,23 @@ const leaseKey = Buffer.from('repair-lease');
 export class RepairWorker {
   readonly #options: RepairWorkerOptions;
   readonly #loop: LeasedLoop;
+  readonly #queue: RepairQueue;
   #pauseMs: number;
-  #repaired = 0;
-  /** Value of `#repaired` at the last pause. */
+  /** Number of repairs at the last pause. */
   #repairedBefore = 0;
-  #waiting = 0;
-  #failed = 0;
+  /** Whether the last pass reached the end of the queue. */
+  #passed = true;
+  /** Number of repairs that the scanner had queued at the last pass. Undefined if a pass is due anyway. */
+  #queuedBefore: number | undefined;
   #stopPolling: (() => void) | undefined;
   /** States of all members at the last look. */
   #nodeStates = '';
+  /** Aborted when the state of a node has changed since the last pass began. */
+  #outdated = new AbortController();
 
   private constructor(options: RepairWorkerOptions) {
     this.#options = options;
+    this.#queue = new RepairQueue(options);
     this.#pauseMs = options.idleMs ?? defaultIdleMs;
     this.#loop = new LeasedLoop({
       state: options.state,
@@ -99,129 +90,88 @@ export class RepairWorker {
   }
 
   get progress(): RepairProgress {
-    return { repaired: this.#repaired, waiting: this.#waiting, failed: this.#failed };
+    return this.#queue.progress;
   }
 
   /** Aborts the current work and releases the lease. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#stopPolling?.();
-    return this.#loop.close();
+    await this.#loop.close();
+    await this.#queue.settled();
   }
 
-  /** Wakes the worker when a node comes or goes, because repairs may have become urgent or possible. */
+  /**
+   * Begins a new pass when a node comes or goes, because repairs may have become urgent or possible. Doesn't wait for
+   * the current pass, which can take long.
+   */
   #pollNodes(): void {
     const { clock, nodes } = this.#options;
     if (nodes === undefined) return;
     const states = nodes()
       .map((node) => `${node.id} ${node.state()}`)
       .join();
-    if (this.#nodeStates !== '' && states !== this.#nodeStates) this.#loop.wake();
+    if (this.#nodeStates !== '' && states !== this.#nodeStates) {
+      this.#outdated.abort();
+      this.#loop.wake();
+    }
     this.#nodeStates = states;
     this.#stopPolling = clock.after(pollMs, () => this.#pollNodes());
   }
 
   /** Scans, repairs and rebalances for a limited time. Resolves with whether there is more to do at once. */
   async #turn(run: LeasedRun): Promise<boolean> {
-    const { scanner, clock } = this.#options;
-    let isScanning = scanner !== undefined;
-    const scan = (scanner?.scanIfDue({ ...run, turnMs: scanTurnMs }) ?? Promise.resolve(false)).finally(
-      () => {
-        isScanning = false;
-      },
-    );
-    // The error is thrown below. Until then, it must not count as unhandled.
-    scan.catch(() => undefined);
+    const { scanner, rebalancer } = this.#options;
+    this.#queuedBefore = undefined;
     // Repair what is queued while the scan looks for more.
-    let queued = scanner?.queued;
-    let passed = await this.#passes(run);
-    while (isScanning && !run.signal.aborted) {
-      // This only waits. An error of the scan is thrown after the loop.
-      await withDeadline(scan, { clock, ms: pollMs }).catch(() => undefined);
-      if (scanner?.queued === queued) continue;
-      queued = scanner?.queued;
-      passed = await this.#passes(run);
+    const scan = scanner?.scanIfDue({ ...run, turnMs: scanTurnMs }) ?? Promise.resolve(false);
+    if (await this.#repairDuring(scan, run)) return true;
+    const move = rebalancer?.turn({ ...run, turnMs: rebalanceTurnMs }) ?? Promise.resolve('settled');
+    const outcome = await this.#repairDuring(move, run);
+    return outcome === 'more' || !this.#passed;
+  }
+
+  /**
+   * Makes a pass over the queue whenever one is due while other work goes on.
+   * @returns the result of that work
+   */
+  async #repairDuring<T>(work: Promise<T>, run: LeasedRun): Promise<T> {
+    const { clock } = this.#options;
+    const ended = new AbortController();
+    const end = (): void => ended.abort();
+    const ending = work.then(end, end);
+    try {
+      do {
+        const signal = AbortSignal.any([ended.signal, run.signal, this.#outdated.signal]);
+        if (this.#isPassDue()) await this.#pass(run);
+        else await sleep(pollMs, { clock, signal });
+      } while (!ended.signal.aborted && !run.signal.aborted);
+    } finally {
+      await ending;
     }
-    if (await scan) return true;
-    const outcome = await this.#options.rebalancer?.turn({ ...run, turnMs: rebalanceTurnMs });
-    return outcome === 'more' || !passed;
+    return work;
+  }
+
+  #isPassDue(): boolean {
+    return this.#outdated.signal.aborted || this.#queuedBefore !== (this.#options.scanner?.queued ?? 0);
+  }
+
+  async #pass(run: LeasedRun): Promise<void> {
+    if (this.#outdated.signal.aborted) this.#outdated = new AbortController();
+    this.#queuedBefore = this.#options.scanner?.queued ?? 0;
+    this.#passed = await this.#queue.pass({ ...run, outdated: this.#outdated.signal });
   }
 
   /** Returns the pause until the next pass. It grows while rows only wait for nodes to come back. */
   #nextPauseMs(): number {
     const { idleMs = defaultIdleMs } = this.#options;
-    const moved = this.#repaired > this.#repairedBefore;
-    this.#repairedBefore = this.#repaired;
-    this.#pauseMs = this.#waiting === 0 || moved ? idleMs : Math.min(2 * this.#pauseMs, 4 * idleMs);
-    return this.#pauseMs;
-  }
-
-  /**
-   * Repairs the most endangered content first: the queue is sorted by the shards that were missing when the damage was
-   * noticed, but a node that is down since then can make other content more urgent.
-   */
-  async #passes(run: LeasedRun): Promise<boolean> {
-    const { nodes, repairer } = this.#options;
-    if (nodes?.().some((node) => node.state() !== 'up') === true) {
-      const passed = await this.#pass(run, (row) => repairer.spareShards(row) <= 0);
-      if (!passed) return false;
+    const { repaired, waiting } = this.#queue.progress;
+    const moved = repaired > this.#repairedBefore;
+    this.#repairedBefore = repaired;
+    if (waiting === 0 || moved) {
+      this.#pauseMs = idleMs;
+      return idleMs;
     }
-    return this.#pass(run);
-  }
-
-  /**
-   * Makes a pass over the queue, or over some of its rows. Resolves with false if it ran out of time, so that the next
-   * pass starts with the most endangered content.
-   */
-  async #pass(
-    { signal, keep }: LeasedRun,
-    isWanted: (row: RepairRow) => boolean = () => true,
-  ): Promise<boolean> {
-    const { clock } = this.#options;
-    const endMs = clock.monotonicMs() + passMs;
-    let waiting = 0;
-    for await (const page of scanPages(this.#options.state, {
-      table: 'state',
-      prefix: repairPrefix,
-      limit: rowsPerPage,
-    })) {
-      const rows = [...page.items].reverse();
-      const lanes = Array.from({ length: this.#options.atOnce ?? 4 }, async () => {
-        for (let row = rows.pop(); row !== undefined; row = rows.pop()) {
-          if (signal.aborted || !(await keep())) return;
-          if (!(await this.#work(row, { isWanted, signal }))) waiting += 1;
-        }
-      });
-      await Promise.all(lanes);
-      if (page.next !== undefined && clock.monotonicMs() >= endMs) return false;
-      if (signal.aborted) break;
-    }
-    this.#waiting = waiting;
-    return true;
-  }
-
-  /** Repairs the content of one row. Resolves with whether the row is finished. */
-  async #work(
-    item: Row,
-    { isWanted, signal }: { readonly isWanted: (row: RepairRow) => boolean; readonly signal: AbortSignal },
-  ): Promise<boolean> {
-    try {
-      const row = decodeRepairRow(item.value);
-      if (!this.#options.repairer.isWorthwhile(row) || !isWanted(row)) return false;
-      const { contentId } = decodeLocator(row.locator);
-      const outcome = await this.#options.repairer.repair(contentId, { suspected: row.missing, signal });
-      if (outcome === 'waiting') return false;
-      if (outcome === 'whole') this.#repaired += 1;
-      // If the row has changed, new damage was found, so keep it.
-      await removeUnchanged(this.#options.state, item);
-      return true;
-    } catch (error) {
-      if (signal.aborted) return false;
-      this.#failed += 1;
-      this.#options.logger.warn(
-        { err: error, row: Buffer.from(item.key.subarray(repairPrefix.length)).toString('hex') },
-        'could not repair content; will retry',
-      );
-      return false;
-    }
+    this.#pauseMs = Math.min(2 * this.#pauseMs, 4 * idleMs);
+    return Math.max(this.#pauseMs, Math.min(pausePerRowMs * waiting, longestPauseMs));
   }
 }

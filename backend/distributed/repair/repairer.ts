@@ -9,7 +9,7 @@ import type { CodecFactory } from '../erasure/codec_factory.ts';
 import { decodeLocator, encodeLocator } from '../locator.ts';
 import type { ContentLayout } from '../locator.ts';
 import type { Pace } from '../../../base/pace.ts';
-import type { Membership, ShardNode, Timing } from '../ports.ts';
+import type { Membership, NodeState, ShardNode, Timing } from '../ports.ts';
 import { findMovedShards, rebuildShards, surveyShards } from './repair_content.ts';
 import type { RepairContext } from './repair_content.ts';
 import type { RepairRow } from './repair_rows.ts';
@@ -134,28 +134,18 @@ export class Repairer {
     });
   }
 
-  /** Returns whether a repair may succeed now, judging only by the state of the nodes. */
-  isWorthwhile(row: RepairRow): boolean {
-    const content = decodeLocator(row.locator);
-    const members = new Map(this.#options.nodes().map((node) => [node.id, node]));
-    return row.missing.some((index) => {
-      const id = content.placement[index];
-      const node = id === null || id === undefined ? undefined : members.get(id);
-      return node === undefined || node.state() === 'up';
-    });
-  }
-
   /**
-   * Returns how many more shards the content can lose now and still be read. Shards on nodes that are down count as
-   * lost.
+   * Returns how many more shards the content can lose now and still be read. Shards on nodes that are not up count as
+   * lost. Undefined if these nodes prevent a repair.
    */
-  spareShards(row: RepairRow): number {
-    const content = decodeLocator(row.locator);
-    const members = new Map(this.#options.nodes().map((node) => [node.id, node]));
-    const present = content.placement.filter(
-      (id, index) => id !== null && !row.missing.includes(index) && members.get(id)?.state() === 'up',
-    );
-    return present.length - content.data;
+  spareShards(row: RepairRow): number | undefined {
+    const { placement, data } = decodeLocator(row.locator);
+    const states = new Map(this.#options.nodes().map((node) => [node.id, node.state()]));
+    const stateOf = (id: number | null | undefined): NodeState | undefined => states.get(id ?? -1);
+    const isPossible = row.missing.some((index) => (stateOf(placement[index]) ?? 'up') === 'up');
+    if (!isPossible) return undefined;
+    const present = placement.filter((id, index) => stateOf(id) === 'up' && !row.missing.includes(index));
+    return present.length - data;
   }
 
   /**

@@ -1,3 +1,4 @@
+import { systemClock } from '../../../base/clock.ts';
 import { missedBackup, readBackups } from '../../backup_rows.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop } from '../../leased_loop.ts';
@@ -12,6 +13,11 @@ const shortestPauseMs = 5000;
 const longestPauseMs = 60_000;
 const retryMs = 5000;
 /**
+ * Minimum time between a deletion and the removal of the bytes while space is scarce. A read that found the object
+ * before it was deleted has begun by then, and counts as running.
+ */
+const scarceDelayMs = 10_000;
+/**
  * Minimum pause after a pass, as a multiple of the duration of the pass. Each pass reads all garbage that is kept, so
  * long passes must be rare.
  */
@@ -21,6 +27,11 @@ const pausePerPass = 20;
  * have been deleted before the backup.
  */
 const clockSkewMs = 15 * 60_000;
+/**
+ * Longest time without reading the deleted content, as a share of the delay. Content that is deleted meanwhile is due
+ * later, unless a clock changes.
+ */
+const longestRest = 0.1;
 const warnAgainMs = 24 * 3_600_000;
 
 interface GarbageOptions {
@@ -36,6 +47,8 @@ interface GarbageOptions {
    * references them. Absent: nothing is kept for backups.
    */
   readonly keepForBackupBytes?: (() => Promise<number>) | undefined;
+  /** Returns whether deleted content is freed as soon as no running read can need it. Absent: never. */
+  readonly isSpaceScarce?: (() => Promise<boolean>) | undefined;
 }
 
 /**
@@ -47,7 +60,13 @@ export class GarbageWorker {
   readonly #context: EngineContext;
   readonly #delayMs: number;
   readonly #keepForBackupBytes: GarbageOptions['keepForBackupBytes'];
+  readonly #isSpaceScarce: () => Promise<boolean>;
+  #wasScarce = false;
   #warnedMs = -Infinity;
+  /** Time of the monotonic clock until which no deleted content is due. */
+  #restsUntilMs = -Infinity;
+  /** Whether the next pass must read the deleted content in any case. */
+  #isRequested = false;
   readonly #completed: CompletedUploads;
   readonly #loop: LeasedLoop;
 
@@ -56,13 +75,14 @@ export class GarbageWorker {
     this.#completed = new CompletedUploads(options.context);
     this.#delayMs = options.delayMs;
     this.#keepForBackupBytes = options.keepForBackupBytes;
+    this.#isSpaceScarce = options.isSpaceScarce ?? (async () => false);
     const intervalMs =
       options.intervalMs ?? Math.min(Math.max(options.delayMs / 10, shortestPauseMs), longestPauseMs);
     this.#loop = new LeasedLoop({
       ...engineLease(options.context, { key: STATE_KEYS.garbageLease(), leaseMs: options.leaseMs }),
       name: 'the garbage worker',
       turn: (run) => this.#collect(run),
-      pauseMs: (runMs) => Math.max(intervalMs, pausePerPass * runMs),
+      pauseMs: (runMs) => Math.max(this.#wasScarce ? shortestPauseMs : intervalMs, pausePerPass * runMs),
       retryMs,
       failure: 'garbage collection failed; will retry',
       logger: options.context.logger,
@@ -84,6 +104,7 @@ export class GarbageWorker {
 
   /** Makes one pass over all garbage. Resolves with false if another gateway is collecting garbage. */
   runNow(): Promise<boolean> {
+    this.#isRequested = true;
     return this.#loop.runNow();
   }
 
@@ -93,13 +114,33 @@ export class GarbageWorker {
   }
 
   async #collect(run: LeasedRun): Promise<void> {
+    const isRequested = this.#isRequested;
+    this.#isRequested = false;
     await new CleanupPass(this.#context, run).run();
     await this.#completed.forgetOld(run);
     // If deletion is halted, this may be the wrong metadata: the right one may still reference content that is garbage
     // here.
     if (await this.#context.state.exists('state', auditHaltedKey)) return;
+    const startMs = systemClock.monotonicMs();
+    const delayMs = await this.#currentDelayMs();
+    if (startMs < this.#restsUntilMs && !isRequested && delayMs === this.#delayMs) return;
     const hold = await this.#hold();
-    await new ContentSweep(this.#context, { ...run, delayMs: this.#delayMs, hold }).run();
+    const restMs = await new ContentSweep(this.#context, { ...run, delayMs, hold }).run();
+    this.#restsUntilMs = startMs + Math.min(restMs, delayMs * longestRest);
+  }
+
+  /** Returns the minimum time since the deletion of content that may be removed now. */
+  async #currentDelayMs(): Promise<number> {
+    const isScarce = await this.#isSpaceScarce();
+    const delayMs = Math.min(this.#delayMs, scarceDelayMs + this.#context.reads.longestMs());
+    if (isScarce && !this.#wasScarce && delayMs < this.#delayMs) {
+      this.#context.logger.warn(
+        { delayMs },
+        'free space is scarce: deleted content is freed as soon as no download needs it',
+      );
+    }
+    this.#wasScarce = isScarce;
+    return isScarce ? delayMs : this.#delayMs;
   }
 
   /**

@@ -42,13 +42,19 @@ interface ContentSweepOptions extends LeasedRun {
 export class ContentSweep {
   readonly #context: EngineContext;
   readonly #options: ContentSweepOptions;
+  /** Shortest time until a row that this pass has read is due. */
+  #restMs = Infinity;
 
   constructor(context: EngineContext, options: ContentSweepOptions) {
     this.#context = context;
     this.#options = options;
   }
 
-  async run(): Promise<void> {
+  /**
+   * Removes what is due. Resolves with the time in milliseconds for which further passes have nothing to do, as far as the
+   * rows show: 0 if something was due, because its removal may have failed.
+   */
+  async run(): Promise<number> {
     const { hold } = this.#options;
     const held = new HeldGarbage();
     await this.#eachPage(async (garbage) => {
@@ -59,14 +65,15 @@ export class ContentSweep {
         held.add(storedMs, sizeBytes);
       }
     });
-    if (hold === undefined || held.excessBefore(hold.limitBytes) === undefined) return;
+    if (hold === undefined || held.excessBefore(hold.limitBytes) === undefined) return this.#restMs;
     const excessMs = held.excessBefore(hold.limitBytes * refill) ?? -Infinity;
-    if (this.#options.signal.aborted) return;
+    if (this.#options.signal.aborted) return 0;
     this.#context.logger.warn(
       { deletedBefore: new Date(excessMs).toISOString(), limitBytes: hold.limitBytes },
       'removing deleted content that the last backup of the metadata names, because it takes too much space: make a new backup',
     );
     await this.#eachPage((garbage) => this.#freeAll(garbage.filter(({ storedMs }) => storedMs < excessMs)));
+    return 0;
   }
 
   /** Calls `visit` for each page of rows, with the content whose removal is due. */
@@ -76,14 +83,19 @@ export class ContentSweep {
       prefix: deletedPrefix(),
       limit: rowsPerPage,
     })) {
-      if (this.#options.signal.aborted || !(await this.#options.keep())) return;
+      if (this.#options.signal.aborted || !(await this.#options.keep())) {
+        this.#restMs = 0;
+        return;
+      }
       await visit(
         page.items.flatMap(({ key, value }) => {
           const contentId = contentIdOfDeleted(key);
           if (contentId === undefined) return [];
           const deleted = decodeDeleted(value);
           const storedMs = deleted.storedMs ?? deleted.deletedMs;
-          if (!this.#isDue({ ...deleted, storedMs })) return [];
+          const leftMs = this.#leftMs({ ...deleted, storedMs });
+          this.#restMs = Math.max(0, Math.min(this.#restMs, leftMs));
+          if (leftMs > 0) return [];
           return [{ contentId, deletedKey: key, value, ...deleted, storedMs }];
         }),
       );
@@ -91,15 +103,16 @@ export class ContentSweep {
   }
 
   /**
-   * Returns whether the delay has passed, both by the wall clock and by the store's time. So a single wrong clock can't
-   * cause an early removal. A deletion in the future was recorded by a clock that was wrong then, and counts as past.
+   * Returns the time until the delay has passed, both by the wall clock and by the store's time. So a single wrong clock
+   * can't cause an early removal. A deletion in the future was recorded by a clock that was wrong then, and counts as
+   * past.
    */
-  #isDue({ deletedMs, storedMs }: { readonly deletedMs: number; readonly storedMs: number }): boolean {
+  #leftMs({ deletedMs, storedMs }: { readonly deletedMs: number; readonly storedMs: number }): number {
     const { clock, state } = this.#context;
     const { delayMs } = this.#options;
-    const storeMs = state.timeMs();
-    if (storeMs === undefined) return false;
-    return Math.abs(clock() - deletedMs) >= delayMs && storedMs + delayMs <= storeMs + sameMs;
+    // While the store's time isn't known, nothing is due.
+    const storeMs = state.timeMs() ?? -Infinity;
+    return Math.max(delayMs - Math.abs(clock() - deletedMs), storedMs + delayMs - storeMs - sameMs);
   }
 
   /**

@@ -191,12 +191,12 @@ describe('the rotation in the background', () => {
     try {
       rotation.start();
       for (const [turn, pauseMs] of [60_000, 60_000, 30_000].entries()) {
-        await vi.waitFor(() => expect(pausesMs).toHaveLength(turn + 1));
+        await vi.waitFor(() => expect(pausesMs).toHaveLength(turn + 1), { timeout: 60_000 });
         expect(pausesMs.at(-1)).toBe(pauseMs);
         expect(await keysOfContent()).toEqual(['a']);
         await clock.advance(pauseMs);
       }
-      await vi.waitFor(() => expect(pausesMs).toHaveLength(4));
+      await vi.waitFor(() => expect(pausesMs).toHaveLength(4), { timeout: 60_000 });
       expect(await neededBy(engine)).toEqual(['b rest']);
     } finally {
       await rotation.close();

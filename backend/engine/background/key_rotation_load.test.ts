@@ -73,7 +73,7 @@ class LoadedGateway {
   async goesOn(): Promise<void> {
     const writes = this.#writes;
     await vi.waitFor(() => expect(this.#writes).toBeGreaterThan(writes + 10), {
-      timeout: 20_000,
+      timeout: 60_000,
       interval: 5,
     });
   }

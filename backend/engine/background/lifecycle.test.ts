@@ -165,6 +165,32 @@ describe('lifecycle rules', () => {
     expect(await versionsOf(bucket)).toEqual([`k:${ids[2]}`, `k:${ids[0]}`]);
   });
 
+  it('keep the newest noncurrent versions also where another than the next one is deleted meanwhile', async () => {
+    const bucket = await newBucket([{ filter: all, noncurrentExpiration: { days: 1, newer: 2 } }], versioned);
+    const ids: string[] = [];
+    for (let i = 0; i < 4; i++) ids.push((await put(engine, { bucket, key: 'k' }, 'x')).versionId ?? '');
+    nowMs += 3 * dayMs;
+    let batches = 0;
+    fixture.state.onBatch = (_batch, apply) => {
+      batches++;
+      return apply();
+    };
+    await passWith(() =>
+      engine.deleteObject({ bucket, key: 'k', versionId: ids[2] ?? '', authorize: anyone }),
+    );
+    expect(await versionsOf(bucket)).toEqual([3, 1, 0].map((i) => `k:${ids[i]}`));
+    // One batch for the deletion above, and one for the rule, which isn't tried again.
+    expect(batches).toBe(2);
+  });
+
+  it('do not hide a version that was written meanwhile', async () => {
+    const bucket = await newBucket([{ filter: all, expiration: { days: 1 } }], versioned);
+    await put(engine, { bucket, key: 'k' }, 'old');
+    nowMs += 3 * dayMs;
+    await passWith(() => put(engine, { bucket, key: 'k' }, 'new'));
+    expect(await keysOf(engine, bucket)).toEqual(['k']);
+  });
+
   it('count the days of a version again that was current in between', async () => {
     const bucket = await newBucket([{ filter: all, noncurrentExpiration: { days: 1 } }], versioned);
     const old = (await put(engine, { bucket, key: 'k' }, 'old')).versionId ?? '';

@@ -169,9 +169,7 @@ export class LifecyclePass {
 
   #dueOf(key: string, version: ReadRow<VersionRow>, place: Place): DueVersion | undefined {
     const { position, newer } = place;
-    const { bucket } = this.#options;
     const { row } = version;
-    if (Buffer.compare(row.bucketId, bucket.id) !== 0) return undefined;
     const { mtimeMs, storedMs, sizeBytes, tags } = row;
     const action = actionOf(
       this.#rules,
@@ -179,9 +177,9 @@ export class LifecyclePass {
       this.#now(),
     );
     if (action === undefined) return undefined;
-    const { name } = bucket;
+    const bucket = this.#options.bucket.name;
     return {
-      ...{ bucket: name, key, version, newest: position.newest, action, authorize: this.#authorize },
+      ...{ bucket, key, version, newest: position.newest, action, authorize: this.#authorize },
       ...given({ newer }),
     };
   }
@@ -198,8 +196,7 @@ export class LifecyclePass {
     const now = this.#now();
     for (const { key: rowKey, value } of page.items) {
       const key = keyOfOrdered(bucket.name, rowKey);
-      const { initiatedMs, storedMs, bucketId } = decodeUpload(value);
-      if (Buffer.compare(bucketId, bucket.id) !== 0) continue;
+      const { initiatedMs, storedMs } = decodeUpload(value);
       if (!abortsUpload(this.#rules, { key, mtimeMs: initiatedMs, storedMs }, now)) continue;
       const uploadId = uploadIdText(uploadIdOfKey(rowKey));
       const request = { bucket: bucket.name, key, uploadId, authorize: this.#authorize };

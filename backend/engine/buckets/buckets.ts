@@ -19,7 +19,8 @@ import { mintId } from '../ids.ts';
 import { endStrandedUploads, finishEndedBucket, noteEndedBucket } from './ended_buckets.ts';
 import { bucketKey, currentKey, orderedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
 import { decodeBucket, encodeBucket, type BucketRow } from '../rows/rows.ts';
-import { findBucket, readBucket, rowUnchanged } from '../read_bucket.ts';
+import { bucketUnchanged, findBucket, readBucket, rowUnchanged } from '../read_bucket.ts';
+import { scanPages } from '../../state_rows.ts';
 
 /** Region in which, as in S3, creating a bucket again succeeds if the caller already owns it. */
 const forgivingRegion = 'us-east-1';
@@ -102,6 +103,42 @@ export async function ensureBucket(context: EngineContext, configured: Configure
           ? await nothingThere(context, configured.name)
           : [rowUnchanged('buckets', key, existing)],
       operations: same ? [] : [{ type: 'put' as const, table: 'buckets', key, value: encodeBucket(row) }],
+      result: undefined,
+    };
+  });
+}
+
+/**
+ * Ends the public access of buckets that an earlier configuration made public and this one doesn't name. Only the
+ * configuration can make a bucket public in this way, so nothing else would end it.
+ */
+export async function endPublicAccess(
+  context: EngineContext,
+  configured: readonly ConfiguredBucket[],
+): Promise<void> {
+  const names = new Set(configured.map(({ name }) => name));
+  const pages = scanPages(context.state, { table: 'buckets', prefix: bucketKey(''), limit: bucketsPerScan });
+  for await (const { items } of pages) {
+    for (const { value } of items) {
+      const bucket = decodeBucket(value);
+      if (!bucket.public || names.has(bucket.name)) continue;
+      await makePrivate(context, bucket.name);
+      context.logger.warn(
+        { bucket: bucket.name },
+        'the bucket is no longer public, because the configuration does not name it any more',
+      );
+    }
+  }
+}
+
+async function makePrivate(context: EngineContext, bucket: string): Promise<void> {
+  await commit(context, async () => {
+    const found = await findBucket(context, bucket);
+    if (found === undefined) return { conditions: [], operations: [], result: undefined };
+    const value = encodeBucket({ ...found.row, public: false });
+    return {
+      conditions: [bucketUnchanged(found)],
+      operations: [{ type: 'put' as const, table: 'buckets', key: found.key, value }],
       result: undefined,
     };
   });

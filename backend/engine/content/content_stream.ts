@@ -31,17 +31,27 @@ export async function openContent(
   const { row } = content;
   if (range === undefined) return nothing();
   const stored = storedContent(content);
-  if (stored !== undefined) {
-    return openStored(context, stored, {
-      ...options,
-      range: { offset: range.start, lengthBytes: range.end - range.start + 1 },
+  const ended = context.reads.begin();
+  try {
+    if (stored !== undefined) {
+      return await openStored(context, stored, {
+        ...options,
+        range: { offset: range.start, lengthBytes: range.end - range.start + 1 },
+        ended,
+      });
+    }
+    const pieces = piecesOf(row.parts ?? [], range);
+    const [first] = pieces;
+    if (first === undefined) throw new Error('the parts of the content do not cover the range');
+    const opened = await openPiece(context, first, options);
+    return new OwnedStream(readPieces(context, pieces, { ...options, opened }), () => {
+      ended();
+      return endStream(opened);
     });
+  } catch (error) {
+    ended();
+    throw error;
   }
-  const pieces = piecesOf(row.parts ?? [], range);
-  const [first] = pieces;
-  if (first === undefined) throw new Error('the parts of the content do not cover the range');
-  const opened = await openPiece(context, first, options);
-  return new OwnedStream(readPieces(context, pieces, { ...options, opened }), () => endStream(opened));
 }
 
 /** Section of one part that a range covers. */
@@ -90,6 +100,8 @@ async function openPiece(
 
 interface StoredRange extends Omit<OpenContentOptions, 'range'> {
   readonly range: ContentRange;
+  /** Called when the stream has ended. */
+  readonly ended?: () => void;
 }
 
 /** Returns the location of the content's bytes. Undefined if it consists of parts. */
@@ -110,9 +122,11 @@ async function openStored(
 ): Promise<AsyncIterable<Uint8Array>> {
   const first = await openWhereItIs(context, content, options);
   const reading = { stream: first.stream };
-  return new OwnedStream(readOn(context, { ...options, reading, content: first.content }), () =>
-    endStream(reading.stream),
-  );
+  const { ended } = options;
+  return new OwnedStream(readOn(context, { ...options, reading, content: first.content }), () => {
+    ended?.();
+    return endStream(reading.stream);
+  });
 }
 
 async function* readOn(

@@ -1,8 +1,9 @@
 import { given } from '../../../base/given.ts';
-import { createHash, createHmac } from 'node:crypto';
+import { createHmac } from 'node:crypto';
 import type { ChecksumAlgorithm, IncomingBody } from '../../backend.ts';
 import { CHECKSUM_BYTES, type Checksummer, type Checksums } from '../../checksums/checksums.ts';
-import type { DataStore } from '../../data_store.ts';
+import type { Md5 } from '../../checksums/md5_pool.ts';
+import type { DataStore, WrittenContent } from '../../data_store.ts';
 import type { VaultWritten, WrapUnder } from '../../frames/vault.ts';
 import type { SseRow } from '../../encryption/sse_row.ts';
 import type { Protection } from './protection.ts';
@@ -77,13 +78,19 @@ export async function storeVerified(
   if (body.sizeBytes !== undefined && body.sizeBytes > maxSinglePutBytes) refuseTooLarge(body.sizeBytes);
   const algorithms = new Set(request.algorithms);
   if (body.checksum !== undefined) algorithms.add(body.checksum.algorithm);
-  const check = new BodyCheck(
-    body,
-    [...algorithms].map((algorithm) => checksums.create(algorithm)),
-  );
-  const written = await write(contentId, check.pass(), {
-    ...given({ sizeBytes: body.sizeBytes, storageClass: request.storageClass, signal: request.signal }),
+  const md5 = checksums.createMd5();
+  const check = new BodyCheck(body, {
+    md5,
+    summers: [...algorithms].map((algorithm) => checksums.create(algorithm)),
   });
+  let written: WrittenContent;
+  try {
+    written = await write(contentId, check.pass(), {
+      ...given({ sizeBytes: body.sizeBytes, storageClass: request.storageClass, signal: request.signal }),
+    });
+  } finally {
+    md5.close();
+  }
   const content = check.verified;
   if (content === undefined || written.sizeBytes !== content.sizeBytes) {
     throw new Error(`the data store stored ${written.sizeBytes} bytes but did not read the body to its end`);
@@ -112,15 +119,16 @@ type VerifiedContent = Pick<IngestedContent, 'sizeBytes' | 'md5' | 'checksums'>;
 class BodyCheck {
   verified: VerifiedContent | undefined;
   readonly #body: IncomingBody;
+  readonly #md5: Md5;
   readonly #summers: readonly Checksummer[];
 
-  constructor(body: IncomingBody, summers: readonly Checksummer[]) {
+  constructor(body: IncomingBody, hashes: { readonly md5: Md5; readonly summers: readonly Checksummer[] }) {
     this.#body = body;
-    this.#summers = summers;
+    this.#md5 = hashes.md5;
+    this.#summers = hashes.summers;
   }
 
   async *pass(): AsyncGenerator<Uint8Array> {
-    const md5 = createHash('md5');
     const announcedBytes = this.#body.sizeBytes;
     let sizeBytes = 0;
     for await (const piece of this.#body.stream) {
@@ -128,14 +136,15 @@ class BodyCheck {
       sizeBytes += piece.length;
       if (sizeBytes > maxSinglePutBytes) refuseTooLarge(sizeBytes);
       if (announcedBytes !== undefined && sizeBytes > announcedBytes) refuseIncomplete();
-      md5.update(piece);
+      this.#md5.update(piece);
       for (const summer of this.#summers) summer.update(piece);
+      await this.#md5.yieldToOthers();
       yield piece;
     }
     if (announcedBytes !== undefined && sizeBytes !== announcedBytes) refuseIncomplete();
     const content = {
       sizeBytes,
-      md5: new Uint8Array(md5.digest()),
+      md5: this.#md5.digest(),
       checksums: new Map(this.#summers.map((summer) => [summer.algorithm, summer.digest()])),
     };
     this.#verify(content);

@@ -17,6 +17,7 @@ import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 
 const saltBytes = 16;
+const etagKeyBytes = 32;
 
 /** Compression and encryption of new content. */
 export interface Protection {
@@ -31,9 +32,10 @@ export interface Protection {
   readonly etagKey?: Uint8Array;
 }
 
-interface ObjectName {
-  readonly bucket: string;
-  readonly key: string;
+/** Upload and number of a part. */
+interface PartPlace {
+  readonly uploadId: Uint8Array;
+  readonly partNumber: number;
 }
 
 /**
@@ -45,7 +47,6 @@ interface ObjectName {
 export async function protectionOf(
   context: EngineContext,
   object: {
-    readonly name: ObjectName;
     readonly asked: EncryptionRequest | undefined;
     readonly bucket: LoadedBucket;
     readonly metadata: ObjectMetadata;
@@ -54,7 +55,7 @@ export async function protectionOf(
   await context.protection.start.passed();
   const sse = sseFor(context, object.asked ?? bucketEncryption(object.bucket));
   const customerKey = object.asked?.type === 'customer' ? object.asked.key : undefined;
-  return protect(context, { name: object.name, sse, customerKey, metadata: object.metadata });
+  return protect(context, { sse, customerKey, metadata: object.metadata });
 }
 
 /**
@@ -65,7 +66,7 @@ export async function protectionOf(
 export async function protectionOfPart(
   context: EngineContext,
   part: {
-    readonly name: ObjectName;
+    readonly place: PartPlace;
     readonly sse: SseRow | undefined;
     readonly metadata: ObjectMetadata;
     readonly customerKey: Uint8Array | undefined;
@@ -83,7 +84,7 @@ function protect(context: EngineContext, object: ProtectedObject): Protection {
   if (today !== undefined && 'key' in today) {
     keysOf(context).checkUsable({ ...today.key, use: useOf(today) });
   }
-  const etagKey = etagKeyFor(object, today);
+  const etagKey = etagKeyFor(context, object, today);
   return {
     sse: object.sse,
     store: {
@@ -96,15 +97,22 @@ function protect(context: EngineContext, object: ProtectedObject): Protection {
 }
 
 /**
- * Returns the HMAC key for the ETag. Undefined if the ETag is the MD5 itself. With SSE-C and SSE-KMS, those who may
- * list an object must not learn its MD5, so the ETag is a different value, as in S3. The ETag depends only on the
- * object's name, its content and its encryption key, because clients may send a part again and use its first ETag.
+ * Returns the HMAC key for the ETag. Undefined if the ETag is the MD5 itself. With SSE-C and SSE-KMS, those who may list
+ * or write an object but not read it must learn nothing about its content, so its ETag is random, as in S3. Otherwise
+ * they could store a guess and compare the two ETags. Only a part that is sent again gets the same ETag, because clients
+ * may use the first one. So its HMAC key depends on the upload and the part number.
  */
-function etagKeyFor(object: ProtectedObject, under: WrapUnder | undefined): Uint8Array | undefined {
+function etagKeyFor(
+  context: EngineContext,
+  object: ProtectedObject,
+  under: WrapUnder | undefined,
+): Uint8Array | undefined {
   if (under === undefined || object.sse === undefined || object.sse.type === 'AES256') return undefined;
+  const { place } = object;
+  if (place === undefined) return context.randomBytes(etagKeyBytes);
   const key = 'customerKey' in under ? under.customerKey : under.key.material;
-  const { bucket, key: name } = object.name;
-  return createHmac('sha256', key).update(`s3d etag v1\0${bucket}/${name}`).digest();
+  const hmac = createHmac('sha256', key).update('s3d etag v2\0').update(place.uploadId);
+  return hmac.update(`\0${place.partNumber}`).digest();
 }
 
 /**
@@ -149,7 +157,8 @@ function sseFor(context: EngineContext, asked: EncryptionRequest | undefined): S
 }
 
 interface ProtectedObject {
-  readonly name: ObjectName;
+  /** Absent for content that becomes an object of its own. */
+  readonly place?: PartPlace;
   readonly sse: SseRow | undefined;
   readonly customerKey: Uint8Array | undefined;
   readonly metadata: ObjectMetadata;

@@ -9,12 +9,14 @@ export interface ByteRange {
 }
 
 /**
- * Returns the first and last byte that the client's range selects.
+ * Returns the first and last byte that the client's range selects. Undefined for the last bytes of an empty object: RFC
+ * 9110 section 14.1.2 calls that range satisfiable, and it is the whole object.
  * @throws BackendError InvalidRange when it selects no byte of the object
  */
-export function resolveRange(range: RangeRequest, sizeBytes: number): ByteRange {
+export function resolveRange(range: RangeRequest, sizeBytes: number): ByteRange | undefined {
   if ('suffix' in range) {
-    if (range.suffix <= 0 || sizeBytes === 0) refuseRange(sizeBytes);
+    if (range.suffix <= 0) refuseRange(sizeBytes);
+    if (sizeBytes === 0) return undefined;
     return { start: Math.max(0, sizeBytes - range.suffix), end: sizeBytes - 1 };
   }
   if (range.start >= sizeBytes || range.start < 0 || (range.end !== undefined && range.end < range.start)) {

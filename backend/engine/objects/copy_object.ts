@@ -4,6 +4,7 @@ import type {
   CopyObjectRequest,
   GetObjectRequest,
   ObjectCopied,
+  ObjectMetadata,
   ObjectSource,
 } from '../../backend.ts';
 import type { EngineContext } from '../context.ts';
@@ -40,7 +41,7 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
   }
   const { found, body } = await openObject(context, asked, checkSourcePreconditions);
   const algorithm = request.checksumAlgorithm ?? algorithmOf(found);
-  const metadata = request.metadata ?? found.head.metadata;
+  const metadata = metadataOfCopy(request, found.head.metadata);
   const content = await ingestFrom(body, async (stream) =>
     ingest(context, {
       contentId: contentIdOf(request.bucket, request.key, mintId(context)),
@@ -48,7 +49,6 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
       algorithms: [algorithm],
       storageClass,
       protection: await protectionOf(context, {
-        name: request,
         asked: request.encryption,
         bucket: target.bucket.row,
         metadata,
@@ -74,6 +74,14 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
   return sourceVersionId === undefined ? written : { ...written, sourceVersionId };
 }
 
+/** Returns the metadata of a copy. Where the source redirects to on a website is never copied, as in S3. */
+export function metadataOfCopy(request: CopyObjectRequest, source: ObjectMetadata): ObjectMetadata {
+  if (request.metadata !== undefined) return request.metadata;
+  const { websiteRedirectLocation: _, ...system } = source.system;
+  const { websiteRedirectLocation } = request;
+  return { ...source, system: { ...system, ...given({ websiteRedirectLocation }) } };
+}
+
 /**
  * Refuses a copy of an object onto itself that changes nothing.
  * @throws BackendError InvalidRequest
@@ -83,7 +91,7 @@ export function refuseOntoItself(request: CopyObjectRequest): void {
   const ontoItself = source.bucket === request.bucket && source.key === request.key;
   if (!ontoItself || source.versionId !== undefined) return;
   if (request.metadata !== undefined || request.storageClass !== undefined) return;
-  if (request.encryption !== undefined) return;
+  if (request.encryption !== undefined || request.websiteRedirectLocation !== undefined) return;
   refuse(
     'InvalidRequest',
     "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",

@@ -15,7 +15,8 @@ const nothing = { conditions: [], operations: [] };
 
 /**
  * Deletes an object or a version. Without a version ID, removes the object or, in a versioned bucket, adds a delete
- * marker. With a version ID, removes that version permanently. Deleting a missing object succeeds.
+ * marker. With a version ID, removes that version permanently. Deleting a missing object succeeds, unless `If-Match`
+ * says that there is one.
  */
 export async function deleteObject(
   context: EngineContext,
@@ -34,14 +35,16 @@ async function hide(context: EngineContext, request: DeleteObjectRequest): Promi
   const target = await readTarget(context, request);
   const bucket = target.bucket.row;
   if (versioningOf(bucket) === 'Never') {
+    checkDeletePreconditions(request.preconditions, target.current?.row);
     if (target.current === undefined) return { ...nothing, result: {} };
-    checkDeletePreconditions(request.preconditions, target.current.row);
     const change = removeOnly(context, target, target.current.row);
     return { ...change, changes: [told(context, { request, target, change })], result: {} };
   }
   const head = headOf(target);
+  // An object under a delete marker is missing for If-Match. Size and time are those of the newest version.
+  const isMissing = request.preconditions?.ifMatch !== undefined && target.current === undefined;
+  checkDeletePreconditions(request.preconditions, isMissing ? undefined : head?.row);
   if (head === undefined && request.preconditions !== undefined) return { ...nothing, result: {} };
-  if (head !== undefined) checkDeletePreconditions(request.preconditions, head.row);
   const change = await markDeleted(context, target, bucket.owner);
   const shown = { versionId: NULL_VERSION, ...shownVersionId(change.row) };
   return {
@@ -58,8 +61,8 @@ async function remove(
   const target = await readVersionTarget(context, request);
   const { version } = target;
   const answer = { versionId: request.versionId };
+  checkDeletePreconditions(request.preconditions, version?.row);
   if (version === undefined) return { ...nothing, result: answer };
-  checkDeletePreconditions(request.preconditions, version.row);
   checkRemovable(
     context,
     { key: request.key, row: version.row, bucket: target.bucket.row },

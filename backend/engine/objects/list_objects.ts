@@ -32,6 +32,7 @@ export async function listObjects(context: EngineContext, request: ListObjectsRe
       return { page, rows: page.items.map(({ key, value }) => ({ key, row: decodeVersion(value) })) };
     },
     bucketIds: ({ rows }) => rows.map(({ row }) => row.bucketId),
+    isAnswer: true,
   });
   const next = read.page.next;
   return {

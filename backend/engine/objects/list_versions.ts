@@ -1,7 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ListVersionsRequest, VersionPage, VersionSummary } from '../../backend.ts';
 import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
 import { nullVersionMarker, timeOfVersionId } from '../ids.ts';
 import { summaryOf } from './list_objects.ts';
 import { checkListingText } from '../object_keys.ts';
@@ -14,7 +13,8 @@ import {
   versionsOfKey,
 } from '../rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../rows/rows.ts';
-import { readVersionTarget } from '../versions/targets.ts';
+import { headOf, readHead, readVersionTarget } from '../versions/targets.ts';
+import { checkVersionId } from '../versions/version_ids.ts';
 import { readBucket, readWithBucket } from '../read_bucket.ts';
 import { NULL_VERSION } from '../versions/versioning.ts';
 
@@ -36,7 +36,7 @@ export async function listObjectVersions(
   }
   const startAfter = await startOf(context, request);
   const { read } = await readWithBucket(context, request, {
-    read: async () => {
+    read: async (inBucket) => {
       const page = await context.state.scan({
         table: 'versions',
         prefix: orderedPrefix(bucket, prefix),
@@ -44,12 +44,22 @@ export async function listObjectVersions(
         ...(delimiter === undefined || delimiter === '' ? {} : { delimiter: escapeZeros(delimiter) }),
         ...given({ startAfter }),
       });
-      return { page, rows: page.items.map(({ key, value }) => ({ key, row: decodeVersion(value) })) };
+      const rows = page.items.map(({ key, value }) => ({ key, row: decodeVersion(value) }));
+      const [first] = rows;
+      // Newer versions of the first key may be on an earlier page, or may have been deleted since.
+      const isWithin =
+        first !== undefined &&
+        request.versionIdMarker !== undefined &&
+        keyOfOrdered(bucket, first.key) === keyMarker;
+      const newest = isWithin
+        ? headOf(await readHead(context, { bucket, key: keyMarker }, inBucket))
+        : undefined;
+      return { page, rows, ...(isWithin ? { within: { key: keyMarker, newest: newest?.row } } : {}) };
     },
     bucketIds: ({ rows }) => rows.map(({ row }) => row.bucketId),
+    isAnswer: true,
   });
-  const within = keyMarker !== undefined && request.versionIdMarker !== undefined ? keyMarker : undefined;
-  const versions = summaries(bucket, read.rows, within);
+  const versions = summaries(bucket, read.rows, read.within);
   const next = read.page.next;
   if (next === undefined) return { versions, prefixes: prefixesOf(bucket, read.page.prefixes) };
   const last = read.rows.at(-1)?.row;
@@ -66,18 +76,18 @@ export async function listObjectVersions(
 
 /**
  * Converts rows to summaries.
- * @param within object key whose newer versions were on the previous page, if the page starts in the middle of its
- *   versions
+ * @param within object key at which the page continues, and its newest version
  */
 function summaries(
   bucket: string,
   rows: readonly { readonly key: Uint8Array; readonly row: VersionRow }[],
-  within: string | undefined,
+  within: { readonly key: string; readonly newest: VersionRow | undefined } | undefined,
 ): VersionSummary[] {
-  let before = within;
+  let before: string | undefined;
   return rows.map(({ key: rowKey, row }) => {
     const key = keyOfOrdered(bucket, rowKey);
-    const isLatest = key !== before;
+    // No two versions of a key have the same time.
+    const isLatest = key === within?.key ? row.mtimeMs === within.newest?.mtimeMs : key !== before;
     before = key;
     return {
       ...summaryOf(key, row),
@@ -110,12 +120,7 @@ async function startOf(
   }
   const mtimeMs = timeOfVersionId(versionIdMarker);
   if (mtimeMs !== undefined) return versionKey(bucket, { key: keyMarker, mtimeMs });
-  if (versionIdMarker !== NULL_VERSION) {
-    refuse('InvalidArgument', 'Invalid version id specified', {
-      ArgumentName: 'version-id-marker',
-      ArgumentValue: versionIdMarker,
-    });
-  }
+  checkVersionId(versionIdMarker, 'version-id-marker');
   const { version } = await readVersionTarget(context, {
     ...request,
     key: keyMarker,

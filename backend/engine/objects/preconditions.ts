@@ -1,4 +1,4 @@
-import type { Preconditions } from '../../backend.ts';
+import type { DeleteObjectRequest, Preconditions } from '../../backend.ts';
 import { refuse } from '../context.ts';
 
 /** Fields of an object that conditional headers check. */
@@ -59,12 +59,21 @@ export function checkWritePreconditions(
   }
 }
 
-/** Checks the conditions of DeleteObject. Deleting a missing object succeeds whatever the conditions are. */
+/**
+ * Checks the conditions of DeleteObject. `current` is undefined if there is nothing to delete. Then `If-Match` fails, so
+ * that a compare-and-delete that came too late doesn't look successful. As in S3, conditions on size and time hold.
+ * https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-deletes.html
+ * @throws BackendError PreconditionFailed; NoSuchKey for If-Match without an existing object
+ */
 export function checkDeletePreconditions(
-  conditions: (Preconditions & { readonly sizeBytes?: number; readonly lastModifiedMs?: number }) | undefined,
-  current: ConditionedObject & { readonly sizeBytes: number },
+  conditions: DeleteObjectRequest['preconditions'],
+  current: (ConditionedObject & { readonly sizeBytes: number }) | undefined,
 ): void {
   if (conditions === undefined) return;
+  if (current === undefined) {
+    if (conditions.ifMatch !== undefined) refuse('NoSuchKey', 'The specified key does not exist.');
+    return;
+  }
   if (conditions.ifMatch !== undefined && !matches(conditions.ifMatch, current.etag))
     refusePrecondition('If-Match');
   if (conditions.sizeBytes !== undefined && conditions.sizeBytes !== current.sizeBytes) {

@@ -46,7 +46,6 @@ export async function putObject(context: EngineContext, request: PutObjectReques
     algorithms: [algorithm],
     storageClass,
     protection: await protectionOf(context, {
-      name: request,
       asked: request.encryption,
       bucket: target.bucket.row,
       metadata: request.metadata,
@@ -83,6 +82,7 @@ interface ContentToName extends TargetName {
   readonly tags?: Tags;
   readonly lock?: ObjectLock;
   readonly signal?: AbortSignal;
+  readonly renewCaller?: () => Promise<boolean>;
   readonly content: IngestedContent;
   readonly checksum?: Checksum;
   readonly storageClass: string;
@@ -103,8 +103,9 @@ export async function commitContent(context: EngineContext, request: ContentToNa
   const { content } = request;
   try {
     request.signal?.throwIfAborted();
+    const renewed = (await request.renewCaller?.()) ?? false;
     const { written, place } = await commit(context, async (round) => {
-      const target = round === 0 ? request.target : await readTarget(context, request);
+      const target = round === 0 && !renewed ? request.target : await readTarget(context, request);
       checkWritePreconditions(request.preconditions, target.current?.row);
       const etag = Buffer.from(content.md5).toString('hex');
       const { sealed, conditions: keyConditions } = await sealContent(context, content, round);

@@ -129,6 +129,11 @@ const kinds: Readonly<Record<string, Kind>> = {
   content: { row: content, encode: encodeContent, decode: decodeContent },
   'content in parts': { row: joined, encode: encodeContent, decode: decodeContent },
   upload: { row: upload, encode: encodeUpload, decode: decodeUpload },
+  'upload to a key that exists': {
+    row: { ...upload, newestMs: 1.6e12 },
+    encode: encodeUpload,
+    decode: decodeUpload,
+  },
   part: { row: part, encode: encodePart, decode: decodePart },
   deleted: { row: { deletedMs: 1.7e12 }, encode: encodeDeleted, decode: decodeDeleted },
   cleanup: { row: { contentId }, encode: encodeCleanup, decode: decodeCleanup },

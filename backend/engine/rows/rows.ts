@@ -99,6 +99,8 @@ export interface UploadRow {
   readonly initiatedMs: number;
   /** Start time by the store's clock, if it differs from `initiatedMs`. */
   readonly storedMs?: number;
+  /** Time of the key's newest version or delete marker when the upload began; 0 if there was none. */
+  readonly newestMs?: number;
   readonly storageClass: string;
   /** Checksum algorithm and type of the final object, chosen by the client or by default. */
   readonly checksum: { readonly algorithm: ChecksumAlgorithm; readonly type: ChecksumType };
@@ -269,7 +271,7 @@ export function decodeUpload(bytes: Uint8Array): UploadRow {
     ...given({ acl }),
     metadata: metadataOf(fields.map('metadata')),
     initiatedMs: fields.integer('initiatedMs'),
-    ...given({ storedMs }),
+    ...given({ storedMs, newestMs: fields.optionalInteger('newestMs') }),
     storageClass: fields.text('storageClass'),
     checksum: { algorithm: algorithmOf(checksum), type: typeOf(checksum) },
     checksumChosen: fields.boolean('checksumChosen'),
@@ -423,8 +425,10 @@ function algorithmOf(fields: RecordFields): ChecksumAlgorithm {
     case 'CRC32':
     case 'CRC32C':
     case 'CRC64NVME':
+    case 'MD5':
     case 'SHA1':
     case 'SHA256':
+    case 'SHA512':
       return name;
     default:
       throw new CorruptRecordError(`no checksum algorithm is called ${name}`);

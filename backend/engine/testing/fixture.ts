@@ -25,7 +25,8 @@ class WatchedState implements GlobalState {
   /** Called instead of the batch. It calls `apply` if the batch should be applied. */
   onBatch: (batch: Batch, apply: () => Promise<void>) => Promise<void> = (_batch, apply) => apply();
   onGet: (table: Table, key: Uint8Array) => Promise<void> = () => Promise.resolve();
-  onScan: (request: ScanRequest) => void = () => undefined;
+  /** Called before a scan, which waits for it. */
+  onScan: (request: ScanRequest) => unknown = () => undefined;
 
   constructor(inner: GlobalState, timeMs: () => number | undefined) {
     this.inner = inner;
@@ -48,8 +49,8 @@ class WatchedState implements GlobalState {
   listKeys(table: Table, prefix: Uint8Array): AsyncIterable<Uint8Array> {
     return this.inner.listKeys(table, prefix);
   }
-  scan(request: ScanRequest & { readonly table: Table }): Promise<ScanPage> {
-    this.onScan(request);
+  async scan(request: ScanRequest & { readonly table: Table }): Promise<ScanPage> {
+    await this.onScan(request);
     return this.inner.scan(request);
   }
   batch(batch: Batch): Promise<void> {

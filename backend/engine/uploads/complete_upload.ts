@@ -21,7 +21,7 @@ import {
   type CompletedRow,
   type UploadRow,
 } from '../rows/rows.ts';
-import { readTarget } from '../versions/targets.ts';
+import { headOf, readTarget, type Target } from '../versions/targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { endUpload, findUpload, refuseUpload } from './find_upload.ts';
 
@@ -62,6 +62,7 @@ async function propose(
     chooseParts(context, { request, uploadId, upload: upload.row }),
   ]);
   checkWritePreconditions(request.preconditions, target.current?.row);
+  if (request.preconditions !== undefined) checkSameSince(upload.row, target);
   const object = assemble(context, { request, upload, parts });
   const { conditions, operations, row, growth } = await replaceCurrent(context, target, {
     contentId,
@@ -122,6 +123,22 @@ async function propose(
       ...expirationField(context, bucket.row, { key: request.key, row }),
     },
   };
+}
+
+/**
+ * Refuses a conditional completion if the key was written or deleted since the upload began, even if the condition holds
+ * again: the client prepared its parts for another state. In a bucket without versioning, an object that came and went
+ * meanwhile leaves no trace.
+ * @throws BackendError ConditionalRequestConflict
+ */
+function checkSameSince(upload: UploadRow, target: Target): void {
+  const newestMs = headOf(target)?.row.mtimeMs ?? 0;
+  if (upload.newestMs === undefined || upload.newestMs === newestMs) return;
+  refuse(
+    'ConditionalRequestConflict',
+    'The key was written or deleted since the upload began. Please start another upload.',
+    { Key: target.key },
+  );
 }
 
 /** Returns the row that stores the response, for clients that repeat the request. */

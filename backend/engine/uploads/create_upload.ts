@@ -15,6 +15,7 @@ import { uploadKey } from '../rows/row_keys.ts';
 import { encodeUpload } from '../rows/rows.ts';
 import { storedAt } from '../store_time.ts';
 import { storageClassOf } from '../objects/storage_classes.ts';
+import { headOf, readHead } from '../versions/targets.ts';
 import { bucketUnchanged, readBucket } from '../read_bucket.ts';
 
 export async function createMultipartUpload(
@@ -32,6 +33,7 @@ export async function createMultipartUpload(
     checkLockAsked(context, request.lock, bucket.row);
     const asked = request.encryption ?? bucketEncryption(bucket.row);
     const { sse: encryption, conditions } = await protectUpload(context, asked, round);
+    const newest = headOf(await readHead(context, request, Promise.resolve(bucket.row)));
     const value = encodeUpload({
       bucketId: bucket.row.id,
       owner,
@@ -40,6 +42,7 @@ export async function createMultipartUpload(
       metadata: request.metadata,
       initiatedMs,
       ...storedAt(context, initiatedMs),
+      newestMs: newest?.row.mtimeMs ?? 0,
       storageClass,
       checksum,
       checksumChosen: request.checksum !== undefined,

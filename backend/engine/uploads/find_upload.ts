@@ -1,5 +1,7 @@
+import { given } from '../../../base/given.ts';
 import type { Condition, Operation } from '../../../s3db/database.ts';
-import type { UploadRequest } from '../../backend.ts';
+import type { ExistingUpload, UploadRequest } from '../../backend.ts';
+import { encryptionField } from '../content/protection.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 import { parseUploadId } from '../ids.ts';
@@ -34,8 +36,21 @@ export async function findUpload(
       return { key, bytes, row: decodeUpload(bytes) };
     },
     bucketIds: (upload) => (upload === undefined ? [] : [upload.row.bucketId]),
+    upload: (upload) => (upload === undefined ? undefined : existingUpload(upload.row)),
   });
   return { bucket, uploadId: uploadId ?? refuseUpload(request), upload: read };
+}
+
+/** Returns the fields of an upload that are used for access decisions. */
+function existingUpload(row: UploadRow): ExistingUpload {
+  const { owner, acl, tags, lock, storageClass, sse, metadata } = row;
+  const { websiteRedirectLocation } = metadata.system;
+  return {
+    owner,
+    storageClass,
+    ...encryptionField(sse),
+    ...given({ acl, tags, lock, websiteRedirectLocation }),
+  };
 }
 
 export function refuseUpload(request: UploadRequest): never {

@@ -35,6 +35,7 @@ export async function listMultipartUploads(
       return { page, rows: page.items.map(({ key, value }) => ({ key, row: decodeUpload(value) })) };
     },
     bucketIds: ({ rows }) => rows.map(({ row }) => row.bucketId),
+    isAnswer: true,
   });
   const uploads = read.rows.map(({ key, row }) => ({
     key: keyOfOrdered(bucket, key),

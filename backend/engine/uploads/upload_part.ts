@@ -46,7 +46,7 @@ export async function uploadPartCopy(
   const { range } = request;
   const { head } = await findObject(context, source, checkSourcePreconditions);
   if (range !== undefined && (range.start > range.end || range.end >= head.sizeBytes)) {
-    refuseSourceRange(head.sizeBytes);
+    refuseSourceRange(range, head.sizeBytes);
   }
   const sizeBytes = range === undefined ? head.sizeBytes : range.end - range.start + 1;
   if (sizeBytes > maxSinglePutBytes) {
@@ -63,13 +63,20 @@ export async function uploadPartCopy(
   const answered = found.head.range ?? { start: 0, end: found.head.sizeBytes - 1 };
   return ingestFrom(body, (stream) => {
     // The source may have been replaced since its size was checked, by an object that ends within the range.
-    if (range !== undefined && answered.end !== range.end) refuseSourceRange(found.head.sizeBytes);
+    if (range !== undefined && answered.end !== range.end) refuseSourceRange(range, found.head.sizeBytes);
     return writePart(context, request, { target, body: { stream, sizeBytes: rangeBytes(answered) } });
   });
 }
 
-function refuseSourceRange(sizeBytes: number): never {
-  return refuse('InvalidRange', `Range specified is not valid for source object of size: ${sizeBytes}`);
+/** Unlike a range of a read, that of a copy is never shortened, and one past the end is a wrong argument. */
+export function refuseSourceRange(
+  range: { readonly start: number; readonly end: number },
+  sizeBytes: number,
+): never {
+  return refuse('InvalidArgument', `Range specified is not valid for source object of size: ${sizeBytes}`, {
+    ArgumentName: 'x-amz-copy-source-range',
+    ArgumentValue: `bytes=${range.start}-${range.end}`,
+  });
 }
 
 async function writePart(
@@ -86,7 +93,7 @@ async function writePart(
     algorithms: [algorithm],
     storageClass: upload.row.storageClass,
     protection: await protectionOfPart(context, {
-      name: request,
+      place: { uploadId, partNumber: request.partNumber },
       sse,
       metadata,
       customerKey: request.customerKey,
@@ -96,8 +103,9 @@ async function writePart(
   const key = partKey(uploadId, request.partNumber);
   try {
     request.signal?.throwIfAborted();
+    const renewed = (await request.renewCaller?.()) ?? false;
     const mtimeMs = await commit(context, async (round) => {
-      const target = round === 0 ? part.target : await readUpload(context, request);
+      const target = round === 0 && !renewed ? part.target : await readUpload(context, request);
       return proposePart(context, { target, key, content, round });
     });
     context.wakeGarbage();

@@ -15,7 +15,7 @@ export async function findVersion(
 ): Promise<{ readonly bucket: ReadRow<LoadedBucket>; readonly version: VersionRow }> {
   const { versionId } = request;
   if (versionId === undefined) {
-    const target = await readTarget(context, request);
+    const target = await readTarget(context, request, { isAnswer: true });
     return { bucket: target.bucket, version: currentOf(target).row };
   }
   const { bucket, version } = await readVersion(context, { ...request, versionId });

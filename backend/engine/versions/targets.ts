@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import type { Authorize, ExistingObject } from '../../backend.ts';
+import type { BucketRequest, ExistingObject } from '../../backend.ts';
 import type { Condition } from '../../../s3db/database.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
@@ -8,6 +8,7 @@ import { currentKey, markerKey, versionKey } from '../rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../rows/rows.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { bucketUnchanged, readWithBucket, rowUnchanged, type ReadRow } from '../read_bucket.ts';
+import { checkVersionId } from './version_ids.ts';
 import { NULL_VERSION, versioningOf } from './versioning.ts';
 
 /** Number of attempts to read the `null` version of a key that is being overwritten. */
@@ -42,29 +43,35 @@ export function headOf(target: Head): ReadRow<VersionRow> | undefined {
   return target.current ?? target.marker;
 }
 
-export interface TargetName {
-  readonly bucket: string;
+export interface TargetName extends Pick<BucketRequest, 'bucket' | 'authorize' | 'controlsAccess'> {
   readonly key: string;
-  readonly authorize: Authorize;
 }
 
 export interface VersionName extends TargetName {
   readonly versionId: string;
 }
 
-/** @throws BackendError NoSuchBucket, or what `authorize` throws */
-export async function readTarget(context: EngineContext, request: TargetName): Promise<Target> {
+/**
+ * @param options.isAnswer as for `readWithBucket`
+ * @throws BackendError NoSuchBucket, or what `authorize` throws
+ */
+export async function readTarget(
+  context: EngineContext,
+  request: TargetName,
+  options: { readonly isAnswer?: boolean } = {},
+): Promise<Target> {
   const { bucket, read } = await readWithBucket(context, request, {
     read: (inBucket) => readHead(context, request, inBucket),
     bucketIds: (head) => bucketIdsOf([headOf(head)]),
     object: ({ current }) => existingObject(request.key, current?.row),
+    ...options,
   });
   return { bucket, ...namesOf(request), ...read };
 }
 
 /**
  * Reads the target of a request that names a version. `version` is undefined if it doesn't exist.
- * @throws BackendError NoSuchBucket, or what `authorize` throws
+ * @throws BackendError NoSuchBucket, InvalidArgument for text that is no version ID, or what `authorize` throws
  */
 export async function readVersionTarget(
   context: EngineContext,
@@ -82,10 +89,14 @@ export async function readVersionTarget(
     bucketIds: ({ head, version }) => bucketIdsOf([headOf(head), version]),
     object: ({ version }) => existingObject(request.key, version?.row),
   });
+  checkVersionId(request.versionId);
   return { bucket, ...namesOf(request), ...read.head, version: read.version };
 }
 
-/** Returns the version that the request names, for reading only. */
+/**
+ * Returns the version that the request names, for reading only.
+ * @throws as `readVersionTarget`
+ */
 export async function readVersion(
   context: EngineContext,
   request: VersionName,
@@ -97,7 +108,9 @@ export async function readVersion(
         : readNamed(context, request),
     bucketIds: (version) => bucketIdsOf([version]),
     object: (version) => existingObject(request.key, version?.row),
+    isAnswer: true,
   });
+  checkVersionId(request.versionId);
   return { bucket, version: read };
 }
 
@@ -180,7 +193,7 @@ async function readNamed(
  * Returns the current version or the delete marker in its place. A bucket that was never versioned has no delete
  * markers, so a missing key needs no second read.
  */
-async function readHead(
+export async function readHead(
   context: EngineContext,
   request: { readonly bucket: string; readonly key: string },
   inBucket: Promise<LoadedBucket | undefined>,

@@ -1,9 +1,12 @@
 import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { alice, anyone, get, keysOf, put, refusal } from '../../../tests/contract/requests.ts';
+import type { Authorize } from '../../backend.ts';
+import { BackendError } from '../../errors.ts';
 import { openAuditedBackend } from '../filesystem_backend.ts';
+import { LocalState } from '../local_state.ts';
 
 const errors: string[] = [];
 const logger = {
@@ -66,7 +69,7 @@ describe('a served directory whose disk is not mounted', () => {
     await put(opened.engine, at(hidden), 'two');
     await restartUnmounted();
     expect(errors).toEqual([expect.stringContaining('mount its disk')]);
-    expect(opened.warnings()).toEqual([
+    expect(await opened.warnings()).toEqual([
       expect.stringContaining(`bucket ${bucket}: ${tree} lacks what it had`),
     ]);
     await refusal(keysOf(opened.engine, bucket), 'ServiceUnavailable');
@@ -76,8 +79,8 @@ describe('a served directory whose disk is not mounted', () => {
 
     await mount();
     const keys = (): Promise<readonly string[]> => keysOf(opened.engine, bucket).catch(() => []);
-    await expect.poll(keys, { timeout: 5000 }).toEqual([hidden, 'plain']);
-    expect(opened.warnings()).toEqual([]);
+    await expect.poll(keys).toEqual([hidden, 'plain']);
+    expect(await opened.warnings()).toEqual([]);
     expect((await opened.engine.headObject(at('plain'))).metadata).toEqual(metadata);
     expect((await get(opened.engine, at(hidden))).toString()).toBe('two');
   });
@@ -95,8 +98,37 @@ describe('a served directory whose disk is not mounted', () => {
     await put(opened.engine, at('gone'), 'x');
     await restartUnmounted();
     await mkdir(join(tree, '.s3d'));
-    await expect.poll(() => keysOf(opened.engine, bucket).catch(String), { timeout: 5000 }).toEqual([]);
+    await expect.poll(() => keysOf(opened.engine, bucket).catch(String)).toEqual([]);
     await put(opened.engine, at('new'), 'y');
     expect(await keysOf(opened.engine, bucket)).toEqual(['new']);
+  });
+});
+
+describe('a served directory whose policy is removed during a read', () => {
+  it('does not show what was stored afterwards', async () => {
+    const byPolicy: Authorize = ({ settings }) => {
+      if (!settings.has('policy')) throw new BackendError('AccessDenied', 'no policy');
+    };
+    const change = (policy: string | undefined): Promise<void> =>
+      opened.engine.updateBucketSettings({ bucket, authorize: anyone, change: () => ({ policy }) });
+    const reads = [
+      () => opened.engine.getObject({ ...at('k'), authorize: byPolicy }),
+      () => opened.engine.headObject({ ...at('k'), authorize: byPolicy }),
+      () => opened.engine.listObjects({ bucket, prefix: '', maxKeys: 10, authorize: byPolicy }),
+    ];
+    for (const read of reads) {
+      await change('anybody may read');
+      const readRow = LocalState.prototype.get.bind(opened.state);
+      const row = vi.spyOn(opened.state, 'get');
+      row.mockImplementation(async (table, key) => {
+        const before = await readRow(table, key);
+        if (table !== 'buckets') return before;
+        row.mockRestore();
+        await change(undefined);
+        await writeFile(join(tree, 'k'), 'secret');
+        return before;
+      });
+      await refusal(read(), 'AccessDenied');
+    }
   });
 });

@@ -33,6 +33,7 @@ import {
   startUpload,
   uploadParts,
 } from '../../../tests/contract/requests.ts';
+import { BackendError } from '../../errors.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { LocalState } from '../local_state.ts';
 import { openFilesystemBackend } from '../filesystem_backend.ts';
@@ -113,6 +114,17 @@ describe('a served directory', () => {
     expect(await readdir(join(tree, '.s3d', 'tmp'))).toEqual([]);
   });
 
+  it('gives files the type that their name stands for, unless an upload has given another', async () => {
+    await mkdir(join(tree, 'site'));
+    await writeFile(join(tree, 'site', 'index.html'), '<p>');
+    const typeOf = async (key: string): Promise<string | undefined> =>
+      (await backend.headObject(at(key))).metadata.system.contentType;
+    expect(await typeOf('site/index.html')).toBe('text/html');
+    const metadata = { system: { contentType: 'text/x-own' }, user: {} };
+    await put(backend, at('site/own.html'), 'x', { metadata });
+    expect(await typeOf('site/own.html')).toBe('text/x-own');
+  });
+
   it('takes metadata as said of the very file it was said of', async () => {
     const metadata = { system: { contentType: 'text/css' }, user: { a: 'b' } };
     await put(backend, at('k'), 'x', { metadata });
@@ -158,6 +170,26 @@ describe('a served directory', () => {
         expect(await backend.headObject(at('parts'))).toMatchObject({ etag, partsCount: 2 });
       }
     }
+  });
+
+  it('completes no upload whose caller has lost the permission while the parts were joined', async () => {
+    const upload = await startUpload(backend, at('parts'));
+    const parts = await uploadParts(backend, upload, ['part']);
+    let isAllowed = true;
+    const request = {
+      ...upload,
+      parts,
+      authorize: () => {
+        if (!isAllowed) throw new BackendError('AccessDenied', 'no longer allowed');
+      },
+      renewCaller: () => {
+        isAllowed = false;
+        return Promise.resolve(true);
+      },
+    };
+    await refusal(backend.completeMultipartUpload(request), 'AccessDenied');
+    await refusal(backend.headObject(at('parts')), 'NoSuchKey');
+    await backend.completeMultipartUpload({ ...upload, parts });
   });
 
   it('keeps ETag and metadata of a file that gets another mode or a hard link', async () => {
@@ -377,7 +409,7 @@ describe('a served directory', () => {
     const range = { start: 1, end: 3 };
     await refusal(
       backend.uploadPartCopy({ ...upload, partNumber: 2, source: shrinking, range }),
-      'InvalidRange',
+      'InvalidArgument',
     );
   });
 
@@ -392,11 +424,14 @@ describe('a served directory', () => {
     expect(buckets.map(({ name }) => name)).toEqual(['engine-kept', 'served']);
   });
 
-  it.skipIf(process.getuid?.() === 0)('says so where the directory may not be written', async () => {
-    await chmod(tree, 0o500);
-    await refusal(put(backend, at('k'), 'x'), 'AccessDenied');
-    await chmod(tree, 0o700);
-  });
+  it.skipIf(process.getuid?.() === 0)(
+    'says so where the directory may not be written (needs another user than root)',
+    async () => {
+      await chmod(tree, 0o500);
+      await refusal(put(backend, at('k'), 'x'), 'AccessDenied');
+      await chmod(tree, 0o700);
+    },
+  );
 
   it('drops what a crash left in .s3d/tmp', async () => {
     await put(backend, at('k'), 'x');

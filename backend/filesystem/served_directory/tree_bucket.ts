@@ -1,4 +1,5 @@
 import { given } from '../../../base/given.ts';
+import { typeOfName } from '../../../base/file_type.ts';
 import type { FileHandle } from 'node:fs/promises';
 import type * as api from '../../backend.ts';
 import type { Operation } from '../../../s3db/database.ts';
@@ -30,7 +31,8 @@ import {
 import { resolvePart, resolveRange, type ByteRange } from '../../engine/content/ranges.ts';
 import { encodeCompleted, type BucketRow } from '../../engine/rows/rows.ts';
 import { STATE_KEYS } from '../../engine/rows/row_keys.ts';
-import { readBucket, rowUnchanged } from '../../engine/read_bucket.ts';
+import { checkVersionId } from '../../engine/versions/version_ids.ts';
+import { isConfirmed, readBucket, rowUnchanged } from '../../engine/read_bucket.ts';
 import { endUpload, findUpload, refuseUpload } from '../../engine/uploads/find_upload.ts';
 import { FactsCache, mtimeMsOf, sameStamp, stampOf, type FileFacts, type FileStamp } from './file_facts.ts';
 import { HeldDirectory } from './held_directory.ts';
@@ -44,6 +46,14 @@ import { listTree, type TreeObject } from './tree_listing.ts';
 
 const defaultAlgorithm = 'CRC64NVME';
 const STANDARD = 'STANDARD';
+const maxReads = 4;
+
+/** File that was opened for a read, with what is known about the object. */
+interface OpenedObject {
+  readonly file: FileHandle;
+  readonly stamp: FileStamp;
+  readonly head: api.ObjectHead;
+}
 
 /**
  * Bucket that is an existing directory. The files are authoritative: changes by other programs are visible at once.
@@ -139,6 +149,7 @@ export class TreeBucket {
     return this.#locks.run(request.key, () =>
       this.#orRemove(content.written.locator, async () => {
         request.signal?.throwIfAborted();
+        await request.renewCaller?.();
         await readBucket(this.#context, request);
         await this.#checkWrite(request.key, request.preconditions);
         const { key, preconditions } = request;
@@ -152,15 +163,19 @@ export class TreeBucket {
     checkKey(request.key);
     const { versionId } = request;
     await readBucket(this.#context, request);
-    if (versionId !== undefined && versionId !== 'null') return { versionId };
+    if (versionId !== undefined) checkVersionId(versionId);
+    if (versionId !== undefined && versionId !== 'null') {
+      checkDeletePreconditions(request.preconditions, undefined);
+      return { versionId };
+    }
     await this.#locks.run(request.key, async () => {
       if (request.preconditions !== undefined) {
         const current = await this.#find(request.key);
+        checkDeletePreconditions(
+          request.preconditions,
+          current && { ...conditioned(current), sizeBytes: current.stamp.sizeBytes },
+        );
         if (current === undefined) return;
-        checkDeletePreconditions(request.preconditions, {
-          ...conditioned(current),
-          sizeBytes: current.stamp.sizeBytes,
-        });
       }
       await this.#files.remove(request.key);
       await this.#hidden.remove(request.key);
@@ -170,10 +185,11 @@ export class TreeBucket {
   }
 
   async listObjects(request: api.ListObjectsRequest): Promise<api.ObjectPage> {
-    const { row } = await readBucket(this.#context, request);
     const tree = { files: this.#files, hidden: this.#hidden, omissions: this.#omissions };
-    const page = await listTree(tree, request, (key) => this.#find(key));
-    return { ...page, objects: page.objects.map((object) => summaryOf(object, row)) };
+    return this.#reading(request, async (bucket) => {
+      const page = await listTree(tree, request, (key) => this.#find(key));
+      return { ...page, objects: page.objects.map((object) => summaryOf(object, bucket)) };
+    });
   }
 
   async listObjectVersions(request: api.ListVersionsRequest): Promise<api.VersionPage> {
@@ -224,7 +240,12 @@ export class TreeBucket {
       };
       const { locator } = content.written;
       const { key, preconditions } = request;
-      const stamp = await this.#orRemove(locator, () => this.#place({ key, locator, facts, preconditions }));
+      const stamp = await this.#orRemove(locator, async () => {
+        // Joining the parts may have taken long, so the caller's permission is checked again.
+        await request.renewCaller?.();
+        await findUpload(this.#context, request);
+        return this.#place({ key, locator, facts, preconditions });
+      });
       const completed = completedRow(request, { bucket: bucket.row, object, mtimeMs: mtimeMsOf(stamp) });
       await commit(this.#context, async () => {
         const operations: Operation[] = [
@@ -259,11 +280,35 @@ export class TreeBucket {
     await this.#files.close();
   }
 
-  async #openForRead(
-    request: api.HeadObjectRequest,
-  ): Promise<{ readonly file: FileHandle; readonly stamp: FileStamp; readonly head: api.ObjectHead }> {
+  /**
+   * Reads under the settings of the bucket. If they have changed when the read ends, reads again: what was read may have
+   * been stored after the caller's access was taken away.
+   * @param release frees what was read and isn't used.
+   */
+  async #reading<Read>(
+    request: api.BucketRequest,
+    read: (bucket: BucketRow) => Promise<Read>,
+    release: (read: Read) => Promise<void> = () => Promise.resolve(),
+  ): Promise<Read> {
+    for (let reads = 0; reads < maxReads; reads++) {
+      const bucket = await readBucket(this.#context, request);
+      const found = await read(bucket.row);
+      if (await isConfirmed(this.#context, request, bucket)) return found;
+      await release(found);
+    }
+    return refuse('SlowDown', 'The bucket keeps changing. Please try again.');
+  }
+
+  async #openForRead(request: api.HeadObjectRequest): Promise<OpenedObject> {
     checkKey(request.key);
-    await readBucket(this.#context, request);
+    return this.#reading(
+      request,
+      () => this.#openObject(request),
+      ({ file }) => file.close(),
+    );
+  }
+
+  async #openObject(request: api.HeadObjectRequest): Promise<OpenedObject> {
     if (request.versionId !== undefined && request.versionId !== 'null') refuseVersion(request.versionId);
     const opened = await this.#files.open(request.key);
     if (opened === undefined) {
@@ -404,7 +449,7 @@ function headOf(request: api.HeadObjectRequest, object: Pick<TreeObject, 'facts'
     sizeBytes: stamp.sizeBytes,
     etag: facts.etag,
     lastModifiedMs: mtimeMsOf(stamp),
-    metadata: facts.metadata,
+    metadata: typedMetadata(facts.metadata, request.key),
     storageClass: STANDARD,
     ...given({ checksum }),
     ...(facts.parts === undefined ? {} : { partsCount: facts.parts.length }),
@@ -413,6 +458,12 @@ function headOf(request: api.HeadObjectRequest, object: Pick<TreeObject, 'facts'
       : { parts: partPage(facts.parts, { ...request.parts, checksum: facts.checksum }) }),
     ...given({ range }),
   };
+}
+
+/** Adds the type by the file's name, where no upload has given one. */
+function typedMetadata(metadata: api.ObjectMetadata, key: string): api.ObjectMetadata {
+  const contentType = metadata.system.contentType ?? typeOfName(key);
+  return contentType === undefined ? metadata : { ...metadata, system: { ...metadata.system, contentType } };
 }
 
 function rangeOf(
@@ -457,6 +508,7 @@ function partsOf(parts: readonly ChosenPart[]): NonNullable<FileFacts['parts']> 
 }
 
 function refuseVersion(versionId: string): never {
+  checkVersionId(versionId);
   return refuse('NoSuchVersion', 'The specified version does not exist.', { VersionId: versionId });
 }
 

@@ -32,13 +32,16 @@ describe('the files of a tree', () => {
     return files.place('staged', key, { remember: nothing, check: nothing });
   }
 
-  it.skipIf(!existsSync(descriptors))('leave no directory open where the state fails', async () => {
-    await place('there/k');
-    await state.close();
-    const before = readdirSync(descriptors).length;
-    for (let i = 0; i < 5; i++) await expect(place(`new-${i}/below/k`)).rejects.toThrow();
-    expect(readdirSync(descriptors).length).toBe(before);
-    await place('there/k');
-    expect(await readFile(join(base, 'tree', 'there', 'k'), 'utf8')).toBe('there/k');
-  });
+  it.skipIf(!existsSync(descriptors))(
+    'leave no directory open where the state fails (needs /proc)',
+    async () => {
+      await place('there/k');
+      await state.close();
+      const before = readdirSync(descriptors).length;
+      for (let i = 0; i < 5; i++) await expect(place(`new-${i}/below/k`)).rejects.toThrow();
+      expect(readdirSync(descriptors).length).toBe(before);
+      await place('there/k');
+      expect(await readFile(join(base, 'tree', 'there', 'k'), 'utf8')).toBe('there/k');
+    },
+  );
 });

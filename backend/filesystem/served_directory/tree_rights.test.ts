@@ -85,7 +85,7 @@ describe('a file of a served directory that is written over', () => {
     expect([await rights(path), await readFile(path, 'utf8')]).toEqual([before, 'parts']);
   });
 
-  it.skipIf(!isRoot)('keeps its owner and its group', async () => {
+  it.skipIf(!isRoot)('keeps its owner and its group (needs root)', async () => {
     const path = join(tree, 'k');
     await writeFile(path, 'old', { mode: 0o600 });
     await chown(path, 1234, 2345);
@@ -102,7 +102,7 @@ describe('a file of a served directory that is written over', () => {
     expect((await stat(join(tree, '.s3d', 'tmp'))).mode & 0o777).toBe(0o700);
   });
 
-  it.skipIf(!isRoot)('has the group of a set-group-ID folder where it is new', async () => {
+  it.skipIf(!isRoot)('has the group of a set-group-ID folder where it is new (needs root)', async () => {
     const folder = join(tree, 'shared');
     await mkdir(folder);
     await chown(folder, 0, 2345);
@@ -170,81 +170,84 @@ describe('a folder of a served directory whose last file is deleted', () => {
   });
 });
 
-describe.skipIf(!canMount())('another file system below a served directory', () => {
-  let disk: string;
-  beforeEach(async () => {
-    disk = join(tree, 'disk');
-    await mkdir(disk);
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=16m', 'tmpfs', disk]);
-  });
-  afterEach(() => {
-    execFileSync('umount', [disk]);
-  });
-
-  it('takes files over those that are there, and new ones', async () => {
-    await writeFile(join(disk, 'old'), 'old', { mode: 0o600 });
-    const content = patternOf(3_000_000);
-    const metadata = { system: { contentType: 'a/b' }, user: {} };
-    for (const key of ['disk/old', 'disk/new', 'disk/folder/new']) {
-      await put(backend, at(key), content, { metadata });
-      expect((await readFile(join(tree, key))).equals(content)).toBe(true);
-      expect((await get(backend, at(key))).equals(content)).toBe(true);
-      const head = await backend.headObject(at(key));
-      expect([head.etag, head.metadata]).toEqual([md5(content), metadata]);
-    }
-    expect((await stat(join(disk, 'old'))).mode & 0o777).toBe(0o600);
-    expect((await readdir(disk)).sort()).toEqual(['folder', 'new', 'old']);
-    expect(await readdir(join(tree, '.s3d', 'tmp'))).toEqual([]);
-    expect(await readdir(join(tree, '.s3d'))).not.toContain('keys');
-  });
-
-  it('is not written where it is full: the old file stays', async () => {
-    await writeFile(join(disk, 'k'), 'old');
-    await refusal(put(backend, at('disk/k'), patternOf(20_000_000)), 'ServiceUnavailable');
-    expect((await get(backend, at('disk/k'))).toString()).toBe('old');
-    expect(await readdir(disk)).toEqual(['k']);
-    expect(await readdir(join(tree, '.s3d', 'tmp'))).toEqual([]);
-  });
-
-  it('refuses to replace files where it may only be read, and leaves new ones beside it', async () => {
-    await writeFile(join(disk, 'k'), 'old');
-    execFileSync('mount', ['-o', 'remount,ro', disk]);
-    await refusal(put(backend, at('disk/k'), 'new'), 'AccessDenied');
-    expect((await get(backend, at('disk/k'))).toString()).toBe('old');
-    await put(backend, at('disk/new'), 'new');
-    expect((await get(backend, at('disk/new'))).toString()).toBe('new');
-  });
-
-  it('is served where it may only be read, whatever an earlier release left in it', async () => {
-    await mkdir(join(disk, '.s3d', 'tmp'), { recursive: true, mode: 0o755 });
-    await writeFile(join(disk, 'k'), 'kept');
-    execFileSync('mount', ['-o', 'remount,ro', disk]);
-    const served = await openFilesystemBackend({
-      basePath: join(base, 'other'),
-      region: 'eu-test-1',
-      logger: quietLogger,
-      buckets: [{ name: bucket, owner: alice, public: true, pathname: disk }],
+describe.skipIf(!canMount())(
+  'another file system below a served directory (needs the right to mount one)',
+  () => {
+    let disk: string;
+    beforeEach(async () => {
+      disk = join(tree, 'disk');
+      await mkdir(disk);
+      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=16m', 'tmpfs', disk]);
     });
-    expect((await get(served, at('k'))).toString()).toBe('kept');
-    await refusal(put(served, at('k'), 'new'), 'AccessDenied');
-    await served.close();
-  });
+    afterEach(() => {
+      execFileSync('umount', [disk]);
+    });
 
-  it('shows nothing of a copy that is on its way, and is rid of it after a crash', async () => {
-    const name = 'ab'.repeat(32);
-    await put(backend, at('disk/k'), 'x');
-    await backend.close();
-    await writeFile(join(tree, '.s3d', 'tmp', name), 'half');
-    await writeFile(join(tree, '.s3d', 'tmp', `${name}.to`), JSON.stringify(['disk']));
-    await writeFile(join(disk, `.s3d-${name}`), 'ha');
-    backend = await open();
-    expect(await readdir(disk)).toEqual(['k']);
-    expect(await readdir(join(tree, '.s3d', 'tmp'))).toEqual([]);
-    await writeFile(join(disk, `.s3d-${name}`), 'ha');
-    expect(await keysOf(backend, bucket)).toEqual(['disk/k']);
-    await refusal(backend.headObject(at(`disk/.s3d-${name}`)), 'NoSuchKey');
-  });
-});
+    it('takes files over those that are there, and new ones', async () => {
+      await writeFile(join(disk, 'old'), 'old', { mode: 0o600 });
+      const content = patternOf(3_000_000);
+      const metadata = { system: { contentType: 'a/b' }, user: {} };
+      for (const key of ['disk/old', 'disk/new', 'disk/folder/new']) {
+        await put(backend, at(key), content, { metadata });
+        expect((await readFile(join(tree, key))).equals(content)).toBe(true);
+        expect((await get(backend, at(key))).equals(content)).toBe(true);
+        const head = await backend.headObject(at(key));
+        expect([head.etag, head.metadata]).toEqual([md5(content), metadata]);
+      }
+      expect((await stat(join(disk, 'old'))).mode & 0o777).toBe(0o600);
+      expect((await readdir(disk)).sort()).toEqual(['folder', 'new', 'old']);
+      expect(await readdir(join(tree, '.s3d', 'tmp'))).toEqual([]);
+      expect(await readdir(join(tree, '.s3d'))).not.toContain('keys');
+    });
+
+    it('is not written where it is full: the old file stays', async () => {
+      await writeFile(join(disk, 'k'), 'old');
+      await refusal(put(backend, at('disk/k'), patternOf(20_000_000)), 'ServiceUnavailable');
+      expect((await get(backend, at('disk/k'))).toString()).toBe('old');
+      expect(await readdir(disk)).toEqual(['k']);
+      expect(await readdir(join(tree, '.s3d', 'tmp'))).toEqual([]);
+    });
+
+    it('refuses to replace files where it may only be read, and leaves new ones beside it', async () => {
+      await writeFile(join(disk, 'k'), 'old');
+      execFileSync('mount', ['-o', 'remount,ro', disk]);
+      await refusal(put(backend, at('disk/k'), 'new'), 'AccessDenied');
+      expect((await get(backend, at('disk/k'))).toString()).toBe('old');
+      await put(backend, at('disk/new'), 'new');
+      expect((await get(backend, at('disk/new'))).toString()).toBe('new');
+    });
+
+    it('is served where it may only be read, whatever an earlier release left in it', async () => {
+      await mkdir(join(disk, '.s3d', 'tmp'), { recursive: true, mode: 0o755 });
+      await writeFile(join(disk, 'k'), 'kept');
+      execFileSync('mount', ['-o', 'remount,ro', disk]);
+      const served = await openFilesystemBackend({
+        basePath: join(base, 'other'),
+        region: 'eu-test-1',
+        logger: quietLogger,
+        buckets: [{ name: bucket, owner: alice, public: true, pathname: disk }],
+      });
+      expect((await get(served, at('k'))).toString()).toBe('kept');
+      await refusal(put(served, at('k'), 'new'), 'AccessDenied');
+      await served.close();
+    });
+
+    it('shows nothing of a copy that is on its way, and is rid of it after a crash', async () => {
+      const name = 'ab'.repeat(32);
+      await put(backend, at('disk/k'), 'x');
+      await backend.close();
+      await writeFile(join(tree, '.s3d', 'tmp', name), 'half');
+      await writeFile(join(tree, '.s3d', 'tmp', `${name}.to`), JSON.stringify(['disk']));
+      await writeFile(join(disk, `.s3d-${name}`), 'ha');
+      backend = await open();
+      expect(await readdir(disk)).toEqual(['k']);
+      expect(await readdir(join(tree, '.s3d', 'tmp'))).toEqual([]);
+      await writeFile(join(disk, `.s3d-${name}`), 'ha');
+      expect(await keysOf(backend, bucket)).toEqual(['disk/k']);
+      await refusal(backend.headObject(at(`disk/.s3d-${name}`)), 'NoSuchKey');
+    });
+  },
+);
 
 /** Returns whether the test can mount a file system. This needs root and a kernel that allows it. */
 function canMount(): boolean {

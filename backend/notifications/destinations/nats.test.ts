@@ -15,7 +15,6 @@ import { NatsDestination } from './nats.ts';
 const broker = ['nats-server', '/usr/sbin/nats-server'].find(
   (path) => spawnSync(path, ['--version']).status === 0,
 );
-const title = broker === undefined ? 'NATS (not tried: nats-server is not installed)' : 'NATS';
 
 let directory: string;
 let server: ChildProcess | undefined;
@@ -47,7 +46,7 @@ async function start(port = -1, more: readonly string[] = []): Promise<void> {
       const { nats } = JSON.parse(await readFile(join(ports, file), 'utf8')) as { nats: [string] };
       return nats[0];
     },
-    { timeout: 10_000 },
+    { timeout: 60_000 },
   );
 }
 
@@ -60,7 +59,7 @@ async function stop(): Promise<void> {
   await ended;
 }
 
-describe.skipIf(broker === undefined)(title, () => {
+describe.skipIf(broker === undefined)('NATS (needs nats-server)', () => {
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), 's3d-nats-'));
     await start();
@@ -93,7 +92,7 @@ describe.skipIf(broker === undefined)(title, () => {
     await stop();
     await expect(destination.deliver({ id: '3', body: '{"n":3}' }, signal)).rejects.toThrow();
     await start(port);
-    await vi.waitFor(() => destination.deliver({ id: '3', body: '{"n":3}' }, signal), { timeout: 20_000 });
+    await vi.waitFor(() => destination.deliver({ id: '3', body: '{"n":3}' }, signal), { timeout: 60_000 });
     await destination.close();
     const again = await connect({ servers: url, token: 's3cret' });
     expect((await (await jetstreamManager(again)).streams.info('S3')).state.messages).toBe(3);

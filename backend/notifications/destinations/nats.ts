@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
-import { jetstream, type JetStreamClient } from '@nats-io/jetstream';
-import { connect, type NatsConnection } from '@nats-io/transport-node';
+import type { JetStreamClient } from '@nats-io/jetstream';
+import type { NatsConnection } from '@nats-io/transport-node';
 import type { Destination, OutgoingEvent } from '../destination.ts';
 
 interface NatsOptions {
@@ -72,6 +72,11 @@ export class NatsDestination implements Destination {
 
   async #connect(): Promise<Link> {
     const { servers, token } = this.#options;
+    // The libraries are big, and most gateways deliver nothing.
+    const [{ connect }, { jetstream }] = await Promise.all([
+      import('@nats-io/transport-node'),
+      import('@nats-io/jetstream'),
+    ]);
     const connection = await connect({
       servers: [...servers],
       name: 's3d',

@@ -1,5 +1,4 @@
 import { given } from '../../../base/given.ts';
-import { request } from 'undici';
 import type { Destination, OutgoingEvent } from '../destination.ts';
 
 interface WebhookOptions {
@@ -20,6 +19,8 @@ export function webhookDestination(options: WebhookOptions): Destination {
     name,
     type: 'webhook',
     async deliver(event: OutgoingEvent, signal: AbortSignal) {
+      // The library is big, and most gateways deliver nothing.
+      const { request } = await import('undici');
       const answer = await request(url, {
         method: 'POST',
         headers: {

@@ -14,18 +14,29 @@ type Sync = (this: FileHandle) => Promise<void>;
  * entries of each directory at its last sync. It sees only syncs through `FileHandle`, and is meant for small trees.
  */
 export class PowerLoss {
+  /** Called after each sync, so that a test can `copy` what a power loss at that moment leaves. */
+  afterSync: () => Promise<void> = () => Promise.resolve();
   readonly #root: string;
+  readonly #losesContents: boolean;
   readonly #contents = new Map<number, Buffer>();
   readonly #entries = new Map<number, ReadonlyMap<string, Entry>>();
   #stop: () => void = () => undefined;
 
-  private constructor(root: string) {
+  private constructor(root: string, losesContents: boolean) {
     this.#root = root;
+    this.#losesContents = losesContents;
   }
 
-  /** Begins to watch a directory. Everything that is in it now counts as durable. */
-  static async watch(root: string): Promise<PowerLoss> {
-    const watch = new PowerLoss(root);
+  /**
+   * Begins to watch a directory. Everything that is in it now counts as durable.
+   * @param options `losesContents: false` is for files that native code syncs, such as those of LevelDB: only entries of
+   * directories are lost
+   */
+  static async watch(
+    root: string,
+    { losesContents = true }: { readonly losesContents?: boolean } = {},
+  ): Promise<PowerLoss> {
+    const watch = new PowerLoss(root, losesContents);
     for (const path of pathsUnder(root)) watch.#note(path)();
     const probe = await open(root);
     await probe.close();
@@ -37,6 +48,7 @@ export class PowerLoss {
         const note = watch.#noteInode(fstatSync(this.fd).ino);
         await original.call(this);
         note();
+        await watch.afterSync();
       };
     prototype.sync = watched(sync);
     prototype.datasync = watched(datasync);
@@ -46,19 +58,34 @@ export class PowerLoss {
 
   /** Creates the directory `to` as a power loss at this moment would leave the watched one. */
   async copy(to: string): Promise<void> {
-    await this.#copy(lstatSync(this.#root).ino, to);
+    // The copy may be below the watched directory, and its files may get inodes that were removed.
+    const contents = this.#losesContents ? this.#contents : this.#currentContents();
+    await this.#copy(lstatSync(this.#root).ino, { to, contents });
   }
 
   stop(): void {
     this.#stop();
   }
 
-  async #copy(directory: number, to: string): Promise<void> {
+  async #copy(
+    directory: number,
+    { to, contents }: { readonly to: string; readonly contents: ReadonlyMap<number, Buffer> },
+  ): Promise<void> {
     await mkdir(to);
     for (const [name, { inode, isDirectory }] of this.#entries.get(directory) ?? []) {
-      if (isDirectory) await this.#copy(inode, join(to, name));
-      else await writeFile(join(to, name), this.#contents.get(inode) ?? '');
+      const path = join(to, name);
+      if (isDirectory) await this.#copy(inode, { to: path, contents });
+      else await writeFile(path, contents.get(inode) ?? Buffer.alloc(0));
     }
+  }
+
+  #currentContents(): ReadonlyMap<number, Buffer> {
+    const contents = new Map(this.#contents);
+    for (const path of pathsUnder(this.#root)) {
+      const stats = lstatSync(path);
+      if (stats.isFile()) contents.set(stats.ino, readFileSync(path));
+    }
+    return contents;
   }
 
   #noteInode(inode: number): () => void {

@@ -138,6 +138,11 @@ export class SimulatedDisk implements FileSystem {
     await this.#operate('write', name, apply);
   }
 
+  /** Leaves so many bytes free. Larger writes fail from now on, smaller ones may succeed. */
+  fill(freeBytes: number): void {
+    this.capacityBytes = this.#usedBytes() + freeBytes;
+  }
+
   flipBit(name: string, at: { readonly offset: number; readonly bit?: number }): void {
     const inode = this.#inode(name);
     for (const bytes of [inode.current, inode.durable]) {

@@ -1,9 +1,9 @@
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClientEndpoint, type Answer, type Call } from '../../../s3db/client/client_endpoint.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import { formatAddress } from '../../../base/address.ts';
+import { readTextFile } from '../../../base/files/text_file.ts';
 import { certificateName } from '../../../transport/peer_name.ts';
 import { CertificateError } from '../../certificates/errors.ts';
 import { loadClusterSecret } from '../../certificates/cluster_secret.ts';
@@ -47,7 +47,7 @@ export class DatabaseAdmin {
     if (config.db.length === 0) throw new UsageError(`${config.file}: db: there is no [[db]]`);
     try {
       const { clusterId } = await loadClusterSecret(config.cluster.secret_file);
-      const ca = await readFile(caFile ?? join(certificateDirectory(config), 'ca.pem'), 'utf8');
+      const ca = await readTextFile(caFile ?? join(certificateDirectory(config), 'ca.pem'));
       return new DatabaseAdmin(config, { ca, clusterId });
     } catch (error) {
       const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';

@@ -150,7 +150,7 @@ describe('s3d admin db', { timeout: 400_000 }, () => {
     await rm(directoryOf(leaving), { recursive: true });
     expect((await admin('join', String(leaving))).output).toContain('is announced at 127.0.0.1:');
     await start(leaving);
-    await expect.poll(async () => (await admin('status')).code, { timeout: 40_000, interval: 500 }).toBe(0);
+    await expect.poll(async () => (await admin('status')).code, { interval: 500 }).toBe(0);
     expect((await admin('join', '9')).output).toContain('give -address HOST:PORT');
     expect((await admin('frobnicate')).code).toBe(78);
   });
@@ -231,7 +231,7 @@ describe('s3d admin db', { timeout: 400_000 }, () => {
     after.delete(halted);
     expect(after).toEqual(before);
     await start(1, 3);
-    await expect.poll(async () => (await admin('status')).code, { timeout: 40_000, interval: 500 }).toBe(0);
+    await expect.poll(async () => (await admin('status')).code, { interval: 500 }).toBe(0);
     await stop(2);
     const others = await connect([1, 3]);
     expect((await contentsOf(others)).size).toBe(2001);

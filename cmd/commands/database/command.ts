@@ -2,6 +2,7 @@ import { BackupDamagedError } from '../../../s3db/state/backup_file.ts';
 import { formatAddress, parseAddress } from '../../../base/address.ts';
 import { parseCommand } from '../../config/arguments.ts';
 import type { Config } from '../../config/config.ts';
+import { readEnvironment } from '../../config/environment.ts';
 import { loadConfig } from '../../config/load.ts';
 import { exitCodes, UsageError } from '../../errors.ts';
 import { backUp, noteBackup, readBackup, restore } from './backup.ts';
@@ -55,7 +56,7 @@ export async function databaseCommand(argv: readonly string[], print: Print): Pr
     print(usage);
     return verb === undefined ? exitCodes.config : exitCodes.ok;
   }
-  const file = values.config ?? process.env['CONFIG'] ?? 'cluster.toml';
+  const file = values.config ?? readEnvironment(process.env, 'CONFIG')?.value ?? 'cluster.toml';
   const config = await loadConfig(file, { basePath: values['base-path'] });
   const call = { config, values, rest, print };
   try {

@@ -6,7 +6,7 @@ import {
 } from '../../../backend/encryption/bucket_encryption.ts';
 import { S3Error } from '../../errors.ts';
 import { invalidArgument } from '../../request/parameters.ts';
-import { readXml, type XmlElement } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
 import { element, parent, root } from '../../xml/write.ts';
 
 const documentName = 'ServerSideEncryptionConfiguration';
@@ -20,14 +20,13 @@ export function readBucketEncryption(xml: Uint8Array): string {
 }
 
 function readConfiguration(xml: Uint8Array): BucketEncryption {
-  const document = readXml(xml, documentName);
-  refuseOthers(document, ['Rule']);
+  const document = readDocument(xml, documentName);
   const [rule, ...others] = document.all('Rule');
   if (rule === undefined || others.length > 0) throw new S3Error('MalformedXML');
-  refuseOthers(rule, ['ApplyServerSideEncryptionByDefault', 'BucketKeyEnabled']);
+  const blocked = 'BlockedEncryptionTypes';
+  if (rule.names.includes(blocked)) throw new S3Error('NotImplemented', '', { Element: blocked });
   const [byDefault, ...more] = rule.all('ApplyServerSideEncryptionByDefault');
   if (byDefault === undefined || more.length > 0) throw new S3Error('MalformedXML');
-  refuseOthers(byDefault, ['SSEAlgorithm', 'KMSMasterKeyID']);
   const bucketKey = readFlag(rule.text('BucketKeyEnabled'));
   const keyId = byDefault.text('KMSMasterKeyID')?.trim();
   switch (byDefault.requiredText('SSEAlgorithm').trim()) {
@@ -55,15 +54,6 @@ function readFlag(text: string | undefined): boolean | undefined {
   const flag = text.trim();
   if (flag !== 'true' && flag !== 'false') throw new S3Error('MalformedXML');
   return flag === 'true';
-}
-
-/**
- * Refuses unknown elements, so that nothing that a client asks for is silently ignored.
- * @throws S3Error NotImplemented
- */
-function refuseOthers(parent: XmlElement, known: readonly string[]): void {
-  const other = parent.names.find((name) => !known.includes(name));
-  if (other !== undefined) throw new S3Error('NotImplemented', '', { Element: other });
 }
 
 export function bucketEncryptionXml(text: string): string {

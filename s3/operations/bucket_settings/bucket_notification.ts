@@ -10,7 +10,8 @@ import {
 } from '../../../backend/notifications/configuration.ts';
 import { S3Error } from '../../errors.ts';
 import type { Services } from '../../exchange.ts';
-import { readXml, type XmlElement } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
+import { malformedXml, type XmlElement } from '../../xml/read.ts';
 import { element, parent, root } from '../../xml/write.ts';
 
 const maxRules = 100;
@@ -32,16 +33,13 @@ export function readNotificationConfiguration(
   xml: Uint8Array,
   destinations: Services['notifications'],
 ): string | undefined {
-  const document = readXml(xml, 'NotificationConfiguration');
-  for (const name of document.names) {
-    if (kinds.some(({ rule }) => rule === name)) continue;
-    if (name === 'EventBridgeConfiguration') throw new S3Error('NotImplemented', '', { Element: name });
-    throw new S3Error('MalformedXML');
-  }
+  const document = readDocument(xml, 'NotificationConfiguration');
+  const eventBridge = 'EventBridgeConfiguration';
+  if (document.names.includes(eventBridge)) throw new S3Error('NotImplemented', '', { Element: eventBridge });
   const rules = kinds.flatMap(({ kind, rule, arn }) =>
     document.all(rule).map((child) => readRule(child, { kind, arn })),
   );
-  if (rules.length > maxRules) throw new S3Error('MalformedXML');
+  if (rules.length > maxRules) throw malformedXml(`it can have at most ${maxRules} rules`);
   if (new Set(rules.map(({ id }) => id)).size < rules.length) {
     throw new S3Error('InvalidArgument', 'Same ID used for multiple configurations. IDs must be unique.');
   }
@@ -71,11 +69,10 @@ function readRule(
   child: XmlElement,
   options: { readonly kind: NotificationKind; readonly arn: string },
 ): NotificationRule {
-  const known = ['Id', 'Event', 'Filter', options.arn];
-  if (child.names.some((name) => !known.includes(name))) throw new S3Error('MalformedXML');
   const id = child.text('Id') ?? randomUUID();
   const events = child.texts('Event');
-  if (events.length === 0 || id.length > maxIdLength) throw new S3Error('MalformedXML');
+  if (events.length === 0) throw malformedXml('a rule needs an Event');
+  if (id.length > maxIdLength) throw malformedXml(`an Id can have at most ${maxIdLength} characters`);
   for (const event of events) {
     if (isKnownEvent(event)) continue;
     if (isForeignEvent(event)) throw new S3Error('NotImplemented', '', { Event: event });

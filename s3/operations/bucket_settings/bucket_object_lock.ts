@@ -6,7 +6,8 @@ import {
 } from '../../../backend/object_lock_configuration.ts';
 import { S3Error } from '../../errors.ts';
 import { parseMode } from '../../request/object_lock.ts';
-import { readXml, type XmlElement } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
+import type { XmlElement } from '../../xml/read.ts';
 import { element, parent, root } from '../../xml/write.ts';
 
 const units = ['Days', 'Years'] as const;
@@ -17,8 +18,7 @@ const longest = { Days: 36_500, Years: 100 } as const;
  * text also enables object lock for the bucket, and object lock can't be disabled again.
  */
 export function readLockConfiguration(xml: Uint8Array): (bucket: Bucket) => string {
-  const configuration = readXml(xml, 'ObjectLockConfiguration');
-  configuration.allowOnly('ObjectLockEnabled', 'Rule');
+  const configuration = readDocument(xml, 'ObjectLockConfiguration');
   if (configuration.text('ObjectLockEnabled')?.trim() !== 'Enabled') throw new S3Error('MalformedXML');
   const defaultRetention = readRule(configuration.all('Rule'));
   const text = encodeLockConfiguration(defaultRetention === undefined ? {} : { defaultRetention });
@@ -53,10 +53,8 @@ function readRule(rules: readonly XmlElement[]): DefaultRetention | undefined {
   if (rules.length > 1) throw new S3Error('MalformedXML');
   const [rule] = rules;
   if (rule === undefined) return undefined;
-  rule.allowOnly('DefaultRetention');
   const [retention, ...others] = rule.all('DefaultRetention');
   if (retention === undefined || others.length > 0) throw new S3Error('MalformedXML');
-  retention.allowOnly('Mode', ...units);
   const mode = parseMode(retention.requiredText('Mode'));
   const [unit, ...otherUnits] = units.filter((name) => retention.text(name) !== undefined);
   if (mode === undefined || unit === undefined || otherUnits.length > 0) throw new S3Error('MalformedXML');

@@ -2,7 +2,7 @@ import { S3Error } from '../../errors.ts';
 import { emptyReply, xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
-import { readXml } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
 import { element, root } from '../../xml/write.ts';
 import { bucketRequest } from '../../request/bucket_request.ts';
 
@@ -29,7 +29,7 @@ export const putBucketVersioning: Operation = {
   name: 'PutBucketVersioning',
   async handle(call) {
     const bytes = await readXmlBody(call, { maxBytes: maxXmlBytes });
-    const configuration = readXml(bytes, 'VersioningConfiguration');
+    const configuration = readDocument(bytes, 'VersioningConfiguration');
     const mfaDelete = configuration.text('MfaDelete')?.trim();
     if (mfaDelete !== undefined && !mfaStatuses.includes(mfaDelete)) throw new S3Error('MalformedXML');
     if (mfaDelete === 'Enabled') {

@@ -1,11 +1,11 @@
-import { corsConfigurationXml, readCorsConfiguration } from '../../cors/rules.ts';
+import { corsConfigurationXml, readCorsConfiguration } from '../../cors/configuration.ts';
 import { loggingXml } from '../../access_log/configuration.ts';
 import { S3Error } from '../../errors.ts';
 import { readLifecycleConfiguration } from '../../lifecycle/read_configuration.ts';
 import { lifecycleConfigurationXml } from '../../lifecycle/write_configuration.ts';
 import { maxBucketTags, readTagging, taggingXml } from '../../request/tags.ts';
 import { readWebsiteConfiguration, websiteXml } from '../../website/configuration.ts';
-import { readXml } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
 import { element, root } from '../../xml/write.ts';
 import { bucketEncryptionXml, readBucketEncryption } from './bucket_encryption.ts';
 import { readBucketLogging } from './bucket_logging.ts';
@@ -26,6 +26,8 @@ export const documentSettings: readonly DocumentSetting[] = [
     get: ['GetBucketCors', 's3:GetBucketCORS'],
     put: ['PutBucketCors', 's3:PutBucketCORS'],
     delete: ['DeleteBucketCors', 's3:PutBucketCORS'],
+    // As in S3.
+    maxBytes: 64 * 1024,
     read: readCorsConfiguration,
     write: corsConfigurationXml,
     absent: 'NoSuchCORSConfiguration',
@@ -46,6 +48,8 @@ export const documentSettings: readonly DocumentSetting[] = [
     get: ['GetBucketLifecycleConfiguration', 's3:GetLifecycleConfiguration'],
     put: ['PutBucketLifecycleConfiguration', 's3:PutLifecycleConfiguration'],
     delete: ['DeleteBucketLifecycle', 's3:PutLifecycleConfiguration'],
+    // Enough for the 1,000 rules that a configuration can have.
+    maxBytes: 1024 * 1024,
     read: readLifecycleConfiguration,
     write: lifecycleConfigurationXml,
     absent: 'NoSuchLifecycleConfiguration',
@@ -145,7 +149,7 @@ export const documentSettings: readonly DocumentSetting[] = [
  * requesters pay.
  */
 function readRequestPayment(xml: Uint8Array): undefined {
-  const payer = readXml(xml, 'RequestPaymentConfiguration').requiredText('Payer').trim();
+  const payer = readDocument(xml, 'RequestPaymentConfiguration').requiredText('Payer').trim();
   if (payer === 'Requester') throw new S3Error('NotImplemented', '', { Element: 'Payer' });
   if (payer !== 'BucketOwner') throw new S3Error('MalformedXML');
   return undefined;

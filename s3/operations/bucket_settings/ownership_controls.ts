@@ -2,7 +2,7 @@ import type { Bucket } from '../../../backend/backend.ts';
 import { decodeAcl, isOwnersAlone, type Acl } from '../../access/acl.ts';
 import { objectOwnerships, type ObjectOwnershipRule } from '../../access/bucket_access.ts';
 import { S3Error } from '../../errors.ts';
-import { readXml } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
 import { element, parent, root } from '../../xml/write.ts';
 
 /**
@@ -10,7 +10,7 @@ import { element, parent, root } from '../../xml/write.ts';
  * the bucket's ACL doesn't allow the setting.
  */
 export function readOwnershipControls(xml: Uint8Array): (bucket: Bucket) => string {
-  const [rule, ...more] = readXml(xml, 'OwnershipControls').all('Rule');
+  const [rule, ...more] = readDocument(xml, 'OwnershipControls').all('Rule');
   const ownership = objectOwnerships.find((name) => name === rule?.text('ObjectOwnership')?.trim());
   if (ownership === undefined || more.length > 0) throw new S3Error('MalformedXML');
   return ({ settings, owner }) => {

@@ -1,6 +1,6 @@
 import { publicAccessSwitches } from '../../access/bucket_access.ts';
 import { S3Error } from '../../errors.ts';
-import { readXml } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
 import { element, root } from '../../xml/write.ts';
 
 /** Text of the setting if all switches are off. */
@@ -8,8 +8,7 @@ const none = 'none';
 
 /** Converts the document to the text that is stored in the bucket's settings: the names of the switches that are on. */
 export function readPublicAccessBlock(xml: Uint8Array): string {
-  const document = readXml(xml, 'PublicAccessBlockConfiguration');
-  document.allowOnly(...publicAccessSwitches);
+  const document = readDocument(xml, 'PublicAccessBlockConfiguration');
   const on = publicAccessSwitches.filter((name) => readSwitch(document.text(name)));
   return on.length === 0 ? none : on.join(' ');
 }

@@ -8,11 +8,11 @@ import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
-import { headerAcl } from '../../access/acl_request.ts';
+import { headerAcl, namesGrantees } from '../../access/acl_request.ts';
 import { invalidArgument } from '../../request/parameters.ts';
 import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
-import { readXml } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
 import { grantsOf } from '../bucket_settings/bucket_acl.ts';
 import { checkAclGoesWith } from '../bucket_settings/ownership_controls.ts';
 
@@ -42,23 +42,31 @@ export const createBucket: Operation = {
 };
 
 /**
- * Returns the new bucket's access settings from the request's headers.
- * @throws S3Error InvalidArgument, and the errors of `s3/access/acl_request.ts`.
+ * Returns the new bucket's access settings from the request's headers. Each setting needs the permission for changing it
+ * later. An ACL that gives nobody but the owner access is the default, and needs none.
+ * @throws S3Error AccessDenied, InvalidArgument, and the errors of `s3/access/acl_request.ts`.
  */
 async function accessSettings(call: Call, owner: Owner): Promise<Map<BucketSetting, string>> {
   const settings = new Map<BucketSetting, string>();
+  const mayHaveAcl = (): Owner => requireGrant(call, 's3:PutBucketAcl', call.bucket);
+  // Only callers who may set an ACL learn which accounts exist.
+  if (namesGrantees(call.headers)) mayHaveAcl();
   const asked = await headerAcl(call.headers, call.services.accounts);
   const acl = asked === undefined ? cannedAcl('private', { owner }) : grantsOf(asked, owner);
   const header = 'x-amz-object-ownership';
   const text = call.headers.get(header);
   if (text !== undefined) {
+    requireGrant(call, 's3:PutBucketOwnershipControls', call.bucket);
     const ownership = objectOwnerships.find((rule) => rule === text);
     if (ownership === undefined) throw invalidArgument(header, text, 'Invalid Object Ownership setting');
     checkAclGoesWith(ownership, { acl, ownerId: owner.id });
     settings.set('ownership', ownership);
   }
   const encoded = encodeAcl(acl, owner.id);
-  if (encoded !== undefined) settings.set('acl', encoded);
+  if (encoded !== undefined) {
+    mayHaveAcl();
+    settings.set('acl', encoded);
+  }
   return settings;
 }
 
@@ -86,7 +94,7 @@ function lockSettings(call: Call): ReadonlyMap<BucketSetting, string> {
 async function checkLocation(call: Call): Promise<void> {
   const bytes = await readXmlBody(call, { maxBytes: maxXmlBytes });
   if (bytes.length === 0) return;
-  const configuration = readXml(bytes, 'CreateBucketConfiguration');
+  const configuration = readDocument(bytes, 'CreateBucketConfiguration');
   for (const name of configuration.names) {
     if (!knownElements.has(name)) throw new S3Error('NotImplemented', '', { Element: name });
   }

@@ -1,14 +1,12 @@
 import { given } from '../../../base/given.ts';
-import type { ObjectMetadata, ObjectSource } from '../../../backend/backend.ts';
+import type { Authorize, ObjectMetadata, ObjectSource, Tags } from '../../../backend/backend.ts';
 import { BackendError } from '../../../backend/errors.ts';
-import { decideOwnership } from '../../access/ownership.ts';
-import { authorizeSource, signedOwner } from '../../authorization.ts';
+import { authorize, authorizeSource, copyingObject, renewCaller, signedOwner } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { expirationHeader, quoted } from '../../request/object_headers.ts';
 import { keepAliveXmlReply } from '../../keep_alive_reply.ts';
 import type { Operation } from '../../operation.ts';
-import { headerAcl } from '../../access/acl_request.ts';
 import { checksumElements, parseAlgorithm } from '../../request/checksums.ts';
 import { typeOfKey } from '../../request/content_type.ts';
 import { copySource } from '../../request/copy_source.ts';
@@ -18,7 +16,7 @@ import {
   refusedToTheAuthorized,
   transportOf,
 } from '../../request/encryption.ts';
-import { readMetadata } from '../../request/metadata.ts';
+import { readMetadata, readRedirect } from '../../request/metadata.ts';
 import { originOf } from '../../request/origin.ts';
 import { objectMarks } from '../../request/object_marks.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
@@ -31,14 +29,21 @@ export const copyObject: Operation = {
   async handle(call) {
     refuseUnsupportedFeatures(call.headers);
     const owner = signedOwner(call);
-    const asked = await headerAcl(call.headers, call.services.accounts);
     const newTags = checkDirective(call, 'x-amz-tagging-directive') === 'REPLACE';
-    const { source, encryption } = await refusedToTheAuthorized(call, 's3:PutObject', () => ({
-      source: newTags ? copySource(call) : withTags(call, copySource(call)),
+    const preconditions = writePreconditions(call.headers);
+    const marks = await objectMarks(call, { preconditions, ignoreTags: !newTags });
+    const asked = await refusedToTheAuthorized(call, marks.authorize, () => ({
+      source: copySource(call),
       encryption: encryptionRequest(call.headers, transportOf(call)),
     }));
+    const { encryption } = asked;
+    const { source, authorize: check } = newTags
+      ? { source: asked.source, authorize: marks.authorize }
+      : copyingTags(call, { source: asked.source, authorize: marks.authorize });
     const metadata = newMetadata(call);
-    const unchanged = metadata === undefined && encryption === undefined;
+    const websiteRedirectLocation = readRedirect(call.headers);
+    const unchanged =
+      metadata === undefined && encryption === undefined && websiteRedirectLocation === undefined;
     const isItself =
       source.bucket === call.bucket && source.key === call.key && source.versionId === undefined;
     if (isItself && unchanged && !call.headers.has('x-amz-storage-class')) {
@@ -53,21 +58,23 @@ export const copyObject: Operation = {
       bucket: call.bucket,
       key: call.key,
       owner,
-      ownership: decideOwnership(call.caller, asked),
       source,
-      ...objectMarks(call, { action: 's3:PutObject', ignoreTags: !newTags }),
+      ...marks,
+      authorize: check,
       ...(newTags && !call.headers.has('x-amz-tagging') ? { tags: new Map() } : {}),
       origin: originOf(call),
+      renewCaller: () => renewCaller(call),
       signal: call.signal,
       ...given({
         storageClass: call.headers.get('x-amz-storage-class'),
         metadata,
+        websiteRedirectLocation,
         checksumAlgorithm: algorithm === undefined ? undefined : parseAlgorithm(algorithm),
-        preconditions: writePreconditions(call.headers),
+        preconditions,
         encryption,
       }),
     });
-    return keepAliveXmlReply(call, asCopyRefusal(copying), (written) => ({
+    return keepAliveXmlReply(call, asCopyRefusal(call, copying), (written) => ({
       headers: {
         ...encryptionHeaders(written.encryption, call.headers),
         ...given({ 'x-amz-version-id': written.versionId }),
@@ -84,16 +91,39 @@ export const copyObject: Operation = {
   },
 };
 
-/** Adds a permission check for reading the source's tags, which is needed only if the source has tags. */
-function withTags(call: Call, source: ObjectSource): ObjectSource {
-  const action = source.versionId === undefined ? 's3:GetObjectTagging' : 's3:GetObjectVersionTagging';
+/**
+ * Adds the permission checks for copying tags, which are needed only if the source has tags: one for reading them, and
+ * one for setting them on the new object.
+ */
+function copyingTags(
+  call: Call,
+  copy: { readonly source: ObjectSource; readonly authorize: Authorize },
+): { readonly source: ObjectSource; readonly authorize: Authorize } {
+  const { source } = copy;
   const { key, versionId } = source;
-  const check = authorizeSource(call, action, { key, versionId });
+  const action = versionId === undefined ? 's3:GetObjectTagging' : 's3:GetObjectVersionTagging';
+  const mayRead = authorizeSource(call, action, { key, versionId });
+  let target: Parameters<Authorize> | undefined;
+  let tags: Tags = new Map();
+  const checkTarget = (): void => {
+    if (target === undefined || tags.size === 0) return;
+    authorize(call, 's3:PutObjectTagging', { requestTags: tags })(...target);
+  };
   return {
-    ...source,
-    authorize: (bucket, object) => {
-      source.authorize(bucket, object);
-      if (object?.tags !== undefined && object.tags.size > 0) check(bucket, object);
+    // The backend asks for the target first, and again whenever its rows have changed.
+    authorize: (...found) => {
+      copy.authorize(...found);
+      target = found;
+      checkTarget();
+    },
+    source: {
+      ...source,
+      authorize: (bucket, object) => {
+        source.authorize(bucket, object);
+        tags = object?.tags ?? new Map();
+        if (tags.size > 0) mayRead(bucket, object);
+        checkTarget();
+      },
     },
   };
 }
@@ -102,9 +132,9 @@ function withTags(call: Call, source: ObjectSource): ObjectSource {
  * Turns NotModified into PreconditionFailed, because status 304 only makes sense for a client that reads an object to
  * refresh its cache.
  */
-export async function asCopyRefusal<T>(copying: Promise<T>): Promise<T> {
+export async function asCopyRefusal<T>(call: Call, copying: Promise<T>): Promise<T> {
   try {
-    return await copying;
+    return await copyingObject(call, copying);
   } catch (error) {
     if (error instanceof BackendError && error.code === 'NotModified')
       throw new S3Error('PreconditionFailed');

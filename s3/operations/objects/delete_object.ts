@@ -1,13 +1,13 @@
 import { given } from '../../../base/given.ts';
 import type { DeleteObjectRequest } from '../../../backend/backend.ts';
-import { authorize } from '../../authorization.ts';
+import { authorize, authorizeConditional } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
-import { bypass } from './object_lock.ts';
+import { bypass, checkingBypass } from './object_lock.ts';
 import { originOf } from '../../request/origin.ts';
-import { versionId } from '../../request/parameters.ts';
+import { invalidArgument, numberHeader, versionId } from '../../request/parameters.ts';
 import { httpDate, writePreconditions } from '../../request/preconditions.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html */
@@ -15,15 +15,17 @@ export const deleteObject: Operation = {
   name: 'DeleteObject',
   async handle(call) {
     const version = versionId(call.query);
+    const preconditions = deletePreconditions(call);
+    const mayDelete = authorize(call, version === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion');
     const deleted = await call.services.backend.deleteObject({
       bucket: call.bucket,
       key: call.key,
-      authorize: authorize(call, version === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion'),
+      authorize: checkingBypass(call, authorizeConditional(call, mayDelete, { preconditions })),
       origin: originOf(call),
       signal: call.signal,
       ...given({ versionId: version }),
       ...bypass(call),
-      ...given({ preconditions: deletePreconditions(call) }),
+      ...given({ preconditions }),
     });
     const headers: Record<string, string> = {};
     if (deleted.versionId !== undefined) headers['x-amz-version-id'] = deleted.versionId;
@@ -36,19 +38,16 @@ function deletePreconditions(call: Call): DeleteObjectRequest['preconditions'] {
   const conditions = writePreconditions(call.headers);
   if (conditions?.ifNoneMatch !== undefined)
     throw new S3Error('NotImplemented', '', { Header: 'If-None-Match' });
-  const timeText = call.headers.get('x-amz-if-match-last-modified-time');
-  const sizeText = call.headers.get('x-amz-if-match-size');
-  if (timeText === undefined && sizeText === undefined) return conditions;
-  const lastModifiedMs = httpDate(timeText);
-  if (timeText !== undefined && lastModifiedMs === undefined)
-    throw invalid('x-amz-if-match-last-modified-time');
-  if (sizeText !== undefined && !/^\d{1,15}$/.test(sizeText)) throw invalid('x-amz-if-match-size');
-  return {
-    ...conditions,
-    ...given({ lastModifiedMs, sizeBytes: sizeText === undefined ? undefined : Number(sizeText) }),
-  };
-}
-
-function invalid(header: string): S3Error {
-  return new S3Error('InvalidArgument', `The value of ${header} can't be read.`, { ArgumentName: header });
+  const timeHeader = 'x-amz-if-match-last-modified-time';
+  const lastModifiedMs = httpDate(call.headers.get(timeHeader));
+  if (call.headers.has(timeHeader) && lastModifiedMs === undefined) {
+    throw invalidArgument(
+      timeHeader,
+      call.headers.get(timeHeader) ?? '',
+      `The value of ${timeHeader} can't be read.`,
+    );
+  }
+  const sizeBytes = numberHeader(call.headers, 'x-amz-if-match-size');
+  if (lastModifiedMs === undefined && sizeBytes === undefined) return conditions;
+  return { ...conditions, ...given({ lastModifiedMs, sizeBytes }) };
 }

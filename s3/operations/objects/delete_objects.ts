@@ -1,17 +1,19 @@
 import { given } from '../../../base/given.ts';
 import type { DeleteObjectRequest, ObjectDeleted } from '../../../backend/backend.ts';
-import { authorize, authorizeAnyPart } from '../../authorization.ts';
+import { authorize, authorizeAnyPart, authorizeConditional } from '../../authorization.ts';
 import { errorTable, isRefusal, refusalOf, S3Error, type Refusal } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
+import { quoted } from '../../request/object_headers.ts';
 import { originOf } from '../../request/origin.ts';
 import { httpDate, parseETags } from '../../request/preconditions.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
 import { checkKey } from '../../resource.ts';
-import { readXml, type XmlElement } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
+import { malformedXml, type XmlElement } from '../../xml/read.ts';
 import { element, parent, root } from '../../xml/write.ts';
-import { bypass } from './object_lock.ts';
+import { bypass, checkingBypass } from './object_lock.ts';
 import { wireCode } from '../../error_reply.ts';
 
 /** Maximum size of the request's XML: enough for 1,000 keys of 1,024 bytes, some of them escaped. */
@@ -30,19 +32,21 @@ type Outcome = { readonly deleted: ObjectDeleted } | { readonly refusal: Refusal
 export const deleteObjects: Operation = {
   name: 'DeleteObjects',
   async handle(call) {
-    // Each key is authorized separately below. This check only refuses callers who can't delete any key.
+    // Each key is authorized separately below. This check only refuses callers who can't delete any key, and what no key
+    // of the bucket allows.
     await call.services.backend.headBucket({
       bucket: call.bucket,
-      authorize: authorizeAnyPart(call, 's3:DeleteObject'),
+      authorize: checkingBypass(call, authorizeAnyPart(call, 's3:DeleteObject')),
       signal: call.signal,
     });
-    const request = readXml(
+    const request = readDocument(
       await readXmlBody(call, { maxBytes: maxXmlBytes, digestRequired: true }),
       'Delete',
     );
-    request.allowOnly('Object', 'Quiet');
     const targets = request.all('Object').map(readTarget);
-    if (targets.length === 0 || targets.length > maxKeys) throw new S3Error('MalformedXML');
+    if (targets.length === 0 || targets.length > maxKeys) {
+      throw malformedXml(`Delete must have 1 to ${maxKeys} Objects`);
+    }
     const quiet = request.text('Quiet')?.trim().toLowerCase() === 'true';
     const outcomes = await deleteAll(call, targets);
     call.access.deletions = targets.map((target, at) => noteOf(target, outcomes[at]));
@@ -56,12 +60,13 @@ export const deleteObjects: Operation = {
  * fail before anything is deleted.
  */
 function readTarget(object: XmlElement): Target {
-  object.allowOnly('Key', 'VersionId', 'ETag', 'LastModifiedTime', 'Size');
   const eTag = object.text('ETag');
   const timeText = object.text('LastModifiedTime');
   const lastModifiedMs = httpDate(timeText);
   const sizeText = object.text('Size');
-  if (timeText !== undefined && lastModifiedMs === undefined) throw new S3Error('MalformedXML');
+  if (timeText !== undefined && lastModifiedMs === undefined) {
+    throw malformedXml(`'${timeText.slice(0, 64)}' is no date`);
+  }
   if (sizeText !== undefined && !/^\d{1,15}$/.test(sizeText)) throw new S3Error('MalformedXML');
   const conditional = eTag !== undefined || lastModifiedMs !== undefined || sizeText !== undefined;
   const versionId = object.text('VersionId');
@@ -112,15 +117,15 @@ async function deleteOne(call: Call, target: Target): Promise<Outcome> {
   try {
     if (target.key === '') throw new S3Error('MalformedXML');
     checkKey(target.key);
+    const { key, versionId, preconditions } = target;
+    const subject = { key, versionId, ifMatch: preconditions?.ifMatch?.map(quoted).join(', ') };
+    const action = versionId === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion';
+    const mayDelete = authorize(call, action, subject);
     const deleted = await call.services.backend.deleteObject({
       bucket: call.bucket,
       ...target,
-      ...bypass(call),
-      authorize: authorize(
-        call,
-        target.versionId === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion',
-        { key: target.key, versionId: target.versionId },
-      ),
+      ...bypass(call, subject),
+      authorize: authorizeConditional(call, mayDelete, { preconditions, subject }),
       origin: originOf(call),
       signal: call.signal,
     });

@@ -63,7 +63,7 @@ describe('GetObjectAttributes', () => {
 });
 
 describe('UploadPartCopy', () => {
-  it('tells a range that can’t be read from one that isn’t there', async () => {
+  it('refuses a range that can’t be read or isn’t there', async () => {
     await s3.send({ method: 'PUT', target: '/bucket/source', body: '12345' });
     const id =
       textOf(await (await s3.send({ method: 'POST', target: '/bucket/k?uploads' })).text(), 'UploadId') ?? '';
@@ -76,8 +76,17 @@ describe('UploadPartCopy', () => {
       });
       return `${response.status} ${textOf(await response.text(), 'Code') ?? ''}`;
     };
-    expect(await copy('bytes=0-21')).toBe('416 InvalidRange');
-    for (const range of ['0-2', 'bytes=0', 'bytes=hello-', 'bytes=0-2,3-5', 'bytes=-2', 'bytes=1-'])
+    for (const range of [
+      'bytes=0-21',
+      'bytes=0-5',
+      'bytes=5-6',
+      '0-2',
+      'bytes=0',
+      'bytes=hello-',
+      'bytes=0-2,3-5',
+      'bytes=-2',
+      'bytes=1-',
+    ])
       expect([range, await copy(range)]).toEqual([range, '400 InvalidArgument']);
     expect(await copy('bytes=0-4')).toBe('200 ');
   });

@@ -5,7 +5,7 @@ import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { checksumElements } from '../../request/checksums.ts';
-import { invalidArgument } from '../../request/parameters.ts';
+import { numberHeader } from '../../request/parameters.ts';
 import { readObject } from '../../request/read_request.ts';
 import { element, parent, root } from '../../xml/write.ts';
 
@@ -30,9 +30,12 @@ export const getObjectAttributes: Operation = {
       });
     }
     const page = partsPage(call);
-    const object = await readObject(call, (request) =>
-      // Asks for one part more than the page shows, to find out whether there are more.
-      call.services.backend.headObject({ ...request, parts: { after: page.after, max: page.max + 1 } }),
+    const object = await readObject(
+      call,
+      (request) =>
+        // Asks for one part more than the page shows, to find out whether there are more.
+        call.services.backend.headObject({ ...request, parts: { after: page.after, max: page.max + 1 } }),
+      { attributes: true },
     );
     return xmlReply(
       root(
@@ -64,16 +67,9 @@ const maxParts = 1000;
 
 function partsPage(call: Call): PartsPage {
   return {
-    after: count(call, 'x-amz-part-number-marker') ?? 0,
-    max: Math.min(count(call, 'x-amz-max-parts') ?? maxParts, maxParts),
+    after: numberHeader(call.headers, 'x-amz-part-number-marker') ?? 0,
+    max: Math.min(numberHeader(call.headers, 'x-amz-max-parts') ?? maxParts, maxParts),
   };
-}
-
-function count(call: Call, header: string): number | undefined {
-  const text = call.headers.get(header);
-  if (text === undefined) return undefined;
-  if (!/^\d{1,9}$/.test(text)) throw invalidArgument(header, text, `${header} must be a number of parts.`);
-  return Number(text);
 }
 
 /** Returns the `<ObjectParts>` element, or nothing for an object that wasn't uploaded in parts. */

@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { VersionSummary } from '../../../backend/backend.ts';
-import { authorize } from '../../authorization.ts';
+import { authorize, controlsAccess } from '../../authorization.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import {
@@ -36,6 +36,7 @@ export const listObjectVersions: Operation = {
       prefix,
       maxKeys,
       authorize: authorize(call, 's3:ListBucketVersions'),
+      controlsAccess: controlsAccess(call),
       signal: call.signal,
       ...given({
         delimiter,

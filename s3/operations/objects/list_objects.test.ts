@@ -58,6 +58,22 @@ describe('ListObjects', () => {
   });
 });
 
+describe('a marker inside a common prefix', () => {
+  it('stands for the whole prefix in the older listing only', async () => {
+    await fill('a', 'd/1', 'd/2', 'd/e/3', 'z');
+    const names = async (query: string): Promise<string[]> => {
+      const xml = await list(`delimiter=/&${query}`);
+      return [...textsOf(xml, 'Key'), ...textsOf(xml, 'Prefix').slice(1)];
+    };
+    expect(await names('marker=d/1')).toEqual(['z']);
+    expect(await names('marker=d/')).toEqual(['z']);
+    expect(await names('marker=d')).toEqual(['z', 'd/']);
+    expect(await names('marker=d/1&prefix=d/')).toEqual(['d/2', 'd/e/']);
+    expect(await names('marker=d/e/1&prefix=d/')).toEqual([]);
+    expect(await names('list-type=2&start-after=d/1')).toEqual(['z', 'd/']);
+  });
+});
+
 describe('ListObjectsV2', () => {
   it('pages by opaque tokens over keys and common prefixes', async () => {
     await fill('a/1', 'a/2', 'b', 'ü/1', 'ü/2');

@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import { authorize } from '../../authorization.ts';
+import { authorize, controlsAccess } from '../../authorization.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { commonPrefixes, nameEncoding, ownerElement, summaryElements } from '../../request/listing.ts';
@@ -21,8 +21,9 @@ export const listObjects: Operation = {
       prefix,
       maxKeys,
       authorize: authorize(call, 's3:ListBucket'),
+      controlsAccess: controlsAccess(call),
       signal: call.signal,
-      ...given({ delimiter, startAfter: marker === '' ? undefined : marker }),
+      ...given({ delimiter, startAfter: positionOf(marker, { prefix, delimiter }) }),
     });
     const truncated = maxKeys > 0 && page.next !== undefined;
     const body = root(
@@ -50,3 +51,18 @@ export const listObjects: Operation = {
     return xmlReply(body);
   },
 };
+
+/**
+ * Returns the name after which the page starts. A marker inside a common prefix stands for the whole prefix, which an
+ * earlier page has listed. Only this older listing works so.
+ */
+function positionOf(
+  marker: string,
+  listing: { readonly prefix: string; readonly delimiter: string | undefined },
+): string | undefined {
+  const { prefix, delimiter } = listing;
+  if (marker === '') return undefined;
+  if (delimiter === undefined || !marker.startsWith(prefix)) return marker;
+  const at = marker.indexOf(delimiter, prefix.length);
+  return at < 0 ? marker : marker.slice(0, at + delimiter.length);
+}

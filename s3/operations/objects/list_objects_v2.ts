@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import { authorize } from '../../authorization.ts';
+import { authorize, controlsAccess } from '../../authorization.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import {
@@ -33,6 +33,7 @@ export const listObjectsV2: Operation = {
       prefix,
       maxKeys,
       authorize: authorize(call, 's3:ListBucket'),
+      controlsAccess: controlsAccess(call),
       signal: call.signal,
       ...given({ delimiter, startAfter: from }),
     });

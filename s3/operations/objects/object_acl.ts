@@ -18,7 +18,7 @@ export const getObjectAcl: Operation = {
     const version = versionId(call.query);
     const action = version === undefined ? 's3:GetObjectAcl' : 's3:GetObjectVersionAcl';
     let seen: { readonly bucket: Bucket; readonly object: ExistingObject | undefined } | undefined;
-    const head = await readingObject(call, action, (check) =>
+    const head = await readingObject(call, [action], (check) =>
       backend.headObject({
         bucket: call.bucket,
         key: call.key,
@@ -56,7 +56,7 @@ export const putObjectAcl: Operation = {
       ...given({ versionId: version }),
     };
     // Checks the caller's permission before the body is read.
-    await readingObject(call, action, (authorizeRead) =>
+    await readingObject(call, [action], (authorizeRead) =>
       backend.headObject({ ...where, authorize: authorizeRead }),
     );
     const { asked, ownerId } = await readAskedAcl(call);

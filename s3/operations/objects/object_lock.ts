@@ -1,7 +1,7 @@
 import { given } from '../../../base/given.ts';
-import type { Bucket, ObjectLock, Retention } from '../../../backend/backend.ts';
+import type { Authorize, Bucket, ObjectLock, Retention } from '../../../backend/backend.ts';
 import { lockConfigurationOf } from '../../../backend/object_lock_configuration.ts';
-import { authorize } from '../../authorization.ts';
+import { authorize, readingObject, type AccessSubject } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply, xmlReply } from '../../http/reply.ts';
@@ -9,7 +9,8 @@ import type { Operation } from '../../operation.ts';
 import { asksForBypass, parseMode, parseUntil } from '../../request/object_lock.ts';
 import { versionId } from '../../request/parameters.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
-import { readXml } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
+import { malformedXml } from '../../xml/read.ts';
 import { element, root } from '../../xml/write.ts';
 
 const maxXmlBytes = 64 * 1024;
@@ -19,10 +20,11 @@ export const putObjectRetention: Operation = {
   name: 'PutObjectRetention',
   async handle(call) {
     const retention = readRetention(await readXmlBody(call, { maxBytes: maxXmlBytes }));
+    const subject = retention === 'none' ? {} : { requestLock: { retention } };
     await call.services.backend.updateObject({
-      ...requestOf(call, 's3:PutObjectRetention'),
+      ...requestOf(call, 's3:PutObjectRetention', subject),
       retention,
-      ...bypass(call),
+      ...bypass(call, subject),
     });
     return emptyReply(200);
   },
@@ -48,12 +50,13 @@ export const getObjectRetention: Operation = {
 export const putObjectLegalHold: Operation = {
   name: 'PutObjectLegalHold',
   async handle(call) {
-    const xml = readXml(await readXmlBody(call, { maxBytes: maxXmlBytes }), 'LegalHold');
+    const xml = readDocument(await readXmlBody(call, { maxBytes: maxXmlBytes }), 'LegalHold');
     const status = xml.requiredText('Status').trim();
     if (status !== 'ON' && status !== 'OFF') throw new S3Error('MalformedXML');
+    const legalHold = status === 'ON';
     await call.services.backend.updateObject({
-      ...requestOf(call, 's3:PutObjectLegalHold'),
-      legalHold: status === 'ON',
+      ...requestOf(call, 's3:PutObjectLegalHold', { requestLock: { legalHold } }),
+      legalHold,
     });
     return emptyReply(200);
   },
@@ -69,38 +72,58 @@ export const getObjectLegalHold: Operation = {
   },
 };
 
-/** Returns the permission check for bypassing GOVERNANCE retention, if the request asks for that. */
-export function bypass(call: Call) {
+/**
+ * Returns the permission check for bypassing GOVERNANCE retention, if the request asks for that.
+ * @param subject the object and the new lock, where the request has them in its body.
+ */
+export function bypass(call: Call, subject: AccessSubject = {}) {
   return given({
     bypassGovernance: asksForBypass(call.headers)
-      ? authorize(call, 's3:BypassGovernanceRetention')
+      ? authorize(call, 's3:BypassGovernanceRetention', subject)
       : undefined,
   });
 }
 
+/**
+ * Adds to the check of a delete that only buckets with object lock can bypass it. Otherwise a client that believes its
+ * objects are locked wouldn't learn that they aren't.
+ */
+export function checkingBypass(call: Call, check: Authorize): Authorize {
+  if (!asksForBypass(call.headers)) return check;
+  return (bucket, object, upload) => {
+    check(bucket, object, upload);
+    if (lockConfigurationOf(bucket) !== undefined) return;
+    const header = 'x-amz-bypass-governance-retention';
+    throw new S3Error('InvalidArgument', `${header} is only applicable to Object Lock enabled buckets`, {
+      ArgumentName: header,
+    });
+  };
+}
+
 /** Parses a `<Retention>` document. An empty one removes the retention. */
 function readRetention(xml: Uint8Array): Retention | 'none' {
-  const document = readXml(xml, 'Retention');
-  document.allowOnly('Mode', 'RetainUntilDate');
+  const document = readDocument(xml, 'Retention');
   const modeText = document.text('Mode')?.trim();
   const untilText = document.text('RetainUntilDate')?.trim();
   if (modeText === undefined && untilText === undefined) return 'none';
   const mode = parseMode(modeText ?? '');
   const untilMs = parseUntil(untilText ?? '');
-  if (mode === undefined || untilMs === undefined) throw new S3Error('MalformedXML');
+  if (mode === undefined) throw malformedXml('Mode must be GOVERNANCE or COMPLIANCE');
+  if (untilMs === undefined) throw malformedXml(`'${(untilText ?? '').slice(0, 64)}' is no time in ISO 8601`);
   return { mode, untilMs };
 }
 
 async function readLock(call: Call, action: string): Promise<ObjectLock> {
-  const request = requestOf(call, action);
   let found: Bucket | undefined;
-  const { lock = {} } = await call.services.backend.headObject({
-    ...request,
-    authorize: (bucket, object) => {
-      request.authorize(bucket, object);
-      found = bucket;
-    },
-  });
+  const { lock = {} } = await readingObject(call, [action], (check) =>
+    call.services.backend.headObject({
+      ...requestOf(call, action),
+      authorize: (bucket, object) => {
+        check(bucket, object);
+        found = bucket;
+      },
+    }),
+  );
   if (found === undefined) throw new Error('The backend answered without asking for authorization.');
   if (lockConfigurationOf(found) === undefined) {
     throw new S3Error('InvalidRequest', 'Bucket is missing Object Lock Configuration');
@@ -108,11 +131,11 @@ async function readLock(call: Call, action: string): Promise<ObjectLock> {
   return lock;
 }
 
-function requestOf(call: Call, action: string) {
+function requestOf(call: Call, action: string, subject: AccessSubject = {}) {
   return {
     bucket: call.bucket,
     key: call.key,
-    authorize: authorize(call, action),
+    authorize: authorize(call, action, subject),
     signal: call.signal,
     ...given({ versionId: versionId(call.query) }),
   };

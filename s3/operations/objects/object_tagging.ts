@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { Tags } from '../../../backend/backend.ts';
-import { authorize } from '../../authorization.ts';
+import { authorize, readingObject } from '../../authorization.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply, xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
@@ -14,7 +14,10 @@ const maxXmlBytes = 64 * 1024;
 export const getObjectTagging: Operation = {
   name: 'GetObjectTagging',
   async handle(call) {
-    const object = await call.services.backend.headObject(requestOf(call, 'Get'));
+    const action = versionId(call.query) === undefined ? 's3:GetObjectTagging' : 's3:GetObjectVersionTagging';
+    const object = await readingObject(call, [action], (check) =>
+      call.services.backend.headObject({ ...requestOf(call, 'Get'), authorize: check }),
+    );
     return xmlReply(taggingXml(object.tags ?? []), {
       headers: { ...given({ 'x-amz-version-id': object.versionId }) },
     });

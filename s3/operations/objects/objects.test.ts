@@ -57,6 +57,26 @@ describe('PutObject', () => {
     expect(await s3.backend.keysOf('b')).not.toContain('wrong');
   });
 
+  it('stores nothing when headers contradict each other about framing', async () => {
+    const sha256 = createHash('sha256').update(awsChunked('x')).digest('hex');
+    const cases: Record<string, string>[] = [
+      { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', 'content-encoding': 'aws-chunked' },
+      { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', 'content-encoding': 'gzip, AWS-Chunked' },
+      { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', 'x-amz-decoded-content-length': '1' },
+      { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', 'x-amz-trailer': 'x-amz-checksum-crc32' },
+      { 'x-amz-content-sha256': sha256, 'x-amz-decoded-content-length': '1' },
+      { 'x-amz-content-sha256': sha256, 'x-amz-trailer': 'x-amz-checksum-crc32' },
+    ];
+    for (const headers of cases) {
+      expect(await errorOf(await put('k', awsChunked('x'), headers))).toBe('400 InvalidArgument');
+      const part = { method: 'PUT', target: '/b/k?partNumber=1&uploadId=u', body: awsChunked('x'), headers };
+      expect(await errorOf(await s3.send(part))).toBe('400 InvalidArgument');
+    }
+    expect(await s3.backend.keysOf('b')).toEqual([]);
+    const plain = { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', 'x-amz-decoded-content-length': '5' };
+    expect((await put('same-length', 'hello', plain)).status).toBe(200);
+  });
+
   it('strips aws-chunked, and only that, from Content-Encoding', async () => {
     for (const [sent, stored] of [
       ['gzip,aws-chunked', 'gzip'],
@@ -92,6 +112,29 @@ describe('PutObject', () => {
     expect(await errorOf(await put('k', 'hellO', { 'x-amz-checksum-sha256': sha256 }))).toBe('400 BadDigest');
   });
 
+  it.each(['md5', 'sha1', 'sha256', 'sha512'])(
+    'verifies, stores and returns the checksum %s',
+    async (algorithm) => {
+      const header = `x-amz-checksum-${algorithm}`;
+      const checksum = createHash(algorithm).update('hello').digest('base64');
+      const stored = await put('k', 'hello', { [header]: checksum });
+      expect([stored.status, stored.headers.get(header)]).toEqual([200, checksum]);
+      expect(await errorOf(await put('k', 'hellO', { [header]: checksum }))).toBe('400 BadDigest');
+    },
+  );
+
+  it('refuses checksums that it does not know, since the content would be stored unverified', async () => {
+    expect(await errorOf(await put('k', 'x', { 'x-amz-checksum-xxhash64': 'AAAAAAAAAAA=' }))).toBe(
+      '400 InvalidRequest',
+    );
+    const trailer = {
+      'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER',
+      'x-amz-decoded-content-length': '1',
+      'x-amz-trailer': 'x-amz-checksum-xxhash3',
+    };
+    expect(await errorOf(await put('k', awsChunked('x'), trailer))).toBe('400 InvalidRequest');
+  });
+
   it('refuses checksums that contradict each other or cannot be', async () => {
     const crc = base64Crc32('x');
     const cases: Record<string, string>[] = [
@@ -107,22 +150,22 @@ describe('PutObject', () => {
       expect(await errorOf(await put('k', 'x', headers))).toBe('400 InvalidRequest');
   });
 
-  it('needs a length unless it is aws-chunked', async () => {
-    expect(await errorOf(await put('k', 'x', { 'transfer-encoding': 'chunked' }))).toBe(
-      '411 MissingContentLength',
-    );
-    const headers = {
-      'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER',
-      'transfer-encoding': 'chunked',
-    };
-    expect((await put('unknown', awsChunked('xyz'), headers)).status).toBe(200);
-    expect((await s3.backend.contentOf('b', 'unknown'))?.toString()).toBe('xyz');
+  it('needs the length of the content, also where the body is framed', async () => {
+    const plain = { 'transfer-encoding': 'chunked' };
+    expect(await errorOf(await put('k', 'x', plain))).toBe('411 MissingContentLength');
+    const framed = { ...plain, 'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER' };
+    expect(await errorOf(await put('k', awsChunked('xyz'), framed))).toBe('411 MissingContentLength');
+    const tags = awsChunked('<Tagging><TagSet></TagSet></Tagging>');
+    await put('tagged', 'x');
+    expect(await errorOf(await put('tagged?tagging', tags, framed))).toBe('411 MissingContentLength');
+    const sized = { ...framed, 'x-amz-decoded-content-length': '3' };
+    expect((await put('k', awsChunked('xyz'), sized)).status).toBe(200);
     const cut = awsChunked('xyz').slice(0, -7);
-    expect(await errorOf(await put('cut', cut, headers))).toBe('400 IncompleteBody');
-    const limited = await openHarness({ limits: { maxPutBytes: 3 } });
+    expect(await errorOf(await put('cut', cut, sized))).toBe('400 IncompleteBody');
+    const limited = await openHarness({ limits: { maxPutBytes: 2 } });
     await limited.backend.addBucket('b', { owner: aliceOwner });
-    const unknown = { method: 'PUT', target: '/b/k', body: awsChunked('1234'), headers };
-    expect(await errorOf(await limited.send(unknown))).toBe('400 EntityTooLarge');
+    const large = { method: 'PUT', target: '/b/k', body: awsChunked('xyz'), headers: sized };
+    expect(await errorOf(await limited.send(large))).toBe('400 EntityTooLarge');
     const tooBig = await limited.send({ method: 'PUT', target: '/b/k', body: '1234' });
     expect(await errorOf(tooBig)).toBe('400 EntityTooLarge');
   });
@@ -277,6 +320,12 @@ describe('GetObject and HeadObject', () => {
       const response = await s3.send({ target: '/b/k', headers: { range } });
       expect(response.headers.get('content-range')).toBe('bytes */10');
       expect(await errorOf(response)).toBe('416 InvalidRange');
+    }
+    await put('empty', '');
+    for (const [range, status] of Object.entries({ 'bytes=-13': 200, 'bytes=-0': 416, 'bytes=0-': 416 })) {
+      const response = await s3.send({ target: '/b/empty', headers: { range } });
+      expect([range, response.status]).toEqual([range, status]);
+      expect((await s3.send({ method: 'HEAD', target: '/b/empty', headers: { range } })).status).toBe(status);
     }
   });
 
@@ -456,6 +505,12 @@ describe('DeleteObject', () => {
     const response = await s3.send({ method: 'DELETE', target: '/b/k' });
     expect([response.status, await response.text()]).toEqual([204, '']);
     expect((await s3.send({ method: 'DELETE', target: '/b/k' })).status).toBe(204);
+    const late = { method: 'DELETE', target: '/b/k', headers: { 'if-match': '"x"' } };
+    expect(await errorOf(await s3.send(late))).toBe('404 NoSuchKey');
+    const body = '<Delete><Object><Key>k</Key><ETag>"x"</ETag></Object></Delete>';
+    const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
+    const batch = await s3.send({ method: 'POST', target: '/b?delete', body, headers });
+    expect(await errorOf(batch)).toBe('200 NoSuchKey');
     await s3.send({
       method: 'DELETE',
       target: '/b/k',
@@ -467,6 +522,51 @@ describe('DeleteObject', () => {
     expect(s3.backend.calls.at(-1)?.request).toMatchObject({
       preconditions: { sizeBytes: 3, lastModifiedMs: Date.UTC(2026, 0, 2, 3, 4, 5) },
     });
+  });
+});
+
+describe('numbers in headers', () => {
+  it('are never ignored where they are none', async () => {
+    await put('k', 'x');
+    const started = await s3.send({ method: 'POST', target: '/b/k?uploads' });
+    const upload = `/b/k?uploadId=${textOf(await started.text(), 'UploadId') ?? ''}`;
+    const body = '<CompleteMultipartUpload/>';
+    const attributes = { 'x-amz-object-attributes': 'ObjectParts' };
+    const cases = [
+      { header: 'x-amz-if-match-size', request: { method: 'DELETE', target: '/b/k' } },
+      { header: 'x-amz-if-match-last-modified-time', request: { method: 'DELETE', target: '/b/k' } },
+      { header: 'x-amz-mp-object-size', request: { method: 'POST', target: upload, body } },
+      { header: 'x-amz-max-parts', request: { target: '/b/k?attributes' } },
+      { header: 'x-amz-part-number-marker', request: { target: '/b/k?attributes' } },
+    ];
+    for (const { header, request } of cases) {
+      for (const value of ['', 'invalid', '-1x', '1e3x']) {
+        const answer = await s3.send({ ...request, headers: { ...attributes, [header]: value } });
+        expect([header, value, await errorOf(answer)]).toEqual([header, value, '400 InvalidArgument']);
+      }
+    }
+    expect((await s3.backend.contentOf('b', 'k'))?.toString()).toBe('x');
+  });
+});
+
+describe('RestoreObject', () => {
+  it('says that the object is not archived', async () => {
+    await put('k', 'x');
+    const restore = async (key: string, more = ''): Promise<Response> =>
+      s3.send({
+        method: 'POST',
+        target: `/b/${key}?restore${more}`,
+        body: '<RestoreRequest><Days>1</Days></RestoreRequest>',
+      });
+    const answer = await restore('k');
+    const text = await answer.text();
+    expect([answer.status, textOf(text, 'Code'), textOf(text, 'StorageClass')]).toEqual([
+      403,
+      'InvalidObjectState',
+      'STANDARD',
+    ]);
+    expect(await errorOf(await restore('missing'))).toBe('404 NoSuchKey');
+    expect(await errorOf(await restore('k', '&versionId=xyz'))).toBe('400 InvalidArgument');
   });
 });
 
@@ -503,6 +603,28 @@ describe('CopyObject', () => {
     const { headers } = await s3.send({ method: 'HEAD', target: '/b/k.txt' });
     expect([headers.get('x-amz-meta-a'), headers.get('x-amz-meta-b')]).toEqual([null, '2']);
     expect(headers.get('content-type')).toBe('text/plain');
+  });
+
+  it('takes a new redirect of a website, and never the source’s', async () => {
+    const header = 'x-amz-website-redirect-location';
+    await put('k', 'x', { [header]: '/old', 'x-amz-meta-a': '1' });
+    const copy = async (key: string, headers: Record<string, string> = {}): Promise<(string | null)[]> => {
+      const all = { 'x-amz-copy-source': 'b/k', ...headers };
+      expect((await s3.send({ method: 'PUT', target: `/b/${key}`, headers: all })).status).toBe(200);
+      const copied = await s3.send({ method: 'HEAD', target: `/b/${key}` });
+      return [copied.headers.get(header), copied.headers.get('x-amz-meta-a')];
+    };
+    expect(await copy('c')).toEqual([null, '1']);
+    expect(await copy('c', { [header]: '/new' })).toEqual(['/new', '1']);
+    expect(await copy('c', { [header]: '/new', 'x-amz-metadata-directive': 'REPLACE' })).toEqual([
+      '/new',
+      null,
+    ]);
+    expect(await copy('k', { [header]: '/new' })).toEqual(['/new', '1']);
+    const wrong = { 'x-amz-copy-source': 'b/k', [header]: 'nowhere' };
+    expect(await errorOf(await s3.send({ method: 'PUT', target: '/b/c', headers: wrong }))).toBe(
+      '400 InvalidRedirectLocation',
+    );
   });
 
   it('refuses sources that name nothing, and conditions that fail are 412', async () => {
@@ -575,5 +697,18 @@ describe('unexpected errors', () => {
     };
     const response = await put('k', 'x');
     expect([response.status, response.headers.get('retry-after')]).toEqual([503, '1']);
+  });
+
+  it('of unavailable parts have their reason in the log', async () => {
+    s3.backend.before = () => {
+      const error = new BackendError('ServiceUnavailable', 'Please try again.');
+      error.cause = new Error('writing failed', { cause: new Error('the disk is full') });
+      throw error;
+    };
+    expect(await (await put('k', 'x')).text()).not.toContain('disk');
+    expect(s3.log.at(-1)).toMatchObject({
+      message: 'request',
+      fields: { status: 503, reason: 'writing failed: the disk is full' },
+    });
   });
 });

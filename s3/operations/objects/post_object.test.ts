@@ -118,11 +118,23 @@ describe('uploads of forms', () => {
     }
   });
 
-  it('signed with the older version are refused by name', async () => {
-    const fields: Field[] = [...plain, ['AWSAccessKeyId', 'x'], ['signature', 'x'], ['policy', 'e30='], file];
-    const response = await post('b', formOf(fields));
-    expect(response.status).toBe(400);
-    expect(textOf(await response.text(), 'Message')).toContain('AWS4-HMAC-SHA256');
+  it('may be signed with version 2', async () => {
+    const conditions = standing.slice(0, 4);
+    const document = { expiration: new Date(Date.now() + 60_000).toISOString(), conditions };
+    const policy = Buffer.from(JSON.stringify(document)).toString('base64');
+    const signature = createHmac('sha1', alice.secretAccessKey).update(policy).digest('base64');
+    const older: Field[] = [
+      ['AWSAccessKeyId', alice.accessKeyId],
+      ['signature', signature],
+      ['policy', policy],
+    ];
+    expect(await send([...plain, ...older, file])).toBe('204');
+    const forged: Field[] = [
+      ['AWSAccessKeyId', alice.accessKeyId],
+      ['signature', 'x'],
+      ['policy', policy],
+    ];
+    expect(await send([...plain, ...forged, file])).toBe('403 SignatureDoesNotMatch');
   });
 
   it('are held against every condition of their policy', async () => {
@@ -133,6 +145,10 @@ describe('uploads of forms', () => {
       ['403 AccessDenied', { conditions: [['eq', '$x-amz-meta-color', 'blue']] }, [meta('red')]],
       ['403 AccessDenied', { conditions: [['starts-with', '$x-amz-meta-color', 'b']] }, [meta('red')]],
       ['403 AccessDenied', { conditions: [{ 'x-amz-meta-color': 'blue' }] }, []],
+      ['403 AccessDenied', { conditions: [['starts-with', '$x-amz-meta-color', '']] }, []],
+      ['403 AccessDenied', { conditions: [['starts-with', '$Content-Length', '']] }, []],
+      ['403 AccessDenied', { conditions: [['eq', '$x-amz-meta-color', '']] }, []],
+      ['204', { conditions: [['starts-with', '$x-amz-meta-color', '']] }, [meta('')]],
       ['403 AccessDenied', {}, [meta('blue')]],
       ['204', {}, [['x-ignore-me', 'x']]],
       ['403 AccessDenied', { conditions: [{ bucket: 'open' }] }, []],
@@ -189,6 +205,22 @@ describe('uploads of forms', () => {
     expect(await send([['key', 'k'], ['x-amz-meta-a', 'b\r\nset-cookie: c'], file], 'open')).toBe(
       '400 InvalidArgument',
     );
+    expect(await send([['key', 'k'], ['x-amz-meta-a b', 'c'], file], 'open')).toBe('400 InvalidArgument');
+  });
+
+  it('of an older version can be read although a header could not have the name of their metadata', async () => {
+    await s3.backend.putObject({
+      bucket: 'open',
+      key: 'old',
+      authorize: () => undefined,
+      owner: { id: alice.accountId, displayName: 'alice' },
+      metadata: { system: { cacheControl: 'no\u4e2d\n' }, user: { 'a b': 'c', d: 'e' } },
+      body: { stream: new Blob(['x']).stream() },
+    });
+    const answer = await s3.send({ target: '/open/old' });
+    expect([answer.status, await answer.text()]).toEqual([200, 'x']);
+    expect(answer.headers.get('x-amz-meta-d')).toBe('e');
+    expect(answer.headers.get('x-amz-missing-meta')).toBe('1');
   });
 
   it('answer as they are asked to', async () => {
@@ -228,6 +260,8 @@ describe('uploads of forms', () => {
     expect(await outcome(await post('open', whole, { 'content-type': 'text/plain' }))).toBe(
       '412 PreconditionFailed',
     );
+    const chunked = { 'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER' };
+    expect(await outcome(await post('open', whole, chunked))).toBe('400 InvalidRequest');
     expect(await outcome(await post('open', whole, { 'content-type': 'multipart/form-data' }))).toBe(
       '400 MalformedPOSTRequest',
     );

@@ -1,5 +1,7 @@
+import { given } from '../../../base/given.ts';
 import { authenticateForm, type FormFields } from '../../../auth/form.ts';
 import { decodePayload } from '../../../auth/payload.ts';
+import { refuseAnonymousWrite } from '../../access/anonymous_writes.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call, Caller } from '../../exchange.ts';
 import { quoted } from '../../request/object_headers.ts';
@@ -9,10 +11,11 @@ import { encodeForListing } from '../../http/percent.ts';
 import { emptyReply, type Reply, xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { formBody } from '../../request/object_body.ts';
+import { isHeaderName } from '../../request/header_text.ts';
 import { objectLocation } from '../../request/object_location.ts';
 import { checkPostPolicy, parsePostPolicy } from '../../request/post_policy.ts';
 import { checkKey } from '../../resource.ts';
-import { readXml } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
 import { element, parent, xmlDeclaration } from '../../xml/write.ts';
 import { storeObject } from './put_object.ts';
 
@@ -47,6 +50,10 @@ export const postObject: Operation = {
     if (call.caller.kind === 'signed') {
       throw new S3Error('InvalidArgument', 'A form is signed by its fields, not by its request.');
     }
+    // Each chunk would be parsed by itself, and a stranger could make them tiny. No browser sends a form like this.
+    if (call.payload.kind === 'chunked') {
+      throw new S3Error('InvalidRequest', 'A form must not be sent with aws-chunked encoding.');
+    }
     const form = new FormReader(decodePayload(call.body, call.payload).stream, boundary);
     try {
       return await upload(call, await readFields(form));
@@ -76,13 +83,20 @@ async function readFields(form: FormReader): Promise<Form> {
     sizeBytes += name.length;
     for await (const piece of part.body) {
       sizeBytes += piece.length;
-      if (sizeBytes > maxFieldsBytes) throw new S3Error('MaxPostPreDataLengthExceeded');
+      if (sizeBytes > maxFieldsBytes) throw tooManyFields();
       pieces.push(Buffer.from(piece));
     }
-    if (fields.size >= maxFields) throw new S3Error('MaxPostPreDataLengthExceeded');
+    if (fields.size >= maxFields) throw tooManyFields();
     if (fields.has(name)) throw invalid(name, `POST requires exactly one field '${name}'.`);
     fields.set(name, Buffer.concat(pieces).toString('utf8'));
   }
+}
+
+function tooManyFields(): S3Error {
+  return new S3Error(
+    'MaxPostPreDataLengthExceeded',
+    `Your POST request can have at most ${maxFields} fields and ${maxFieldsBytes} bytes before the upload file.`,
+  );
 }
 
 async function upload(call: Call, form: Form): Promise<Reply> {
@@ -96,19 +110,29 @@ async function upload(call: Call, form: Form): Promise<Reply> {
     );
   }
   checkKey(key);
-  const { credentials, region, clock } = call.services;
-  const signed = await authenticateForm(form.fields, { credentials, region });
+  const { credentials, region, clock, olderSignatures } = call.services;
+  const signed = await authenticateForm(form.fields, { credentials, region, olderSignatures });
   let range = { minBytes: 0, maxBytes: Infinity };
   let caller: Caller = { kind: 'anonymous' };
+  if (signed === undefined) await refuseAnonymousWrite(call, 'PutObject');
   if (signed !== undefined) {
     const policy = parsePostPolicy(signed.policy);
     checkPostPolicy(policy, new Map([...fields, ['bucket', call.bucket]]), clock());
     const { minBytes, maxBytes } = policy;
     range = { minBytes, maxBytes };
-    const { credential, signedAtMs } = signed;
+    const { credential, signedAtMs, version } = signed;
     const owner = { id: credential.accountId, displayName: credential.displayName };
-    caller = { kind: 'signed', credential, owner, presigned: false, authType: 'POST', signedAtMs };
+    caller = {
+      kind: 'signed',
+      credential,
+      owner,
+      presigned: false,
+      authType: 'POST',
+      signedAtMs,
+      ...given({ version }),
+    };
   }
+  call.takeSlot(caller);
   const posted: Call = { ...call, key, caller, headers: objectHeaders(call.headers, fields) };
   const stored = await storeObject(posted, () => formBody(posted, { stream: file.body, ...range }));
   return answer(posted, fields, stored);
@@ -133,6 +157,7 @@ function objectHeaders(request: RequestHeaders, fields: FormFields): RequestHead
       name.startsWith('x-amz-') &&
       !/^x-amz-(?:algorithm|credential|date|signature|security-token)$/.test(name);
     if (!amz && !headerFields.has(name)) continue;
+    if (!isHeaderName(name)) throw invalid(name, 'The name of this field must be the name of a header.');
     if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value)) {
       throw invalid(name, 'Header values must not contain control characters.');
     }
@@ -151,7 +176,7 @@ function objectHeaders(request: RequestHeaders, fields: FormFields): RequestHead
  * @throws S3Error MalformedXML
  */
 function taggingHeader(xml: string): string {
-  const sets = readXml(Buffer.from(xml, 'utf8'), 'Tagging').all('TagSet');
+  const sets = readDocument(Buffer.from(xml, 'utf8'), 'Tagging').all('TagSet');
   const tags = sets.flatMap((set) => set.all('Tag'));
   return tags
     .map(

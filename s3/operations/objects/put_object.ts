@@ -1,13 +1,12 @@
 import { given } from '../../../base/given.ts';
-import type { IncomingBody, ObjectMetadata } from '../../../backend/backend.ts';
-import { decideOwnership, writerOf } from '../../access/ownership.ts';
-import { authorize } from '../../authorization.ts';
+import type { Authorize, IncomingBody, ObjectMetadata } from '../../../backend/backend.ts';
+import { writerOf } from '../../access/ownership.ts';
+import { renewCaller } from '../../authorization.ts';
 import type { Call } from '../../exchange.ts';
 import { expirationHeader, quoted } from '../../request/object_headers.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { writeChecksum } from '../../request/checksums.ts';
-import { headerAcl } from '../../access/acl_request.ts';
 import { sniffContentType } from '../../request/content_type.ts';
 import {
   encryptionHeaders,
@@ -40,25 +39,25 @@ export async function storeObject(
   bodyOf: () => IncomingBody,
 ): Promise<{ readonly etag: string; readonly headers: Record<string, string> }> {
   refuseUnsupportedFeatures(call.headers);
-  const asked = await headerAcl(call.headers, call.services.accounts);
   const preconditions = writePreconditions(call.headers);
-  const encryption = await refusedToTheAuthorized(call, 's3:PutObject', () =>
+  const marks = await objectMarks(call, { preconditions });
+  const encryption = await refusedToTheAuthorized(call, marks.authorize, () =>
     encryptionRequest(call.headers, transportOf(call)),
   );
-  const marks = objectMarks(call, { action: 's3:PutObject' });
   const { metadata, body } = await withContentType(call, {
     metadata: readMetadata(call.headers),
     body: bodyOf(),
+    authorize: marks.authorize,
   });
   const written = await call.services.backend.putObject({
     bucket: call.bucket,
     key: call.key,
     owner: writerOf(call.caller),
-    ownership: decideOwnership(call.caller, asked),
     metadata,
     body,
     ...marks,
     origin: originOf(call),
+    renewCaller: () => renewCaller(call),
     signal: call.signal,
     ...given({ storageClass: call.headers.get('x-amz-storage-class'), preconditions, encryption }),
   });
@@ -78,14 +77,18 @@ export async function storeObject(
  */
 async function withContentType(
   call: Call,
-  object: { readonly metadata: ObjectMetadata; readonly body: IncomingBody },
+  object: {
+    readonly metadata: ObjectMetadata;
+    readonly body: IncomingBody;
+    readonly authorize: Authorize;
+  },
 ): Promise<{ readonly metadata: ObjectMetadata; readonly body: IncomingBody }> {
   const { metadata, body } = object;
   if (metadata.system.contentType !== undefined) return object;
   if (call.headers.has('expect')) {
     await call.services.backend.headBucket({
       bucket: call.bucket,
-      authorize: authorize(call, 's3:PutObject'),
+      authorize: object.authorize,
       signal: call.signal,
     });
   }

@@ -1,6 +1,8 @@
 import { given } from '../../../base/given.ts';
 import type { CompleteUploadRequest } from '../../../backend/backend.ts';
-import { authorize, signedOwner } from '../../authorization.ts';
+import { decodeAcl } from '../../access/acl.ts';
+import { refuseBlockedAcl } from '../../access/ownership.ts';
+import { authorize, authorizeConditional, renewCaller, signedOwner } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { expirationHeader, quoted } from '../../request/object_headers.ts';
@@ -17,14 +19,17 @@ import {
 import { encryptionHeaders, refusedToTheAuthorized, requestKey } from '../../request/encryption.ts';
 import { originOf } from '../../request/origin.ts';
 import { objectLocation } from '../../request/object_location.ts';
-import { invalidArgument, maxPartNumber, uploadId } from '../../request/parameters.ts';
+import { invalidArgument, maxPartNumber, numberHeader, uploadId } from '../../request/parameters.ts';
 import { parseETags, writePreconditions } from '../../request/preconditions.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
-import { readXml, type XmlElement } from '../../xml/read.ts';
+import { readDocument } from '../../xml/documents.ts';
+import { malformedXml, type XmlElement } from '../../xml/read.ts';
 import { element, root } from '../../xml/write.ts';
 
 /** Maximum size of the request's XML: enough for 10,000 parts with an ETag and a SHA-256 each, and some white space. */
 const maxXmlBytes = 4 * 1024 ** 2;
+/** Enough for 10,000 parts with a number, an ETag and some checksums each. */
+const maxXmlTags = 150_000;
 
 type Part = CompleteUploadRequest['parts'][number];
 
@@ -37,16 +42,26 @@ export const completeMultipartUpload: Operation = {
     const preconditions = writePreconditions(call.headers);
     const customerKey = await refusedToTheAuthorized(call, 's3:PutObject', () => requestKey(call));
     const expected = expectedChecksum(call);
-    const sizeBytes = expectedSize(call);
+    const sizeBytes = numberHeader(call.headers, 'x-amz-mp-object-size');
     const bytes = await readXmlBody(withoutObjectChecksum(call), { maxBytes: maxXmlBytes });
-    const parts = readXml(bytes, 'CompleteMultipartUpload').all('Part').map(readPart);
-    if (parts.length === 0 || parts.length > maxPartNumber) throw new S3Error('MalformedXML');
+    const parts = readDocument(bytes, 'CompleteMultipartUpload', { maxTags: maxXmlTags })
+      .all('Part')
+      .map(readPart);
+    if (parts.length === 0 || parts.length > maxPartNumber) {
+      throw malformedXml(`CompleteMultipartUpload must have 1 to ${maxPartNumber} Parts`);
+    }
+    const mayWrite = authorizeConditional(call, authorize(call, 's3:PutObject'), { preconditions });
     const completing = call.services.backend.completeMultipartUpload({
       bucket: call.bucket,
       key: call.key,
       uploadId: upload,
       parts,
-      authorize: authorize(call, 's3:PutObject'),
+      authorize: (...found) => {
+        mayWrite(...found);
+        const [bucket, , started] = found;
+        if (started !== undefined) refuseBlockedAcl(bucket, decodeAcl(started.acl, started.owner.id));
+      },
+      renewCaller: () => renewCaller(call),
       origin: originOf(call),
       signal: call.signal,
       ...given({ checksum: expected, sizeBytes, preconditions, customerKey }),
@@ -96,14 +111,6 @@ function expectedChecksum(call: Call): CompleteUploadRequest['checksum'] {
   return { ...expected, ...given({ type }) };
 }
 
-function expectedSize(call: Call): number | undefined {
-  const header = 'x-amz-mp-object-size';
-  const text = call.headers.get(header);
-  if (text === undefined) return undefined;
-  if (!/^\d{1,15}$/.test(text)) throw invalidArgument(header, text, `${header} must be a number of bytes.`);
-  return Number(text);
-}
-
 function readPart(part: XmlElement): Part {
   const number = part.requiredText('PartNumber').trim();
   const [etag] = parseETags(part.requiredText('ETag'));
@@ -112,6 +119,10 @@ function readPart(part: XmlElement): Part {
   if (partNumber < 1 || partNumber > maxPartNumber) {
     throw invalidArgument('PartNumber', number, `PartNumber must be >= 1 and <= ${maxPartNumber}`);
   }
+  const unsupported = part.names.find(
+    (name) => name.startsWith('Checksum') && !checksumAlgorithms.some((known) => name === `Checksum${known}`),
+  );
+  if (unsupported !== undefined) throw new S3Error('NotImplemented', '', { Element: unsupported });
   const [checksum] = checksumAlgorithms.flatMap((algorithm) => {
     const value = part.text(`Checksum${algorithm}`);
     return value === undefined || value === '' ? [] : [{ algorithm, value }];

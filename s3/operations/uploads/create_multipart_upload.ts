@@ -1,13 +1,11 @@
 import { given } from '../../../base/given.ts';
 import type { CreateUploadRequest } from '../../../backend/backend.ts';
-import { decideOwnership } from '../../access/ownership.ts';
 import { signedOwner } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { isChecksumTypeAllowed } from '../../../backend/checksums/checksums.ts';
-import { headerAcl } from '../../access/acl_request.ts';
 import { parseAlgorithm, parseChecksumType } from '../../request/checksums.ts';
 import { typeOfKey } from '../../request/content_type.ts';
 import {
@@ -27,19 +25,18 @@ export const createMultipartUpload: Operation = {
   async handle(call) {
     refuseUnsupportedFeatures(call.headers);
     const owner = signedOwner(call);
-    const encryption = await refusedToTheAuthorized(call, 's3:PutObject', () =>
+    const marks = await objectMarks(call, { preconditions: undefined });
+    const encryption = await refusedToTheAuthorized(call, marks.authorize, () =>
       encryptionRequest(call.headers, transportOf(call)),
     );
-    const asked = await headerAcl(call.headers, call.services.accounts);
     const metadata = readMetadata(call.headers);
     const contentType = metadata.system.contentType ?? typeOfKey(call.key);
     const upload = await call.services.backend.createMultipartUpload({
       bucket: call.bucket,
       key: call.key,
       owner,
-      ownership: decideOwnership(call.caller, asked),
       metadata: { ...metadata, system: { ...metadata.system, contentType } },
-      ...objectMarks(call, { action: 's3:PutObject' }),
+      ...marks,
       signal: call.signal,
       ...given({
         storageClass: call.headers.get('x-amz-storage-class'),

@@ -1,4 +1,5 @@
 import { given } from '../../../base/given.ts';
+import type { UploadPage } from '../../../backend/backend.ts';
 import { authorize } from '../../authorization.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
@@ -31,13 +32,14 @@ export const listMultipartUploads: Operation = {
       }),
     });
     const truncated = maxUploads > 0 && page.nextKeyMarker !== undefined;
+    const next = endOf(page);
     const body = root(
       'ListMultipartUploadsResult',
       element('Bucket', call.bucket),
       encoding.name('KeyMarker', keyMarker),
       element('UploadIdMarker', uploadIdMarker),
-      truncated ? encoding.name('NextKeyMarker', page.nextKeyMarker) : '',
-      truncated ? element('NextUploadIdMarker', page.nextUploadIdMarker) : '',
+      encoding.name('NextKeyMarker', next.key),
+      element('NextUploadIdMarker', next.uploadId),
       encoding.name('Prefix', prefix),
       encoding.name('Delimiter', delimiter),
       element('EncodingType', encoding.type),
@@ -59,3 +61,19 @@ export const listMultipartUploads: Operation = {
     return xmlReply(body);
   },
 };
+
+/**
+ * Returns the position at which a page ends. S3 tells it on the last page too, unlike in other listings, so that a client
+ * can look later for uploads that began since.
+ */
+function endOf(page: UploadPage): { readonly key?: string; readonly uploadId?: string } {
+  if (page.nextKeyMarker !== undefined) {
+    return { key: page.nextKeyMarker, ...given({ uploadId: page.nextUploadIdMarker }) };
+  }
+  const upload = page.uploads.at(-1);
+  const prefix = page.prefixes.at(-1);
+  if (upload === undefined) return given({ key: prefix });
+  const isPrefixLast =
+    prefix !== undefined && Buffer.compare(Buffer.from(prefix), Buffer.from(upload.key)) > 0;
+  return isPrefixLast ? { key: prefix } : { key: upload.key, uploadId: upload.uploadId };
+}

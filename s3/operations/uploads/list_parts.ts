@@ -1,8 +1,10 @@
-import { authorize } from '../../authorization.ts';
+import { given } from '../../../base/given.ts';
+import { authorize, isPermitted } from '../../authorization.ts';
 import { quoted } from '../../request/object_headers.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { checksumElements } from '../../request/checksums.ts';
+import { refusedToTheAuthorized, requestKey } from '../../request/encryption.ts';
 import { nameEncoding, ownerElement } from '../../request/listing.ts';
 import { invalidArgument, optional, pageSize, uploadId } from '../../request/parameters.ts';
 import { element, isoTime, parent, root } from '../../xml/write.ts';
@@ -16,15 +18,26 @@ export const listParts: Operation = {
     const maxParts = pageSize(query, 'max-parts');
     const partNumberMarker = marker(optional(query, 'part-number-marker'));
     const upload = uploadId(query);
+    const customerKey = await refusedToTheAuthorized(call, 's3:ListMultipartUploadParts', () =>
+      requestKey(call),
+    );
+    const check = authorize(call, 's3:ListMultipartUploadParts');
+    let mayRead = false;
     const page = await call.services.backend.listParts({
       bucket: call.bucket,
       key: call.key,
       uploadId: upload,
       partNumberMarker,
       maxParts,
-      authorize: authorize(call, 's3:ListMultipartUploadParts'),
+      authorize: (...found) => {
+        check(...found);
+        mayRead = isPermitted(call, 's3:GetObject', found);
+      },
       signal: call.signal,
+      ...given({ customerKey }),
     });
+    // The ETags of these parts are random, so that nobody can test guesses of their content. Checksums would tell it.
+    const hidden = page.encryption?.type === 'aws:kms' && !mayRead;
     const truncated = maxParts > 0 && page.next !== undefined;
     const body = root(
       'ListPartsResult',
@@ -48,7 +61,7 @@ export const listParts: Operation = {
           element('LastModified', isoTime(part.lastModifiedMs)),
           element('ETag', quoted(part.etag)),
           element('Size', part.sizeBytes),
-          checksumElements(part.checksum, { type: false }),
+          hidden ? '' : checksumElements(part.checksum, { type: false }),
         ),
       ),
     );

@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import { authorize, signedOwner } from '../../authorization.ts';
+import { authorize, renewCaller, signedOwner } from '../../authorization.ts';
 import { quoted } from '../../request/object_headers.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
@@ -27,6 +27,7 @@ export const uploadPart: Operation = {
       partNumber: partNumber(call.query),
       body: objectBody(call),
       authorize: authorize(call, 's3:PutObject'),
+      renewCaller: () => renewCaller(call),
       signal: call.signal,
       ...given({ customerKey }),
     });

@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { UploadPartCopyRequest } from '../../../backend/backend.ts';
-import { authorize, signedOwner } from '../../authorization.ts';
+import { authorize, renewCaller, signedOwner } from '../../authorization.ts';
 import type { Call } from '../../exchange.ts';
 import { quoted } from '../../request/object_headers.ts';
 import { keepAliveXmlReply } from '../../keep_alive_reply.ts';
@@ -31,10 +31,11 @@ export const uploadPartCopy: Operation = {
       partNumber: partNumber(call.query),
       source,
       authorize: authorize(call, 's3:PutObject'),
+      renewCaller: () => renewCaller(call),
       signal: call.signal,
       ...given({ customerKey, range: sourceRange(call) }),
     });
-    return keepAliveXmlReply(call, asCopyRefusal(copying), (part) => ({
+    return keepAliveXmlReply(call, asCopyRefusal(call, copying), (part) => ({
       headers: {
         ...encryptionHeaders(part.encryption, call.headers),
         ...given({ 'x-amz-copy-source-version-id': source.versionId }),

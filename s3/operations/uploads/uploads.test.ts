@@ -68,6 +68,24 @@ describe('multipart uploads', () => {
     expect(object.headers.get('x-amz-meta-a')).toBe('1');
   });
 
+  it('are listed with the position where the page ends, also the last page', async () => {
+    const listed = async (query: string): Promise<(string | undefined)[]> => {
+      const xml = await (await s3.send({ target: `/b?uploads${query}` })).text();
+      return ['IsTruncated', 'NextKeyMarker', 'NextUploadIdMarker'].map((name) => textOf(xml, name));
+    };
+    expect(await listed('')).toEqual(['false', undefined, undefined]);
+    const ids: string[] = [];
+    for (const key of ['a', 'd/1', 'z']) {
+      const started = await s3.send({ method: 'POST', target: `/b/${key}?uploads` });
+      ids.push(textOf(await started.text(), 'UploadId') ?? '');
+    }
+    expect(await listed('')).toEqual(['false', 'z', ids[2]]);
+    expect(await listed('&max-uploads=1')).toEqual(['true', 'a', ids[0]]);
+    expect(await listed('&delimiter=/')).toEqual(['false', 'z', ids[2]]);
+    expect(await listed('&delimiter=/&max-uploads=2')).toEqual(['true', 'd/', undefined]);
+    expect(await listed('&delimiter=/&prefix=d')).toEqual(['false', 'd/', undefined]);
+  });
+
   it('pass on the order, ETags and checksums of parts as the client gave them', async () => {
     s3.backend.completeMultipartUpload = (request) => {
       s3.backend.calls.push({ name: 'complete', request });
@@ -134,9 +152,9 @@ describe('multipart uploads', () => {
   it('agree on a checksum at the beginning', async () => {
     const response = await begin({ 'x-amz-checksum-algorithm': 'crc32' });
     expect(response.headers.get('x-amz-checksum-algorithm')).toBe('CRC32');
-    expect(response.headers.get('x-amz-checksum-type')).toBe('FULL_OBJECT');
+    expect(response.headers.get('x-amz-checksum-type')).toBe('COMPOSITE');
     for (const headers of [
-      { 'x-amz-checksum-algorithm': 'MD5' },
+      { 'x-amz-checksum-algorithm': 'XXHASH64' },
       { 'x-amz-checksum-type': 'COMPOSITE' },
       { 'x-amz-checksum-algorithm': 'CRC64NVME', 'x-amz-checksum-type': 'COMPOSITE' },
       { 'x-amz-checksum-algorithm': 'SHA1', 'x-amz-checksum-type': 'FULL_OBJECT' },

@@ -1,5 +1,6 @@
 import type { HttpBindings } from '@hono/node-server';
 import { Hono } from 'hono';
+import { AuthError } from '../../../auth/errors.ts';
 import { MalformedBytesError } from '../../../base/byte_codec.ts';
 import { decodeBatch, UnknownCommandError } from '../../wire/command.ts';
 import type { Batch, ScanRequest } from '../../database.ts';
@@ -17,6 +18,7 @@ import { binaryBatchType, binaryPageType, encodePage } from '../../wire/binary_p
 import { batchFromJson, fromHex, pageToJson } from '../../wire/json_batch.ts';
 import type { DatabaseService, ReadRequest } from '../database_service.ts';
 import { authenticatedBody, type Authenticator } from './signed_body.ts';
+import { UnverifiedBodies } from './unverified_bodies.ts';
 
 export interface AppOptions {
   readonly service: DatabaseService;
@@ -42,8 +44,25 @@ export function databaseApp(options: AppOptions): Hono<Bindings> {
   const app = new Hono<Bindings>();
   const answers = new Answers(() => service.leaderAddress());
   const time = new LearnedTime({ ask: (timeoutMs) => service.time(timeoutMs) });
-  const signedBody = (c: Call, maxBytes = maxBodyBytes): Promise<Buffer> =>
-    authenticatedBody(c.env.incoming, { authenticator, maxBytes, timeoutMs: maxTimeoutMs });
+  const unverified = new UnverifiedBodies();
+  const signedBody = async (c: Call, maxBytes = maxBodyBytes): Promise<Buffer> => {
+    const { incoming } = c.env;
+    try {
+      return await authenticatedBody(incoming, {
+        authenticator,
+        unverified,
+        maxBytes,
+        timeoutMs: maxTimeoutMs,
+      });
+    } catch (error) {
+      if (error instanceof AuthError) {
+        const client = incoming.socket.remoteAddress;
+        const { method, path } = c.req;
+        logger.warn({ audit: 'login', client, method, path, reason: error.message }, 'database login failed');
+      }
+      throw error;
+    }
+  };
   const signed = (c: Call): Promise<Buffer> => signedBody(c, 64 * 1024);
 
   const write = async (c: Call, batch: Batch): Promise<Response> => {

@@ -1,6 +1,7 @@
 import { getRequestListener } from '@hono/node-server';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { limitCalls, limitConnections } from '../../../base/connection_limits.ts';
 import { listenAny } from '../../../transport/listen_any.ts';
 import { databaseApp, type AppOptions } from './app.ts';
 
@@ -44,9 +45,13 @@ export async function listenRest(options: ListenerOptions): Promise<RestListener
       keepAliveTimeout: keepAliveTimeoutMs,
       noDelay: true,
     },
-    (incoming, outgoing) => void listener(incoming, outgoing),
+    limitCalls((incoming, outgoing) => void listener(incoming, outgoing)),
   );
-  server.maxConnections = maxConnections;
+  limitConnections(server, {
+    max: maxConnections,
+    onRefused: () =>
+      options.logger.warn({ maxConnections }, 'the REST listener refused a connection: too many are open'),
+  });
   await listenAny(options, (address) => bind(server, options.port, address));
   server.on('error', (error) => options.logger.error({ error: error.message }, 'the REST listener failed'));
   return {

@@ -2,6 +2,10 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { ApiError } from './api_error.ts';
 
+export function hasBody({ headers }: IncomingMessage): boolean {
+  return Number(headers['content-length'] ?? 0) !== 0 || headers['transfer-encoding'] !== undefined;
+}
+
 /**
  * Reads a whole body.
  * @throws ApiError TooLarge if it exceeds the limit, Unavailable if it is too slow, InvalidRequest if it breaks off
@@ -12,7 +16,7 @@ export async function readBody(
 ): Promise<Buffer> {
   const declared = Number(incoming.headers['content-length'] ?? 0);
   if (declared > limits.maxBytes) throw tooLarge(limits.maxBytes);
-  if (declared === 0 && incoming.headers['transfer-encoding'] === undefined) return Buffer.alloc(0);
+  if (!hasBody(incoming)) return Buffer.alloc(0);
   return new Promise((resolve, reject) => {
     const pieces: Buffer[] = [];
     let length = 0;

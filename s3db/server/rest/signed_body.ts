@@ -1,7 +1,10 @@
 import type { IncomingMessage } from 'node:http';
+import { AuthError } from '../../../auth/errors.ts';
 import type { Authenticated, SignedRequest } from '../../../auth/request.ts';
+import { emptySha256 } from '../../../auth/signature.ts';
 import { ApiError } from './api_error.ts';
-import { readBody, sameHex, sha256Hex } from './request_body.ts';
+import { hasBody, readBody, sameHex, sha256Hex } from './request_body.ts';
+import type { UnverifiedBodies } from './unverified_bodies.ts';
 
 /**
  * Checks the signature of a request: the function `authenticate` of auth/ with fixed credentials, region and service.
@@ -9,15 +12,20 @@ import { readBody, sameHex, sha256Hex } from './request_body.ts';
  */
 export type Authenticator = (request: SignedRequest, bodySha256?: string) => Promise<Authenticated>;
 
+interface BodyOptions {
+  readonly authenticator: Authenticator;
+  readonly unverified: UnverifiedBodies;
+  readonly maxBytes: number;
+  readonly timeoutMs: number;
+}
+
 /**
- * Returns the body of a request if its SigV4 signature is valid and covers the body. If no header contains the hash of
- * the body, the body must be read before the signature is checked.
+ * Returns the body of a request if its SigV4 signature is valid and covers the body. Without the header
+ * `x-amz-content-sha256`, the signature can be checked only after the body was read. Such a body is read only if the rest
+ * of the claim is right, such as the access key and the time, and only within a limit on the memory for all of them.
  * @throws AuthError, ApiError
  */
-export async function authenticatedBody(
-  incoming: IncomingMessage,
-  options: { readonly authenticator: Authenticator; readonly maxBytes: number; readonly timeoutMs: number },
-): Promise<Buffer> {
+export async function authenticatedBody(incoming: IncomingMessage, options: BodyOptions): Promise<Buffer> {
   const request = signedRequest(incoming);
   if (!request.headers.has('authorization')) {
     throw new ApiError(
@@ -25,8 +33,9 @@ export async function authenticatedBody(
       'the request is not signed: SigV4 in the Authorization header is needed',
     );
   }
-  const hashFirst = request.headers.has('x-amz-content-sha256');
-  const body = hashFirst ? undefined : await readBody(incoming, options);
+  const body = request.headers.has('x-amz-content-sha256')
+    ? undefined
+    : await unverifiedBody(incoming, request, options);
   const identity = await options.authenticator(request, body === undefined ? undefined : sha256Hex(body));
   if (identity.kind !== 'signed') throw new ApiError('Unauthorized', 'the request is not signed');
   if (body !== undefined) return body;
@@ -38,6 +47,21 @@ export async function authenticatedBody(
     throw new ApiError('Unauthorized', 'the body is not the one that was signed');
   }
   return read;
+}
+
+async function unverifiedBody(
+  incoming: IncomingMessage,
+  request: SignedRequest,
+  options: BodyOptions,
+): Promise<Buffer> {
+  if (!hasBody(incoming)) return Buffer.alloc(0);
+  try {
+    await options.authenticator(request, emptySha256);
+  } catch (error) {
+    // The signature is checked last. It covers the real body and not an empty one, so only this error is expected.
+    if (!(error instanceof AuthError) || error.code !== 'SignatureDoesNotMatch') throw error;
+  }
+  return options.unverified.within(incoming, options, () => readBody(incoming, options));
 }
 
 function signedRequest(incoming: IncomingMessage): SignedRequest {

@@ -1,6 +1,7 @@
 import { availableParallelism, loadavg } from 'node:os';
 import { cpuSeconds } from '../process_cpu.ts';
 import { peakMemoryMiB } from '../process_memory.ts';
+import { spreadOf } from '../spread.ts';
 
 /** Result of one program in one turn. */
 export interface Turn {
@@ -127,17 +128,6 @@ function describe(name: string, rounds: readonly Round[]): string {
   const isBelow = rounds.length >= leastRounds && rate.median < leastRatio;
   const verdict = isBelow ? `  BELOW ${leastRatio}` : '';
   return `  ${name.padEnd(16)}${here ?? ''}${other ?? ''}   ${rate.text}   ${cpu.text}${verdict}${failed.join('')}`;
-}
-
-function spreadOf(values: readonly number[]): { readonly median: number; readonly text: string } {
-  const sorted = values.toSorted((a, b) => a - b);
-  const at = (index: number): number => sorted[index] ?? NaN;
-  const half = sorted.length / 2;
-  const median = (at(Math.ceil(half) - 1) + at(Math.floor(half))) / 2;
-  return {
-    median,
-    text: `${median.toFixed(2)} (${at(0).toFixed(2)} to ${at(sorted.length - 1).toFixed(2)})`,
-  };
 }
 
 /** Returns the sum of the processes' peak memory in MiB. */

@@ -1,5 +1,6 @@
-// Generates the load of `make bench-s3db` for etcd and for the REST service of s3db. Both get their load from the same
-// separate program, so that only the servers are compared. Prints the result as one line of JSON.
+// Generates the load of `make bench-s3db` for etcd and for the REST service of s3db, and that of `make bench-peers` for
+// S3 servers. All get their load from the same separate program, so that only the servers are compared. Prints the result
+// as one line of JSON.
 package main
 
 import (
@@ -9,6 +10,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"math"
 	"os"
 	"sort"
 	"strings"
@@ -24,17 +26,19 @@ type Load struct {
 	tls       *tls.Config
 	operation string
 	clients   int
+	keys      int
 	value     []byte
 }
 
 func main() {
-	target := flag.String("target", "", "etcd or rest")
-	endpoint := flag.String("endpoint", "", "https URL of the member that leads")
+	target := flag.String("target", "", "etcd, rest or s3")
+	endpoint := flag.String("endpoint", "", "https URL of the member that leads; s3: URLs of all gateways, with commas")
 	ca := flag.String("ca", "", "PEM file")
 	serverName := flag.String("server-name", "", "in its certificate, if it isn't the host")
-	operation := flag.String("operation", "put", "put, get or stale")
+	operation := flag.String("operation", "put", "put, get or stale; s3: create, put, get, head or list")
 	clients := flag.Int("clients", 1, "each makes one call at a time")
 	seconds := flag.Float64("seconds", 3, "of load")
+	calls := flag.Int("calls", math.MaxInt, "ends the load before its time is over")
 	keys := flag.Int("keys", 5000, "distinct")
 	valueBytes := flag.Int("value-bytes", 256, "")
 	flag.Parse()
@@ -50,6 +54,7 @@ func main() {
 		tls:       &tls.Config{RootCAs: pool, ServerName: *serverName},
 		operation: *operation,
 		clients:   *clients,
+		keys:      *keys,
 		value:     []byte(strings.Repeat("\x07", *valueBytes)),
 	}
 	var call Call
@@ -58,25 +63,27 @@ func main() {
 		call = etcd(load)
 	case "rest":
 		call = rest(load)
+	case "s3":
+		call = s3(load)
 	default:
 		log.Fatalf("no target %q", *target)
 	}
-	report(run(call, *clients, *keys, time.Duration(*seconds*float64(time.Second))))
+	report(run(call, load, *calls, time.Duration(*seconds*float64(time.Second))))
 }
 
-// run makes calls until the time is over. It returns the milliseconds of each call and of the whole run.
-func run(call Call, clients, keys int, during time.Duration) ([]float64, float64) {
+// run makes calls until the time is over or all are made. It returns the milliseconds of each call and of the whole run.
+func run(call Call, load Load, calls int, during time.Duration) ([]float64, float64) {
 	var group sync.WaitGroup
-	latencies := make([][]float64, clients)
+	latencies := make([][]float64, load.clients)
 	start := time.Now()
 	end := start.Add(during)
-	for c := range clients {
+	for c := range load.clients {
 		group.Add(1)
 		go func() {
 			defer group.Done()
-			for n := c; time.Now().Before(end); n += clients {
+			for n := c; n < calls && time.Now().Before(end); n += load.clients {
 				began := time.Now()
-				if err := call(c, fmt.Sprintf("key-%028d", n%keys)); err != nil {
+				if err := call(c, fmt.Sprintf("key-%028d", n%load.keys)); err != nil {
 					log.Fatal(err)
 				}
 				latencies[c] = append(latencies[c], milliseconds(time.Since(began)))

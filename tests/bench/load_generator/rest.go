@@ -16,10 +16,11 @@ import (
 )
 
 var (
-	region    = flag.String("region", "", "rest: for signatures")
-	accessKey = flag.String("access-key", "", "rest")
-	secretKey = flag.String("secret-key", "", "rest")
+	region    = flag.String("region", "", "rest, s3: for signatures")
+	accessKey = flag.String("access-key", "", "rest, s3")
+	secretKey = flag.String("secret-key", "", "rest, s3")
 	query     = flag.String("query", "", "rest: of reads")
+	prefix    = flag.String("prefix", "", "s3: of the keys")
 )
 
 // rest calls the REST service of s3db. Each client has its own connection, and each call is signed.

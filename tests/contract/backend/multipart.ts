@@ -338,7 +338,7 @@ export function multipartCases(backend: () => Backend): void {
       expect(first.etag).toBe(md5(big2));
       await refusal(
         backend().uploadPartCopy({ ...upload, partNumber: 3, source, range: { start: 0, end: big2.length } }),
-        'InvalidRange',
+        'InvalidArgument',
       );
       await backend().completeMultipartUpload({
         ...upload,

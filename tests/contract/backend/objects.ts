@@ -71,8 +71,16 @@ export function objectCases(backend: () => Backend): void {
       const where = { bucket: await newBucket(backend()), key: 'k', authorize: anyone };
       await put(backend(), where, 'x');
       expect((await backend().headObject({ ...where, versionId: 'null' })).sizeBytes).toBe(1);
-      await refusal(backend().headObject({ ...where, versionId: 'other' }), 'NoSuchVersion');
-      await backend().deleteObject({ ...where, versionId: 'other' });
+      const other = { ...where, versionId: '0'.repeat(32) };
+      await refusal(backend().headObject(other), 'NoSuchVersion');
+      await backend().deleteObject(other);
+      for (const versionId of ['other', 'NULL', '0'.repeat(31)]) {
+        await refusal(backend().headObject({ ...where, versionId }), 'InvalidArgument');
+        await refusal(backend().getObject({ ...where, versionId }), 'InvalidArgument');
+        await refusal(backend().deleteObject({ ...where, versionId }), 'InvalidArgument');
+        const copy = { ...where, key: 'copy', owner: alice, source: { ...where, versionId } };
+        await refusal(backend().copyObject(copy), 'InvalidArgument');
+      }
       expect((await get(backend(), where)).toString()).toBe('x');
       await backend().deleteObject({ ...where, versionId: 'null' });
       await refusal(backend().headObject(where), 'NoSuchKey');
@@ -147,6 +155,9 @@ export function objectCases(backend: () => Backend): void {
       await refusal(backend().getObject({ ...where, range: { suffix: 0 } }), 'InvalidRange');
       await put(backend(), where, '');
       await refusal(backend().getObject({ ...where, range: { start: 0 } }), 'InvalidRange');
+      await refusal(backend().getObject({ ...where, range: { suffix: 0 } }), 'InvalidRange');
+      const empty = await backend().getObject({ ...where, range: { suffix: 10 } });
+      expect([empty.range, (await bytesOf(empty)).length]).toEqual([undefined, 0]);
     });
 
     it('know only part 1 where they came in one piece', async () => {

@@ -82,8 +82,11 @@ export function preconditionCases(backend: () => Backend): void {
         ...where,
         preconditions: { ifMatch: [etag], sizeBytes: 1, lastModifiedMs },
       });
-      await backend().deleteObject({ ...where, preconditions: { ifMatch: [etag] } });
       await refusal(backend().headObject(where), 'NoSuchKey');
+      for (const ifMatch of [[etag], ['*']])
+        await refusal(backend().deleteObject({ ...where, preconditions: { ifMatch } }), 'NoSuchKey');
+      await backend().deleteObject({ ...where, preconditions: { sizeBytes: 1, lastModifiedMs } });
+      await backend().deleteObject(where);
     });
   });
 }

@@ -117,10 +117,12 @@ export function versionCases(backend: () => Backend): void {
       const { write, read, remove, list } = await versionedBucket(backend());
       const one = await write('k', '1');
       const other = await write('other', '2');
-      for (const id of [other, 'null', 'nonsense', '0'.repeat(32)]) {
+      for (const id of [other, 'null', '0'.repeat(32)]) {
         expect(await remove('k', id)).toEqual({ versionId: id });
         await refusal(read('k', id), 'NoSuchVersion');
       }
+      await refusal(remove('k', 'nonsense'), 'InvalidArgument');
+      await refusal(read('k', 'nonsense'), 'InvalidArgument');
       expect(await read('k')).toBe('1');
       expect(await list('k')).toMatchObject([{ versionId: one }]);
     });
@@ -220,6 +222,40 @@ export function versionCases(backend: () => Backend): void {
     });
   });
 
+  describe('the newest version', () => {
+    it('is told whatever a page before has shown', async () => {
+      const { bucket, write, remove } = await versionedBucket(backend());
+      const [one, two] = [await write('k', '1'), await write('k', '2')];
+      const marker = await remove('k');
+      const request = { bucket, prefix: '', maxKeys: 1, authorize: anyone };
+      const first = await backend().listObjectVersions(request);
+      expect(first.versions).toMatchObject([{ versionId: marker.versionId, isLatest: true }]);
+      const rest = {
+        ...request,
+        maxKeys: 9,
+        ...given({ keyMarker: first.nextKeyMarker, versionIdMarker: first.nextVersionIdMarker }),
+      };
+      const latest = async (): Promise<(string | boolean)[][]> =>
+        (await backend().listObjectVersions(rest)).versions.map(({ versionId, isLatest }) => [
+          versionId,
+          isLatest,
+        ]);
+      expect(await latest()).toEqual([
+        [two, false],
+        [one, false],
+      ]);
+      await remove('k', marker.versionId);
+      expect(await latest()).toEqual([
+        [two, true],
+        [one, false],
+      ]);
+      await remove('k', two);
+      expect(await latest()).toEqual([[one, true]]);
+      await write('k', '3');
+      expect(await latest()).toEqual([[one, false]]);
+    });
+  });
+
   describe('the null version', () => {
     it('is what was written before versioning, and stays beneath', async () => {
       const bucket = await newBucket(backend());
@@ -306,16 +342,22 @@ export function versionCases(backend: () => Backend): void {
       const { bucket, list } = await versionedBucket(backend());
       const where = { bucket, key: 'k', authorize: anyone };
       const wrong = { preconditions: { ifMatch: ['no'] } };
-      await backend().deleteObject({ ...where, ...wrong });
+      await refusal(backend().deleteObject({ ...where, ...wrong }), 'NoSuchKey');
+      await backend().deleteObject({ ...where, preconditions: { sizeBytes: 1 } });
       expect(await list()).toEqual([]);
       const { etag, versionId = '' } = await put(backend(), where, 'x');
       await put(backend(), where, 'newer');
       await refusal(backend().deleteObject({ ...where, ...wrong }), 'PreconditionFailed');
       await refusal(backend().deleteObject({ ...where, ...wrong, versionId }), 'PreconditionFailed');
       await backend().deleteObject({ ...where, versionId, preconditions: { ifMatch: [etag], sizeBytes: 1 } });
-      await backend().deleteObject({ ...where, ...wrong, versionId });
+      await refusal(backend().deleteObject({ ...where, ...wrong, versionId }), 'NoSuchKey');
       await backend().deleteObject({ ...where, preconditions: { ifMatch: ['*'] } });
-      await refusal(backend().deleteObject({ ...where, ...wrong }), 'PreconditionFailed');
+      for (const ifMatch of [['no'], ['*'], [etag]])
+        await refusal(backend().deleteObject({ ...where, preconditions: { ifMatch } }), 'NoSuchKey');
+      await refusal(
+        backend().deleteObject({ ...where, preconditions: { sizeBytes: 5 } }),
+        'PreconditionFailed',
+      );
       expect(await list()).toHaveLength(2);
     });
   });

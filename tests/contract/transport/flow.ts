@@ -29,7 +29,7 @@ export function flowContract(rig: Rig): void {
       const peer = await rig.pair({
         big: () => Promise.resolve({ body: counted(total, (bytes) => (produced += bytes)) }),
       });
-      const response = await peer.call('big', {}, { deadlineMs: 20_000, lane: 'bulk' });
+      const response = await peer.call('big', {}, { deadlineMs: 60_000, lane: 'bulk' });
       const reader = response.body[Symbol.asyncIterator]();
       let read = await sizeOf(reader.next());
       await settled(() => produced);
@@ -59,7 +59,7 @@ export function flowContract(rig: Rig): void {
         },
       });
       const body = counted(total, (bytes) => (produced += bytes));
-      const call = peer.call('slow', { body }, { deadlineMs: 20_000, lane: 'bulk' });
+      const call = peer.call('slow', { body }, { deadlineMs: 60_000, lane: 'bulk' });
       await settled(() => produced);
       expect(produced).toBeLessThanOrEqual(bulkWindowBytes + readAheadBytes + 3 * mib);
       resume.resolve(undefined);
@@ -71,7 +71,7 @@ export function flowContract(rig: Rig): void {
       const peer = await rig.pair({
         big: () => Promise.resolve({ body: counted(32 * mib, (bytes) => (produced += bytes)) }),
       });
-      const response = await peer.call('big', {}, { deadlineMs: 20_000 });
+      const response = await peer.call('big', {}, { deadlineMs: 60_000 });
       const reader = response.body[Symbol.asyncIterator]();
       const read = await sizeOf(reader.next());
       await settled(() => produced);
@@ -95,7 +95,7 @@ export function flowContract(rig: Rig): void {
       const response = await peer.call(
         'hang',
         { body: watched(endless(), sourceEnded) },
-        { deadlineMs: 10_000, lane: 'bulk', signal: controller.signal },
+        { deadlineMs: 60_000, lane: 'bulk', signal: controller.signal },
       );
       const reading = collect(response.body);
       controller.abort(new Error('enough'));
@@ -111,13 +111,13 @@ export function flowContract(rig: Rig): void {
         big: () => Promise.resolve({ body: watched(endless(), ended) }),
         echo,
       });
-      const response = await peer.call('big', {}, { deadlineMs: 10_000, lane: 'bulk' });
+      const response = await peer.call('big', {}, { deadlineMs: 60_000, lane: 'bulk' });
       for await (const chunk of response.body) {
         expect(chunk.length).toBeGreaterThan(0);
         break;
       }
       await ended.promise;
-      await peer.call('echo', {}, { deadlineMs: 5000, lane: 'bulk' });
+      await peer.call('echo', {}, { deadlineMs: 60_000, lane: 'bulk' });
     });
 
     it('ends the request’s source when the handler stops reading, and still answers', async () => {
@@ -134,12 +134,12 @@ export function flowContract(rig: Rig): void {
       const some = await peer.call(
         'some',
         { body: watched(endless(), ended) },
-        { deadlineMs: 5000, lane: 'bulk' },
+        { deadlineMs: 60_000, lane: 'bulk' },
       );
       expect(Buffer.from(some.header).toString()).toBe('true');
       await ended.promise;
       const unread = Promise.withResolvers<undefined>();
-      const none = await peer.call('none', { body: watched(endless(), unread) }, { deadlineMs: 5000 });
+      const none = await peer.call('none', { body: watched(endless(), unread) }, { deadlineMs: 60_000 });
       expect(Buffer.from(none.header).toString()).toBe('none');
       await unread.promise;
     });
@@ -147,15 +147,15 @@ export function flowContract(rig: Rig): void {
     it('rejects at once with a signal that is aborted already, and while it waits for its turn', async () => {
       const peer = await rig.pair({ wait: forever });
       await expect(
-        peer.call('wait', {}, { deadlineMs: 5000, signal: AbortSignal.abort() }),
+        peer.call('wait', {}, { deadlineMs: 60_000, signal: AbortSignal.abort() }),
       ).rejects.toMatchObject({ code: 'cancelled' });
       const others = new AbortController();
       const busy = Array.from({ length: maxActiveRequests }, () =>
-        peer.call('wait', {}, { deadlineMs: 20_000, signal: others.signal }).catch(() => undefined),
+        peer.call('wait', {}, { deadlineMs: 60_000, signal: others.signal }).catch(() => undefined),
       );
-      await peer.connected(5000);
+      await peer.connected(60_000);
       const controller = new AbortController();
-      const waiting = peer.call('wait', {}, { deadlineMs: 5000, signal: controller.signal });
+      const waiting = peer.call('wait', {}, { deadlineMs: 60_000, signal: controller.signal });
       controller.abort();
       await expect(waiting).rejects.toMatchObject({ code: 'cancelled' });
       others.abort();
@@ -172,6 +172,7 @@ export function flowContract(rig: Rig): void {
           return forever();
         },
       });
+      await peer.connected(60_000);
       const start = performance.now();
       await expect(peer.call('hang', {}, { deadlineMs: 300 })).rejects.toMatchObject({ code: 'deadline' });
       expect(performance.now() - start).toBeGreaterThan(250);
@@ -184,15 +185,17 @@ export function flowContract(rig: Rig): void {
         stall: () => Promise.resolve({ body: watched(stalling(Buffer.alloc(10)), Promise.withResolvers()) }),
         big: () => Promise.resolve({ body: watched(endless(), ended) }),
       });
-      const response = await peer.call('stall', {}, { deadlineMs: 300 });
+      await peer.connected(60_000);
+      const response = await peer.call('stall', {}, { deadlineMs: 2000 });
       await expect(collect(response.body)).rejects.toMatchObject({ code: 'deadline' });
-      await peer.call('big', {}, { deadlineMs: 300 });
+      await peer.call('big', {}, { deadlineMs: 2000 });
       await ended.promise;
     });
 
     it('lets a body take longer as long as it moves', async () => {
       const peer = await rig.pair({ echo });
-      const response = await peer.call('echo', { body: slowly(8, 100) }, { deadlineMs: 600 });
+      await peer.connected(60_000);
+      const response = await peer.call('echo', { body: slowly(8, 500) }, { deadlineMs: 3000 });
       expect((await collect(response.body)).length).toBe(8);
     });
   });

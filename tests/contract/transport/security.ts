@@ -33,7 +33,7 @@ export function securityContract(rig: Rig): void {
         touch: () => Promise.resolve({ header: Buffer.from(String(++calls)) }),
       });
       const peer = rig.dial(server.port, { secret: Buffer.alloc(32, 8) });
-      await expect(peer.call('touch', {}, { deadlineMs: 5000 })).rejects.toMatchObject({ code: 'refused' });
+      await expect(peer.call('touch', {}, { deadlineMs: 60_000 })).rejects.toMatchObject({ code: 'refused' });
       expect(peer.state).toBe('down');
       expect(calls).toBe(0);
     });
@@ -73,7 +73,7 @@ export function securityContract(rig: Rig): void {
       const impostor = await listenSilently(rig.driver, { impostor: true });
       rig.onClose(() => impostor.close());
       const peer = rig.dial(impostor.port);
-      await expect(peer.call('echo', {}, { deadlineMs: 5000 })).rejects.toMatchObject({ code: 'refused' });
+      await expect(peer.call('echo', {}, { deadlineMs: 60_000 })).rejects.toMatchObject({ code: 'refused' });
     });
 
     it('can’t use a recorded opening again', async () => {
@@ -125,7 +125,7 @@ export function securityContract(rig: Rig): void {
       lane.write(bytes());
       await lane.untilClosed();
       expect(calls).toBe(0);
-      await rig.dial(server.port).call('touch', {}, { deadlineMs: 5000 });
+      await rig.dial(server.port).call('touch', {}, { deadlineMs: 60_000 });
     });
 
     if (rig.secure) {
@@ -138,7 +138,7 @@ export function securityContract(rig: Rig): void {
         for (const tls of others) {
           const server = await rig.serve({ echo }, { tls });
           const peer = rig.dial(server.port);
-          await expect(peer.call('echo', {}, { deadlineMs: 5000 })).rejects.toMatchObject({
+          await expect(peer.call('echo', {}, { deadlineMs: 60_000 })).rejects.toMatchObject({
             code: 'refused',
           });
           await peer.close();
@@ -152,23 +152,23 @@ export function securityContract(rig: Rig): void {
           logger: log,
           tls: { ca: authority.ca, insecureSkipVerify: true },
         });
-        await peer.call('echo', {}, { deadlineMs: 5000 });
+        await peer.call('echo', {}, { deadlineMs: 60_000 });
         expect(log.warnings.some((line) => line.includes('not verified'))).toBe(true);
       });
 
       it('sees a new certificate after a reload; a pair that doesn’t fit changes nothing', async () => {
         const server = await rig.serve({ echo });
         const peer = rig.dial(server.port);
-        await peer.call('echo', {}, { deadlineMs: 5000 });
+        await peer.call('echo', {}, { deadlineMs: 60_000 });
         const fresh = authority.issue(`node-1.${clusterId}.s3d`);
         await expect(server.reloadCertificates({ ...fresh, key: certificate.key })).rejects.toMatchObject({
           code: 'refused',
         });
-        await peer.call('echo', {}, { deadlineMs: 5000 });
+        await peer.call('echo', {}, { deadlineMs: 60_000 });
         const next = new TestAuthority('next CA');
         await server.reloadCertificates(next.issue(`node-1.${clusterId}.s3d`));
         const newcomer = rig.dial(server.port, { tls: { ca: next.ca } });
-        await newcomer.call('echo', {}, { deadlineMs: 5000 });
+        await newcomer.call('echo', {}, { deadlineMs: 60_000 });
       });
     }
   });

@@ -51,7 +51,7 @@ const quiet: Overrides = {
     snapshotChunkLoss: 0,
     encoded: false,
   },
-  disk: { syncDelay: 1 * ms, applyDelay: 1 * ms, stall: 0, failure: 0, hang: 0 },
+  disk: { syncDelay: 1 * ms, applyDelay: 1 * ms, installDelay: 0, stall: 0, failure: 0, hang: 0, full: 0 },
   faults: {
     ...{
       crash: 0,

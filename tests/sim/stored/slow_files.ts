@@ -39,8 +39,9 @@ export class SlowFiles implements FileSystem {
     return this.#files.readDirectory(path);
   }
 
-  syncDirectory(path: string): Promise<void> {
-    return this.#files.syncDirectory(path);
+  async syncDirectory(path: string): Promise<void> {
+    await this.#sync();
+    await this.#files.syncDirectory(path);
   }
 
   rename(from: string, to: string): Promise<void> {

@@ -1,6 +1,6 @@
-import type { RaftStorage } from '../../../s3db/driver/driver_ports.ts';
+import type { RaftStorage, StoredEntriesRead, StoredRange } from '../../../s3db/driver/driver_ports.ts';
 import type { WalRaftStorage } from '../../../s3db/driver/raft_storage.ts';
-import type { Entry, HardState, SnapshotMeta } from '../../../s3db/raft/types.ts';
+import type { Entry, HardState, LogIndex, SnapshotMeta } from '../../../s3db/raft/types.ts';
 import { compactModel, DiskFailedError, drawSync, never, type SimulatedLog } from '../log.ts';
 import type { ReplicaPlace } from '../state.ts';
 import { SlowFiles } from './slow_files.ts';
@@ -21,8 +21,8 @@ export class StoredLog implements SimulatedLog {
   #isOpen = false;
   #dead = false;
   hangs = false;
-  /** Ends the current sync. After the end of the process, it fails. */
-  #endSync: () => void = () => undefined;
+  /** Functions that end the current syncs: one of the log, and one of its directory. They fail after the process has ended. */
+  readonly #syncs = new Set<() => void>();
 
   constructor(place: ReplicaPlace, world: StoredWorld) {
     if (!(place.disk instanceof StoredDisk)) throw new Error('the disk is not one of a StoredWorld');
@@ -43,16 +43,26 @@ export class StoredLog implements SimulatedLog {
     return this.#write(written, (storage) => storage.restart(snapshot, hardState));
   }
 
-  async compact(upTo: SnapshotMeta): Promise<void> {
+  async compact(upTo: SnapshotMeta, needed?: LogIndex): Promise<void> {
     if (this.#dead) return never();
     compactModel(this.#place, upTo);
-    await this.#alive(async () => (await this.#opened).compact(upTo));
+    await this.#alive(async () => (await this.#opened).compact(upTo, needed));
+  }
+
+  async read(range: StoredRange): Promise<StoredEntriesRead | undefined> {
+    if (this.#dead) return never();
+    let read: StoredEntriesRead | undefined;
+    const work = async (): Promise<void> => {
+      read = await (await this.#opened).read(range);
+    };
+    await this.#alive(() => this.#world.work.run(work));
+    return read;
   }
 
   kill(): void {
     this.#world.logs.delete(this);
     this.#dead = true;
-    this.#endSync();
+    for (const end of this.#syncs) end();
   }
 
   async #open(): Promise<WalRaftStorage> {
@@ -95,11 +105,25 @@ export class StoredLog implements SimulatedLog {
   async #sync(): Promise<void> {
     if (!this.#isOpen || this.#dead) return;
     const { outcome, delay } = drawSync(this.#place);
-    this.hangs = outcome === 'hangs';
-    await new Promise<void>((resolve) => {
-      this.#endSync = resolve;
-      if (!this.hangs) this.#place.after(delay, resolve);
-    });
-    if (outcome === 'fails') this.#disk.files.fault = ({ kind }) => (kind === 'sync' ? 'lose' : undefined);
+    // After a crash, the next process has other files.
+    const { files } = this.#disk;
+    this.#fill();
+    const hangs = outcome === 'hangs';
+    this.hangs ||= hangs;
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    const end = (): void => resolve(undefined);
+    this.#syncs.add(end);
+    if (!hangs) this.#place.after(delay, end);
+    await promise;
+    this.#syncs.delete(end);
+    if (outcome === 'fails') files.fault = ({ kind }) => (kind === 'sync' ? 'lose' : undefined);
+  }
+
+  /** Sometimes leaves so little space that the next writes fail, or only the larger ones. In the end, there is room. */
+  #fill(): void {
+    const { settings, random, calm } = this.#place.world;
+    const { files } = this.#disk;
+    if (calm) files.capacityBytes = Infinity;
+    else if (settings.disk.full > 0 && random.chance(settings.disk.full)) files.fill(random.below(2000));
   }
 }

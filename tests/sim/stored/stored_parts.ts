@@ -14,5 +14,6 @@ export function storedParts(world: StoredWorld): Parts {
         newLog: (place) => new StoredLog(place, world),
       }),
     settled: () => world.settled(),
+    keepsLogForFollowers: true,
   };
 }

@@ -84,7 +84,7 @@ export class StoredState implements SimulatedState {
   }
 
   apply(entries: readonly Entry[], onOutcome: OnOutcome): Promise<void> {
-    return this.#later(async () => {
+    return this.#later(0, async () => {
       const outcomes = new Map<number, Outcome>();
       await this.#opened().apply(entries, (entry, outcome) => {
         outcomes.set(entry.index, outcome);
@@ -100,7 +100,8 @@ export class StoredState implements SimulatedState {
   }
 
   install(snapshot: SnapshotMeta): Promise<void> {
-    return this.#later(async () => {
+    const { installDelay } = this.#place.world.settings.disk;
+    return this.#later(installDelay, async () => {
       const staged = this.#staged.get(snapshot.index);
       if (staged === undefined) throw new ViolationError('the core installs what was not staged');
       await this.#opened().install(snapshot);
@@ -177,12 +178,12 @@ export class StoredState implements SimulatedState {
     return this.#state;
   }
 
-  /** Runs real work after the simulated time that it takes. */
-  #later(work: () => Promise<void>): Promise<void> {
+  /** Runs real work after the simulated time that it takes: that of applying entries, and `moreDelay`. */
+  #later(moreDelay: number, work: () => Promise<void>): Promise<void> {
     this.#next = work;
     const { settings, random } = this.#place.world;
     return new Promise((resolve, reject) => {
-      this.#place.after(random.around(settings.disk.applyDelay), () => {
+      this.#place.after(random.around(settings.disk.applyDelay) + moreDelay, () => {
         this.#next = undefined;
         this.#world.work.run(work).then(resolve, reject);
       });

@@ -99,6 +99,7 @@ export class StoredDisk extends Disk {
     // Either only the process has ended, or the machine has lost its power.
     this.files.crash();
     this.files = random.chance(0.5) ? this.files.afterCrash() : this.files.afterProcessEnd();
+    this.files.capacityBytes = Infinity;
     this.close(() => this.#recover());
   }
 

@@ -1,0 +1,97 @@
+import type { IncomingMessage } from 'node:http';
+import type { Context, MiddlewareHandler } from 'hono';
+import { given } from '../base/given.ts';
+import type { Logger } from '../base/logger.ts';
+import { claimedKey } from './authenticate.ts';
+import { LoginThrottle } from './login_throttle.ts';
+import type { AdminEnv, AdminOptions } from './options.ts';
+
+/** What the audit log says about the client of a request. */
+interface Client {
+  readonly accessKeyId: string | undefined;
+  readonly client: string | undefined;
+}
+
+/**
+ * Lets only administrators pass, and writes the audit log: each failed login, and each request of an administrator that
+ * changes something or reads an object. Clients that send wrong secrets have to wait between attempts.
+ */
+export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
+  const { logger } = options;
+  const throttle = options.loginThrottle ?? new LoginThrottle(() => performance.now());
+  return async (c, next) => {
+    if (c.req.path === '/metrics' && options.mayReadMetrics(c.req.header('authorization'))) return next();
+    const { incoming } = c.env;
+    const accessKeyId = claimedKey(incoming);
+    const client = clientOf(incoming);
+    const login = { address: client ?? '', accessKeyId: accessKeyId ?? '' };
+    if (accessKeyId !== undefined && throttle.waitMs(login) > 0) return askToWait(c, throttle.waitMs(login));
+    const administrator = await options.authenticate(incoming);
+    // Other attempts may have failed in the meantime. Without this check, many guesses at once would all be answered.
+    if (accessKeyId !== undefined && throttle.waitMs(login) > 0) return askToWait(c, throttle.waitMs(login));
+    if ('refusal' in administrator) {
+      const { refusal, isWrongSecret } = administrator;
+      if (isWrongSecret) throttle.failed(login);
+      // Browsers send their first request without credentials, which is no attempt to log in.
+      if (accessKeyId !== undefined) auditRefusal(logger, c, { reason: refusal, client, accessKeyId });
+      c.header('WWW-Authenticate', 'Basic realm="s3d admin"');
+      return c.json({ error: 'AccessDenied', message: refusal }, 401);
+    }
+    throttle.succeeded(login);
+    c.set('owner', administrator.owner);
+    c.set('payload', administrator.payload);
+    await next();
+    if (isAction(c)) auditAction(logger, c, { client, accessKeyId: administrator.accessKeyId });
+    return undefined;
+  };
+}
+
+/** Returns the address of the client: the other end of the connection. */
+export function clientOf(request: IncomingMessage): string | undefined {
+  return request.socket.remoteAddress;
+}
+
+/** Writes a request that was carried out, or failed for other reasons than its credentials, to the audit log. */
+export function auditAction(logger: Logger, c: Context<AdminEnv>, client: Client): void {
+  logger.info(
+    {
+      audit: 'action',
+      ...client,
+      ...targetOf(c),
+      ...given({ subject: c.get('subject') }),
+      status: c.res.status,
+    },
+    'admin action',
+  );
+}
+
+/** Writes a failed login to the audit log. */
+export function auditRefusal(
+  logger: Logger,
+  c: Context<AdminEnv>,
+  login: Client & { readonly reason: string },
+): void {
+  const accessKeyId = login.accessKeyId?.slice(0, maxKeyLength);
+  logger.warn({ audit: 'login', ...login, accessKeyId, ...targetOf(c) }, 'admin login failed');
+}
+
+const maxKeyLength = 128;
+
+function targetOf(c: Context<AdminEnv>): object {
+  return { method: c.req.method, path: c.req.path };
+}
+
+function isAction(c: Context<AdminEnv>): boolean {
+  const { method, path } = c.req;
+  return (method !== 'GET' && method !== 'HEAD') || path.startsWith('/objects/');
+}
+
+/** Attempts that come too early aren't written to the audit log, so that a flood of guesses can't fill the disk. */
+function askToWait(c: Context<AdminEnv>, waitMs: number): Response {
+  const seconds = Math.ceil(waitMs / 1000);
+  c.header('Retry-After', String(seconds));
+  return c.json(
+    { error: 'SlowDown', message: `too many wrong secrets; try again in ${seconds} seconds` },
+    429,
+  );
+}

@@ -1,0 +1,120 @@
+import { createHmac } from 'node:crypto';
+import { canonicalHeader, queryParameters, wireBytes } from './canonical.ts';
+import type { Credential } from './credentials.ts';
+import { AuthError, wrongSignature } from './errors.ts';
+import type { SignedRequest } from './request.ts';
+import { equalInConstantTime } from './signature.ts';
+import { formatIso } from './timestamp.ts';
+
+/**
+ * AWS Signature Version 2, with which boto3 and aws-cli presign URLs of objects by default in the regions that once
+ * supported it. https://docs.aws.amazon.com/AmazonS3/latest/userguide/RESTAuthentication.html
+ */
+
+/**
+ * Query parameters that this version signs. Others could be changed by whoever has a URL, so these must be all that select
+ * an operation on an object.
+ */
+const signedParameters: ReadonlySet<string> = new Set([
+  ...['acl', 'attributes', 'legal-hold', 'partNumber', 'restore', 'retention', 'select', 'select-type'],
+  ...['tagging', 'torrent', 'uploadId', 'uploads', 'versionId'],
+  ...['cache-control', 'content-disposition', 'content-encoding', 'content-language', 'content-type'].map(
+    (name) => `response-${name}`,
+  ),
+  'response-expires',
+]);
+
+/** Returns whether the signature covers a query parameter. */
+export function signsParameter(name: string): boolean {
+  return signedParameters.has(name);
+}
+
+/** Signature of a presigned URL, not yet verified. */
+interface OlderClaim {
+  readonly accessKeyId: string;
+  readonly signature: string;
+  /** Time of the URL's end in seconds since 1970, as the client sent it. */
+  readonly expires: string;
+}
+
+/**
+ * Parses the signature parameters of a presigned URL.
+ * @throws AuthError AccessDenied
+ */
+export function parseOlderPresigned(request: SignedRequest): OlderClaim {
+  const parameters = queryParameters(request.rawQuery);
+  const only = (wanted: string): string => {
+    const [first, ...others] = parameters.filter(({ name }) => name === wanted);
+    if (first !== undefined && first.value !== '' && others.length === 0) return first.value;
+    throw new AuthError(
+      'AccessDenied',
+      'Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters, each once.',
+    );
+  };
+  return { accessKeyId: only('AWSAccessKeyId'), signature: only('Signature'), expires: only('Expires') };
+}
+
+/**
+ * Verifies a presigned URL.
+ * @param options.hostedBucket bucket that the Host header names, if any
+ * @throws AuthError AccessDenied if the URL is no longer valid, SignatureDoesNotMatch
+ */
+export function checkOlderPresigned(
+  request: SignedRequest,
+  claim: OlderClaim,
+  options: {
+    readonly credential: Credential;
+    readonly nowMs: number;
+    readonly hostedBucket: string | undefined;
+  },
+): void {
+  const { expires, signature } = claim;
+  if (!/^\d{1,12}$/.test(expires))
+    throw new AuthError('AccessDenied', 'Invalid date (should be seconds since epoch)');
+  const text = textToSign(request, expires, options.hostedBucket);
+  if (!equalInConstantTime(signOlder(options.credential, text), signature)) {
+    throw wrongSignature({ StringToSign: text });
+  }
+  const expiresMs = Number(expires) * 1000;
+  if (options.nowMs > expiresMs) {
+    throw new AuthError('AccessDenied', 'Request has expired', {
+      Expires: formatIso(expiresMs),
+      ServerTime: formatIso(options.nowMs),
+    });
+  }
+}
+
+/** Returns the signature of a text in base64. */
+export function signOlder(credential: Credential, text: string): string {
+  return createHmac('sha1', credential.secretAccessKey).update(wireBytes(text)).digest('base64');
+}
+
+function textToSign(request: SignedRequest, expires: string, hostedBucket: string | undefined): string {
+  const parameters = queryParameters(request.rawQuery);
+  // Clients put headers into the query of a presigned URL. A header that is sent as well replaces it.
+  const headers = new Map<string, readonly string[]>();
+  for (const { name, value } of parameters) {
+    const header = name.toLowerCase();
+    if (isSignedHeader(header)) headers.set(header, [...(headers.get(header) ?? []), value]);
+  }
+  for (const [name, values] of request.headers) if (isSignedHeader(name)) headers.set(name, values);
+  const valueOf = (name: string): string => (headers.get(name) ?? []).join(',').trim();
+  const amz = [...headers].filter(([name]) => name.startsWith('x-amz-')).sort(([a], [b]) => (a < b ? -1 : 1));
+  const signed = parameters
+    .filter(({ name }) => signsParameter(name))
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+    .map(({ name, value }) => (value === '' ? name : `${name}=${value}`));
+  const path = hostedBucket === undefined ? request.rawPath : `/${hostedBucket}${request.rawPath}`;
+  return [
+    request.method,
+    valueOf('content-md5'),
+    valueOf('content-type'),
+    expires,
+    ...amz.map(([name, values]) => canonicalHeader(name, values)),
+    signed.length === 0 ? path : `${path}?${signed.join('&')}`,
+  ].join('\n');
+}
+
+function isSignedHeader(name: string): boolean {
+  return name.startsWith('x-amz-') || name === 'content-md5' || name === 'content-type';
+}

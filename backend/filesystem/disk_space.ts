@@ -1,0 +1,104 @@
+import type { Logger } from '../../base/logger.ts';
+import { diskOf, type Disk } from '../../base/files/free_space.ts';
+import { readableBytes } from '../../base/byte_sizes.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
+
+/** Largest reserve, and the largest share of a small disk that it takes. */
+const reserve = { bytes: 128 * 1024 * 1024, share: 0.05 };
+/** Deleted content is freed early while there is less free space than this multiple of the reserve. */
+const pressure = 4;
+/** Maximum age of a measurement. */
+const freshMs = 500;
+const logAgainMs = 60_000;
+
+interface DiskSpaceOptions {
+  readonly directory: string;
+  readonly logger: Logger;
+  readonly measure?: (directory: string) => Promise<Disk>;
+  readonly monotonicMs?: () => number;
+}
+
+/**
+ * Keeps a reserve of free space for the metadata: deletions have to write it, and without them a full disk stays full.
+ * New content is refused when only the reserve is left.
+ */
+export class DiskSpace {
+  readonly #directory: string;
+  readonly #logger: Logger;
+  readonly #measure: (directory: string) => Promise<Disk>;
+  readonly #monotonicMs: () => number;
+  #last: { readonly atMs: number; readonly disk: Promise<Disk> } | undefined;
+  #loggedMs = -Infinity;
+  #isFull = false;
+  #refusals = 0;
+
+  constructor({
+    directory,
+    logger,
+    measure = diskOf,
+    monotonicMs = () => performance.now(),
+  }: DiskSpaceOptions) {
+    this.#directory = directory;
+    this.#logger = logger;
+    this.#measure = measure;
+    this.#monotonicMs = monotonicMs;
+  }
+
+  /** Number of writes that were refused since the start because the disk was full. */
+  get refusals(): number {
+    return this.#refusals;
+  }
+
+  /** @throws UnavailableError if only the reserve is left */
+  async requireRoom(): Promise<void> {
+    const disk = await this.#current();
+    if (disk.freeBytes < reserveOf(disk)) {
+      this.#isFull = true;
+      throw this.refuse(undefined, disk);
+    }
+    if (!this.#isFull) return;
+    this.#isFull = false;
+    this.#logger.info({ directory: this.#directory, ...disk }, 'the disk has free space again');
+  }
+
+  /** Counts and logs a write that found no space, and returns the error for its caller. */
+  refuse(cause: unknown, disk?: Disk): UnavailableError {
+    this.#refusals += 1;
+    const nowMs = this.#monotonicMs();
+    if (nowMs - this.#loggedMs >= logAgainMs) {
+      this.#loggedMs = nowMs;
+      this.#logger.error(
+        { err: cause, directory: this.#directory, ...disk, refusals: this.#refusals },
+        'the disk is full: new content is refused with 503 until there is space; add space, or delete objects',
+      );
+    }
+    return new UnavailableError('the disk is full', { cause });
+  }
+
+  /** Returns whether so little space is free that deleted content should not wait to be freed. */
+  async isScarce(): Promise<boolean> {
+    const disk = await this.#current();
+    return disk.freeBytes < pressure * reserveOf(disk);
+  }
+
+  /** Returns one line if new content is refused now. */
+  async warnings(): Promise<readonly string[]> {
+    const disk = await this.#current();
+    if (disk.freeBytes >= reserveOf(disk)) return [];
+    return [
+      `the disk with ${this.#directory} is full (${readableBytes(disk.freeBytes)} free): new content is refused; add space, or delete objects`,
+    ];
+  }
+
+  #current(): Promise<Disk> {
+    const nowMs = this.#monotonicMs();
+    if (this.#last === undefined || nowMs - this.#last.atMs > freshMs) {
+      this.#last = { atMs: nowMs, disk: this.#measure(this.#directory) };
+    }
+    return this.#last.disk;
+  }
+}
+
+function reserveOf({ sizeBytes }: Disk): number {
+  return Math.min(reserve.bytes, reserve.share * sizeBytes);
+}

@@ -1,0 +1,84 @@
+import { randomBytes } from 'node:crypto';
+import { expect, test } from 'vitest';
+import { encodeLocator } from '../../backend/distributed/locator.ts';
+import type { MemberSet } from '../../backend/distributed/members/members.ts';
+import type { ShardNode } from '../../backend/distributed/ports.ts';
+import { encodeRebalanceRow, rebalanceKey } from '../../backend/distributed/repair/rebalance_row.ts';
+import { repairOperation } from '../../backend/distributed/repair/repair_rows.ts';
+import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
+import { MemoryState } from '../../backend/testing/memory_state.ts';
+import { clusterMetrics, createRegistry } from '../gateway/metrics.ts';
+import { distributedView } from './distributed_view.ts';
+
+const member = (id: number, state: MemberSet['members'][number]['state']) =>
+  ({ id, host: 'h', port: 1, weight: 1, state, sinceVersion: 1 }) as const;
+
+function viewOf(state: MemoryState, members: MemberSet['members'], nodes: readonly ShardNode[] = []) {
+  return distributedView({
+    clusterId: 'c',
+    nodes: () => nodes,
+    members: () => ({ version: 1, members }),
+    databases: async () => [],
+    state,
+    rs: { data: 3, parity: 2 },
+    repairRate: 1000,
+  });
+}
+
+test('a removed node is not called down, and has no metrics', async () => {
+  const members = [member(0, 'active'), member(1, 'active'), member(2, 'removed')];
+  const view = viewOf(new MemoryState(), members, [new MemoryNode(0)]);
+  expect((await view.nodes()).map(({ id, state }) => [id, state])).toEqual([
+    [0, 'up'],
+    [1, 'down'],
+    [2, 'removed'],
+  ]);
+  const registry = createRegistry();
+  clusterMetrics(registry, { view, skewsMs: () => new Map() });
+  const text = await registry.metrics();
+  expect(text).toContain('s3d_node_up{node="1"} 0');
+  expect(text).not.toContain('s3d_node_up{node="2"}');
+});
+
+test('what a drain has left is counted, not called nothing', async () => {
+  const state = new MemoryState();
+  const members = [member(0, 'active'), member(1, 'draining')];
+  const before = await viewOf(state, members).repair();
+  expect(before.rebalance).toMatchObject({ active: true, counting: true });
+  const row = {
+    goal: 'g',
+    reasons: [{ node: 1, why: 'draining' }],
+    fenced: true,
+    at: new Uint8Array(32),
+    startedMs: 0,
+    finishedMs: 0,
+    passStartedMs: Date.now() - 3000,
+    waiting: 0,
+    passMoved: 3,
+    passMovedBytes: 300,
+    movedObjects: 3,
+    movedBytes: 300,
+    ahead: { objects: 28, bytes: 2800, until: undefined },
+  };
+  await state.set('state', rebalanceKey, encodeRebalanceRow(row));
+  const { rebalance } = await viewOf(state, members).repair();
+  expect(rebalance).toMatchObject({ counting: false, objectsLeft: 28, bytesLeft: 2800, movedObjects: 3 });
+  expect(rebalance.etaSeconds).toBeGreaterThanOrEqual(28);
+});
+
+test('a repair queue of any length is counted', async () => {
+  const state = new MemoryState();
+  const operations = Array.from({ length: 30_000 }, (_, i) => {
+    const content = {
+      ...{ sizeBytes: 300, data: 3, parity: 2, blockSizeBytes: 4096, layout: 0 },
+      ...{ contentId: randomBytes(32), placement: [0, 1, 2, 3, 4] },
+    };
+    return repairOperation(content, { locator: encodeLocator(content), missing: i % 3 === 0 ? [0, 1] : [0] });
+  });
+  await state.batch({ conditions: [], operations });
+  const { objects, bySpare } = await viewOf(state, [member(0, 'active')]).repair();
+  expect(bySpare[0]).toBeGreaterThan(9000);
+  expect(bySpare[0]).toBeLessThan(11_000);
+  expect(objects).toBeGreaterThan(27_000);
+  expect(objects).toBeLessThan(33_000);
+});

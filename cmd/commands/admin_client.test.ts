@@ -1,0 +1,30 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Config } from '../config/config.ts';
+import { AdminClient } from './admin_client.ts';
+
+test('requests are signed for the admin listener, and for S3 where a gateway is older', async () => {
+  const services: string[] = [];
+  let known = 's3d-admin';
+  const server = createServer((request, response) => {
+    const [, service = ''] = /\/([\w-]+)\/aws4_request/.exec(request.headers.authorization ?? '') ?? [];
+    services.push(service);
+    const isKnown = service === known;
+    const message = `the service in the credential scope is wrong; expecting "${known}".`;
+    response.writeHead(isKnown ? 200 : 401).end(JSON.stringify(isKnown ? { done: true } : { message }));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const keys = { access_key_id: 'AK', secret_access_key: 'secret', admin: true };
+  const config = { file: 'f', host: '127.0.0.1', port: 1, tls: false, region: 'r', auth: [keys] };
+  const { port } = server.address() as AddressInfo;
+  const client = new AdminClient(config as unknown as Config, `http://127.0.0.1:${port}`);
+  expect(await client.send('POST', '/nodes', { id: 1 })).toEqual({ done: true });
+  known = 's3';
+  expect(await client.send('POST', '/nodes', { id: 1 })).toEqual({ done: true });
+  known = 's3-of-the-future';
+  await expect(client.get('/nodes')).rejects.toThrow('expecting "s3-of-the-future"');
+  expect(services).toEqual(['s3d-admin', 's3d-admin', 's3', 's3d-admin']);
+});

@@ -1,0 +1,55 @@
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { basename, dirname, isAbsolute, join, relative } from 'node:path';
+import { urlHost } from '../../base/address.ts';
+import { certificateDirectory, makeIdentity } from '../certificates/cluster_identity.ts';
+import { readIfPresent, requirePrivate } from '../certificates/files.ts';
+import { hostFiles, hostsOf } from '../certificates/hosts.ts';
+import { shellQuote } from '../config/command_line.ts';
+import type { Config } from '../config/config.ts';
+import type { Flags } from '../config/flags.ts';
+import { loadConfig } from '../config/load.ts';
+import { UsageError } from '../errors.ts';
+
+/**
+ * Runs `s3d certs bundle HOST`: collects the files that prove the identity of one host. These are the CA's certificate,
+ * the host's own certificate and key, and the cluster secret. With the key of another host, this host could pose as it.
+ * @returns the output
+ */
+export async function bundleCertificates(host: string, flags: Flags): Promise<string> {
+  const config = await loadConfig(flags.configFile, { basePath: flags.basePath });
+  await makeIdentity(config);
+  const directory = certificateDirectory(config);
+  const { certFile, keyFile } = hostFiles(directory, host);
+  if ((await readIfPresent(certFile)) === undefined || (await readIfPresent(keyFile)) === undefined) {
+    const known = hostsOf(config).map((roles) => roles.host);
+    throw new UsageError(
+      `certs bundle: there is no certificate for '${host}'; the hosts of ${config.file} are ${known.join(', ')}. ` +
+        `For a node that is to join: s3d certs -node N -host ${shellQuote(host)}`,
+    );
+  }
+  const bundle = join(config.base_path, 'bundles', basename(certFile, '.pem'));
+  await mkdir(join(config.base_path, 'bundles'), { recursive: true, mode: 0o700 });
+  const files = [join(directory, 'ca.pem'), certFile, keyFile, config.cluster.secret_file];
+  for (const file of files) await copyPrivately(file, join(bundle, placeBelow(config, file)));
+  return [
+    `made ${bundle}`,
+    `copy it to the base path of ${host}, which must exist there: ` +
+      `scp -r ${shellQuote(`${bundle}/.`)} ${shellQuote(`${urlHost(host)}:${config.base_path}/`)}`,
+    'then remove it here, because it has the key of that host',
+  ].join('\n');
+}
+
+/** Returns the path of a file relative to the base path, or only its name if it is elsewhere. */
+function placeBelow(config: Config, file: string): string {
+  const place = relative(config.base_path, file);
+  return place.startsWith('..') || isAbsolute(place) ? basename(file) : place;
+}
+
+async function copyPrivately(from: string, to: string): Promise<void> {
+  if (!from.endsWith('.pem')) await requirePrivate(from);
+  const content = await readFile(from);
+  await mkdir(dirname(to), { recursive: true, mode: 0o700 });
+  // A new file gets the given mode; an old one would keep its own.
+  await rm(to, { force: true });
+  await writeFile(to, content, { mode: from.endsWith('.pem') ? 0o644 : 0o600, flag: 'wx' });
+}

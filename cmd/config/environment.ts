@@ -1,0 +1,22 @@
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Value of an environment variable, and the name under which it was found. */
+interface Setting {
+  readonly name: string;
+  readonly value: string;
+}
+
+/**
+ * Reads the environment variable `S3D_NAME`. If it isn't set or empty, reads `NAME`, which earlier versions used. Other
+ * programs use some of those names too, such as `HOST` and `PORT`.
+ */
+export function readEnvironment(env: Environment, name: string): Setting | undefined {
+  for (const candidate of [`S3D_${name}`, name]) {
+    const value = env[candidate];
+    if (value === undefined || value === '') continue;
+    // npm sets NODE=/path/to/node for the scripts that it runs. That is not a shard node.
+    if (candidate === 'NODE' && value.startsWith('/')) continue;
+    return { name: candidate, value };
+  }
+  return undefined;
+}

@@ -1,0 +1,59 @@
+import { randomBytes } from 'node:crypto';
+import type { Backend } from '../../backend/backend.ts';
+import type { UserCredentials } from '../../admin/users/user_credentials.ts';
+import { AccessLog } from '../../s3/access_log/access_log.ts';
+import { createS3App } from '../../s3/app.ts';
+import type { S3Metrics } from '../../s3/observe.ts';
+import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';
+import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
+import type { ProcessContext } from '../process/context.ts';
+import { openListeners, s3Listener } from '../process/listener_failure.ts';
+import { notificationTypes } from './notifications.ts';
+
+/** Serves S3 to clients. The caller closes the server, and gives it new certificates. */
+export async function serveClients(
+  context: ProcessContext,
+  gateway: {
+    readonly backend: Backend;
+    readonly credentials: UserCredentials;
+    readonly port: number;
+    readonly metrics: S3Metrics;
+    /** Certificate for HTTPS. Undefined: plain HTTP. */
+    readonly tls: TlsIdentity | undefined;
+  },
+): Promise<S3Server> {
+  const { config, shutdown, logger, clock, threads } = context;
+  const { backend, credentials, port, metrics, tls } = gateway;
+  const accessLog = new AccessLog({
+    backend,
+    clock,
+    logger,
+    randomBytes,
+    intervalMs: config.logging.interval,
+  });
+  // Parts are closed in reverse order. Register the log before the listener, so that it also gets the last requests.
+  shutdown.add('access log', () => accessLog.close());
+  const app = createS3App({
+    backend,
+    credentials,
+    accounts: credentials,
+    region: config.region,
+    olderSignatures: config.signature_v2 === 'presigned',
+    domain: config.domain === '' ? undefined : config.domain,
+    websiteDomain: config.website.domain === '' ? undefined : config.website.domain,
+    clock,
+    logger,
+    metrics,
+    accessLog,
+    notifications: notificationTypes(config),
+    customerKeysOverHttp: config.encryption.customer_keys_over_http,
+  });
+  const isShared = config.gateways > 1;
+  return openListeners(config, [s3Listener(config)], () =>
+    listenAny({ host: config.host, port }, async (address) => {
+      // Another process of this user could otherwise share the port as well, and would get a part of the connections.
+      if (threads !== undefined) await requireFreePort(port, address);
+      return serveS3({ app, host: address, port, isShared, tls, logger });
+    }),
+  );
+}

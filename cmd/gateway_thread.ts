@@ -1,0 +1,98 @@
+/** Program of a thread that serves S3 beside the main thread; see `process/gateway_threads.ts`. */
+import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
+import { Registry } from 'prom-client';
+import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
+import { threadDriver } from '../transport/drivers/threads.ts';
+import { openIdentity } from './certificates/cluster_identity.ts';
+import { openDistributed } from './cluster/distributed.ts';
+import { openUsers } from './gateway/runtime_users.ts';
+import { serveClients } from './gateway/s3_listener.ts';
+import { collectYoungBuffers } from './process/buffer_collection.ts';
+import type { ProcessContext } from './process/context.ts';
+import { exposeGarbageCollector } from './process/garbage_collector.ts';
+import { openLogger } from './process/logger.ts';
+import { Reloads } from './process/reloads.ts';
+import { Shutdown } from './process/shutdown.ts';
+import type { FromThread, ThreadStart, ToThread } from './process/thread_messages.ts';
+
+/** Interval of the reports to the main thread, which also show that this thread doesn't hang. */
+const reportEveryMs = 1000;
+/** Time limits for running requests, and for all parts, when the process stops. */
+const drainMs = 20_000;
+const closeMs = 25_000;
+
+const main = parentPort;
+if (main === null) throw new Error('this program runs as a thread of s3d');
+const tell = (message: FromThread, ports: MessagePort[] = []): void => main.postMessage(message, ports);
+
+const { config, flags, port, certificateHost, peers } = workerData as ThreadStart;
+const logger = openLogger(flags.logLevel, { isShared: true });
+const shutdown = new Shutdown(logger);
+const reloads = new Reloads(logger);
+collectYoungBuffers(exposeGarbageCollector());
+const context: ProcessContext = {
+  flags,
+  config,
+  roles: { gateway: true, nodes: [], dbs: [], development: false, certificateHost },
+  identity: await openIdentity(flags, config, { make: false }),
+  logger,
+  shutdown,
+  clock: Date.now,
+  fatal: (error) => tell({ type: 'failed', error }),
+  onReload: (name, reload) => reloads.add(name, reload),
+  mainThread: {
+    peers: new Set(peers),
+    driver: threadDriver((request) => tell({ type: 'connect', request }, [request.port])),
+  },
+};
+
+const { backend, state } = await openDistributed(context, { databases: [], metrics: new Registry() });
+const { credentials } = openUsers(context, state);
+const server = await serveClients(context, {
+  backend,
+  credentials,
+  port,
+  metrics: reportedMetrics(),
+  tls: config.tls ? await context.identity.certificate(certificateHost) : undefined,
+});
+if (config.tls) {
+  reloads.add('gateway of a thread', async () =>
+    server.reloadCertificates(await context.identity.certificate(certificateHost)),
+  );
+}
+shutdown.add('S3 listener of a thread', () => server.close(drainMs));
+
+main.on('message', ({ type }: ToThread) => {
+  if (type === 'reload') reloads.request();
+  else if (type === 'forget keys') credentials.forget();
+  else void stop();
+});
+tell({ type: 'ready' });
+
+async function stop(): Promise<void> {
+  reloads.close();
+  await shutdown.close(closeMs);
+  logger.flush();
+  process.exit();
+}
+
+/** Returns metrics that the main thread counts, since Prometheus asks it. */
+function reportedMetrics(): S3Metrics {
+  let started = 0;
+  let finished: RequestObservation[] = [];
+  const report = (): void => {
+    tell({ type: 'requests', started, finished });
+    started = 0;
+    finished = [];
+  };
+  setInterval(report, reportEveryMs).unref();
+  shutdown.add('metrics of a thread', async () => report());
+  return {
+    requestStarted: () => {
+      started += 1;
+    },
+    requestFinished: (request) => {
+      finished.push(request);
+    },
+  };
+}

@@ -1,0 +1,36 @@
+import { chmod, readFile, writeFile } from 'node:fs/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import { testKeys, writeTestConfig } from '../../tests/cluster/test_config.ts';
+import { loadConfig } from '../config/load.ts';
+import { configWarnings } from './config_warnings.ts';
+
+test('a config with weak secrets, misspelt actions or an open file works, with warnings', async () => {
+  const config = await writeTestConfig({ nodes: 1, databases: 1, rs: { data: 1, parity: 0 } });
+  onTestFinished(() => config.remove());
+  const warnings = async (): Promise<readonly string[]> => configWarnings(await loadConfig(config.file));
+  await chmod(config.file, 0o640);
+  expect(await warnings()).toEqual([]);
+  const text = await readFile(config.file, 'utf8');
+  const weak = text
+    .replace('test-db-secret-key', 'q7')
+    .replace(testKeys.secretAccessKey, 'eightchr')
+    .replace(
+      /$/,
+      '\npolicy = [{ bucket = "*", actions = ["s3:GetObjekt", "s3:Put*", "s3:ListAllMyBuckets"] }]',
+    );
+  await writeFile(config.file, weak);
+  await chmod(config.file, 0o644);
+  expect(await warnings()).toEqual([
+    expect.stringContaining('(mode 0644); run: chmod 600 '),
+    expect.stringContaining(`auth: the secret of '${testKeys.accessKeyId}' has fewer than 16 characters`),
+    expect.stringContaining("db: the secret of 'test-db-key' has fewer than 16 characters"),
+    expect.stringMatching(
+      /^auth: policy of '.*': 's3:GetObjekt' is not an action of S3; did you mean 's3:GetObject'\?$/,
+    ),
+  ]);
+});
+
+test('the example configs cause no warnings', async () => {
+  for (const file of ['cluster.toml', 'config/dev.toml', 'config/server.toml'])
+    expect([file, await configWarnings(await loadConfig(file))]).toEqual([file, []]);
+});

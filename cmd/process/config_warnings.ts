@@ -1,0 +1,65 @@
+import { stat } from 'node:fs/promises';
+import { isExampleKey } from '../../auth/example_keys.ts';
+import { unknownAction } from '../../s3/access/actions.ts';
+import { shellQuote } from '../config/command_line.ts';
+import type { Config } from '../config/config.ts';
+
+/**
+ * Length of secrets below which a warning is logged. Whoever sees a presigned URL can guess the secret offline, without
+ * any limit by the server.
+ */
+const minSecretCharacters = 16;
+/** All permissions of other users, and writing by the group. */
+const exposingBits = 0o027;
+
+interface Pair {
+  readonly table: 'auth' | 'db';
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+}
+
+/**
+ * Returns what is unsafe or useless in a config that still works. New settings of this kind are refused where s3d
+ * creates them, but a config that was accepted once must go on working.
+ */
+export async function configWarnings(config: Config): Promise<readonly string[]> {
+  // Example keys are refused on all addresses but loopback, so they hide nothing.
+  const pairs = pairsOf(config).filter((pair) => !isExampleKey(pair));
+  return [
+    ...(pairs.length === 0 ? [] : await fileWarnings(config.file)),
+    ...pairs
+      .filter(({ secretAccessKey }) => secretAccessKey.length < minSecretCharacters)
+      .map(
+        ({ table, accessKeyId }) =>
+          `${table}: the secret of '${accessKeyId}' has fewer than ${minSecretCharacters} characters, so it can be ` +
+          'guessed from a presigned URL; make a new one (openssl rand -base64 30)',
+      ),
+    ...config.auth.flatMap(({ access_key_id: id, policy }) =>
+      policy
+        .flatMap(({ actions }) => actions)
+        .flatMap((action) => unknownAction(action) ?? [])
+        .map((problem) => `auth: policy of '${id}': ${problem}`),
+    ),
+  ];
+}
+
+function pairsOf({ auth, db }: Config): readonly Pair[] {
+  const pairOf =
+    (table: Pair['table']) =>
+    (from: { readonly access_key_id: string; readonly secret_access_key: string }): Pair => ({
+      table,
+      accessKeyId: from.access_key_id,
+      secretAccessKey: from.secret_access_key,
+    });
+  // All database replicas have the same pair.
+  return [...auth.map(pairOf('auth')), ...db.slice(0, 1).map(pairOf('db'))];
+}
+
+async function fileWarnings(file: string): Promise<readonly string[]> {
+  const { mode } = await stat(file);
+  if ((mode & exposingBits) === 0) return [];
+  const shown = (mode & 0o777).toString(8).padStart(4, '0');
+  return [
+    `has secrets, and others can read or change it (mode ${shown}); run: chmod 600 ${shellQuote(file)}`,
+  ];
+}

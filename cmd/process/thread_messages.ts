@@ -1,0 +1,29 @@
+import type { RequestObservation } from '../../s3/observe.ts';
+import type { StreamRequest } from '../../transport/drivers/threads.ts';
+import type { Config } from '../config/config.ts';
+import type { Flags } from '../config/flags.ts';
+
+/** What a gateway thread gets when it starts. */
+export interface ThreadStart {
+  readonly config: Config;
+  readonly flags: Flags;
+  /** Port on which the main thread serves S3. */
+  readonly port: number;
+  /** Host whose certificate the S3 listener shows. */
+  readonly certificateHost: string;
+  /** IDs of the shard nodes and databases in the main thread, such as `node-2`. */
+  readonly peers: readonly string[];
+}
+
+/** Messages of the main thread to a gateway thread. */
+export interface ToThread {
+  readonly type: 'stop' | 'reload' | 'forget keys';
+}
+
+/** Messages of a gateway thread to the main thread. */
+export type FromThread =
+  | { readonly type: 'ready' }
+  | { readonly type: 'connect'; readonly request: StreamRequest }
+  /** Requests since the last message, for the metrics. */
+  | { readonly type: 'requests'; readonly started: number; readonly finished: readonly RequestObservation[] }
+  | { readonly type: 'failed'; readonly error: Error };

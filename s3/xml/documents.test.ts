@@ -1,0 +1,38 @@
+import { describe, expect, it } from 'vitest';
+import { S3Error } from '../errors.ts';
+import { readDocument } from './documents.ts';
+
+function refusal(name: Parameters<typeof readDocument>[1], inner: string): string {
+  try {
+    readDocument(Buffer.from(`<${name}>${inner}</${name}>`), name);
+  } catch (error) {
+    if (error instanceof S3Error) return `${error.code}: ${error.message.split(': ')[1] ?? ''}`;
+    throw error;
+  }
+  return 'accepted';
+}
+
+describe('readDocument', () => {
+  it('accepts every element that S3 documents, in any order', () => {
+    const rule =
+      '<Expiration><Days>1</Days></Expiration><Status>Enabled</Status><Filter><And><Prefix>a</Prefix>' +
+      '<Tag><Value>v</Value><Key>k</Key></Tag><Tag><Key>l</Key><Value/></Tag></And></Filter>';
+    expect(refusal('LifecycleConfiguration', `<Rule>${rule}</Rule>\n<Rule>${rule}</Rule>`)).toBe('accepted');
+    expect(refusal('Delete', '<Quiet>true</Quiet><Object><Key>a</Key></Object><Object/>')).toBe('accepted');
+  });
+
+  it('names an element that does not belong where it is', () => {
+    const object = '<Object><Key>a</Key><VersionID>1</VersionID></Object>';
+    expect(refusal('Delete', object)).toBe('MalformedXML: Object has no element VersionID');
+    expect(refusal('Retention', '<Mode><Mode>x</Mode></Mode><Object/>')).toBe(
+      'MalformedXML: Retention has no element Object',
+    );
+  });
+
+  it('names an element that stands too often', () => {
+    const twice = '<Status>Enabled</Status><Status>Suspended</Status>';
+    expect(refusal('VersioningConfiguration', twice)).toBe(
+      'MalformedXML: VersioningConfiguration has Status more than once',
+    );
+  });
+});

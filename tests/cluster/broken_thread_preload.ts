@@ -1,0 +1,24 @@
+/**
+ * Node.js loads this before a real `s3d` (`--import`), in each of its threads. Threads beside the main one watch the
+ * file `S3D_TEST_THREAD_FILE`. The first one that finds the word `crash` or `hang` in it removes the file and does that.
+ */
+import { readFileSync, rmSync } from 'node:fs';
+import { isMainThread } from 'node:worker_threads';
+
+const file = process.env['S3D_TEST_THREAD_FILE'] ?? '';
+const read = (): string => {
+  try {
+    const word = readFileSync(file, 'utf8');
+    rmSync(file);
+    return word;
+  } catch {
+    return '';
+  }
+};
+if (!isMainThread && file !== '') {
+  setInterval(() => {
+    const word = read();
+    if (word === 'crash') throw new Error('this thread was told to crash');
+    while (word === 'hang');
+  }, 20).unref();
+}
