@@ -22,6 +22,8 @@ export default defineConfig({
     // A cached module could contain the bug of another mutant.
     fsModuleCache: false,
     pool: 'forks',
+    // One failed test is enough to catch a mutant.
+    bail: 1,
     testTimeout: 30_000,
     hookTimeout: 30_000,
   },
