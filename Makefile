@@ -11,12 +11,17 @@ BACKEND ?= filesystem
 CAMPAIGN_MINUTES ?= 5
 CAMPAIGN_OPTIONS ?=
 MINUTES ?= 10
+SECONDS ?= 2
+MODE ?=
+TRANSPORT ?= auto
 ONLY ?=
 INSTALLED := node_modules/.package-lock.json
 
 .DEFAULT_GOAL := help
-.PHONY: help run cluster test check e2e crash-mutants e2e-large bench bench-memory bench-s3db bench-keys bench-faults bench-garbage sim sim-many campaign campaign-db campaign-cluster conformance build clean
-.PHONY: bench-policy bench-storage kill-node crash-points docs-check stores
+.PHONY: help run cluster test check e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
+.PHONY: crash-mutants crash-points campaign campaign-db campaign-cluster
+.PHONY: bench bench-faults bench-garbage bench-idle bench-keys bench-memory bench-million bench-peers bench-policy
+.PHONY: bench-s3db bench-storage bench-strangers
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 14
@@ -25,9 +30,11 @@ $(INSTALLED): package.json package-lock.json
 	npm ci --no-audit --no-fund
 	@touch $(INSTALLED)
 
-WASM := backend/checksums/crc64nvme.wasm backend/distributed/erasure/kernel.wasm
+WASM := $(addprefix backend/checksums/,crc64nvme.wasm crc64nvme_simd.wasm md5_simd.wasm) backend/distributed/erasure/kernel.wasm
 backend/checksums/%.wasm: backend/checksums/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --noAssert --initialMemory 2
+backend/checksums/%_simd.wasm: backend/checksums/assembly/%.ts | $(INSTALLED)
+	asc $< -o $@ -O3 --runtime stub --noAssert --initialMemory 2 --enable simd
 backend/distributed/erasure/%.wasm: backend/distributed/erasure/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --importMemory --enable simd,relaxed-simd --noAssert
 
@@ -35,7 +42,7 @@ backend/distributed/erasure/%.wasm: backend/distributed/erasure/assembly/%.ts | 
 PREPARE_BESIDE = $(MAKE) -C $(BESIDE) --eval '.SECONDEXPANSION:' --eval 'ready: $$$$(WASM)' ready
 
 run: $(WASM) ## one process: five shard nodes, a database, S3 on https://127.0.0.1:8443
-	bin/s3d -backend distributed -config config/dev.toml
+	bin/s3d -config config/dev.toml
 
 cluster: $(WASM) ## eight processes on this machine from cluster.toml (or CLUSTER_CONFIG)
 	node tests/cluster/run.ts $(CLUSTER_CONFIG)
@@ -103,6 +110,9 @@ endif
 bench-policy: ## what a bucket policy of 100 statements costs a request; the target is 50 microseconds
 	node tests/bench/policy.ts
 
+bench-strangers: $(WASM) ## what requests without a signature cost at most, on every listener; the target is 5 ms. SEED=n repeats a run
+	node tests/bench/strangers.ts $(addprefix --seed ,$(SEED))
+
 bench-storage: $(WASM) ## erasure coding, log, shard store, transport, memory: each against its target
 	node tests/bench/storage.ts
 
@@ -111,6 +121,12 @@ bench-faults: $(WASM) ## what failures cost: two nodes down, a wiped node filled
 
 bench-garbage: $(WASM) ## how many deleted objects a second are removed, also with a node down
 	node tests/bench/garbage.ts
+
+bench-million: $(WASM) ## background jobs beside a million objects: CPU time while idle, a slow node, repair after a lost node
+	node tests/bench/million.ts
+
+bench-idle: $(WASM) ## what each process of a cluster costs that nobody uses: CPU time and memory. TRANSPORT=http2 changes the driver
+	TRANSPORT=$(TRANSPORT) node tests/bench/idle.ts
 
 bench-memory: $(WASM) ## peak memory of each process while 1 GiB and 5 GiB objects go in and out
 	node tests/bench/memory.ts
@@ -122,6 +138,9 @@ ifdef BESIDE
 else
 	node tests/bench/database.ts
 endif
+
+bench-peers: $(WASM) ## s3d beside MinIO, each ratio with its target: MINIO=/path/to/minio MODE=one|http3|http2 SECONDS=n (each load)
+	node tests/bench/peers.ts --minutes $(MINUTES) --seconds $(SECONDS) --mode '$(MODE)'
 
 bench-keys: $(WASM) ## the metadata database with 10 million keys: pages, start, join by snapshot (needs 10 GiB of disk)
 	node tests/bench/database_keys.ts

@@ -1,0 +1,93 @@
+import { execFile } from 'node:child_process';
+import { copyFile, mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { runS3d } from '../../cluster/run_s3d.ts';
+import { ServerProcess } from '../../cluster/server_process.ts';
+import { testKeys, testRegion, type TestConfig, writeTestConfig } from '../../cluster/test_config.ts';
+import type { Peer, RunningStore } from './store.ts';
+
+const program = process.env['MINIO'] ?? 'minio';
+const drives = 5;
+
+export const minio: Peer = {
+  name: 'MinIO',
+  missing:
+    `${program} doesn't run. Put minio on the PATH or name it with MINIO=/path/to/minio. ` +
+    'With Go, this builds it: go install github.com/minio/minio@latest',
+  targets: {
+    one: { putLarge: 1.3, getLarge: 1.1, putSmall: 6, getSmall: 2.2, head: 3.5, list: 3, memory: 0.5 },
+    http3: { putLarge: 0.6, getLarge: 0.5, putSmall: 2.5, getSmall: 1.5, head: 2, list: 2, memory: 0.5 },
+    http2: { putLarge: 0.8, getLarge: 0.8 },
+  },
+  version: async () => (await promisify(execFile)(program, ['--version'])).stdout.split('\n')[0] ?? '',
+  start,
+};
+
+async function start(processes: 'one' | 'several'): Promise<RunningStore> {
+  // MinIO gets its directory, its ports and its certificates from a config of s3d.
+  const config = await writeTestConfig({ nodes: drives, databases: 1 });
+  const servers: ServerProcess[] = [];
+  const stop = async (): Promise<void> => {
+    await Promise.all(servers.map((server) => server.kill('SIGTERM')));
+    await config.remove();
+  };
+  try {
+    const certificates = await copyCertificates(config);
+    const paths = Array.from({ length: drives }, (_, i) => join(config.directory, `drive-${i}`));
+    const ports = paths.map((_, i) => config.port + i);
+    const volumes =
+      processes === 'one' ? paths : paths.map((path, i) => `https://127.0.0.1:${ports[i]}${path}`);
+    const started = await Promise.allSettled(
+      (processes === 'one' ? ports.slice(0, 1) : ports).map(async (port) => {
+        const server = await ServerProcess.start({
+          name: `MinIO on port ${port}`,
+          command: program,
+          args: ['server', '--address', `127.0.0.1:${port}`, '--certs-dir', certificates, ...volumes],
+          // In a container, MinIO takes addresses on loopback for wrong ones unless it is told which is its own.
+          env: { ...environment, _MINIO_SERVER_LOCAL: `127.0.0.1:${port}` },
+          logFile: join(config.directory, `minio-${port}.log`),
+          readyLine: /^API: (https:\S+)/,
+        });
+        servers.push(server);
+      }),
+    );
+    for (const result of started) if (result.status === 'rejected') throw result.reason;
+    return {
+      urls: servers.map(({ url }) => url),
+      pids: servers.map(({ pid }) => pid),
+      caFile: join(certificates, 'CAs', 'ca.pem'),
+      stop,
+    };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+const environment = {
+  MINIO_ROOT_USER: testKeys.accessKeyId,
+  MINIO_ROOT_PASSWORD: testKeys.secretAccessKey,
+  MINIO_SITE_REGION: testRegion,
+  MINIO_STORAGE_CLASS_STANDARD: 'EC:2',
+  MINIO_BROWSER: 'off',
+  MINIO_UPDATE: 'off',
+  // All drives are folders of one disk, which may also be the system's. MinIO refuses smaller disks than this as such.
+  MINIO_ROOTDRIVE_THRESHOLD_SIZE: '1',
+  // These would give it less memory than usual.
+  CI: '',
+  MINIO_CI_CD: '',
+};
+
+/** Makes certificates and stores them under the names that MinIO expects. */
+async function copyCertificates(config: TestConfig): Promise<string> {
+  const { code, stderr } = await runS3d(['certs', '-config', config.file]);
+  if (code !== 0) throw new Error(`s3d certs: ${stderr}`);
+  const from = join(config.basePath, 'certs');
+  const to = join(config.directory, 'minio-certs');
+  await mkdir(join(to, 'CAs'), { recursive: true });
+  await copyFile(join(from, '127.0.0.1.pem'), join(to, 'public.crt'));
+  await copyFile(join(from, '127.0.0.1.key'), join(to, 'private.key'));
+  await copyFile(join(from, 'ca.pem'), join(to, 'CAs', 'ca.pem'));
+  return to;
+}

@@ -1,0 +1,88 @@
+import type { LoadGenerator } from '../load_generator.ts';
+import type { Figures, Mode, Pair } from './comparison.ts';
+import { measureStore } from './measure.ts';
+import { startS3d } from './s3d.ts';
+import type { Peer, RunningStore } from './store.ts';
+
+/** Figures of each store in one round, by the name of its turn. */
+export type Round = ReadonlyMap<string, Figures>;
+
+interface RoundOptions {
+  readonly modes: readonly Mode[];
+  readonly minutes: number;
+  /** Time for each kind of request in a turn. */
+  readonly seconds: number;
+  readonly generator: LoadGenerator;
+  readonly print: (line: string) => void;
+}
+
+type Start = () => Promise<RunningStore>;
+
+const peerKey = (peer: Peer, mode: Mode): string =>
+  `${peer.name}, ${mode === 'one' ? 'one process' : 'several processes'}`;
+const s3dKey = (mode: Mode): string =>
+  `s3d, ${mode === 'one' ? 'one process' : `several processes, ${mode}`}`;
+
+/** Returns the turns of a round. Both modes with several processes share the peer's turn. */
+function turnsOf(peers: readonly Peer[], modes: readonly Mode[]): Map<string, Start> {
+  const turns = new Map<string, Start>();
+  for (const mode of modes) {
+    turns.set(s3dKey(mode), () => startS3d(mode));
+    for (const peer of peers)
+      turns.set(peerKey(peer, mode), () => peer.start(mode === 'one' ? 'one' : 'several'));
+  }
+  return turns;
+}
+
+/**
+ * Plays rounds until the time is over, but at least one. Every second round has the reverse order. If a later round fails,
+ * the earlier ones still count.
+ */
+export async function playRounds(peers: readonly Peer[], options: RoundOptions): Promise<Round[]> {
+  const { modes, minutes, print } = options;
+  const turns = [...turnsOf(peers, modes)];
+  const rounds: Round[] = [];
+  const endMs = performance.now() + minutes * 60_000;
+  let longestMs = 0;
+  while (rounds.length === 0 || performance.now() + longestMs <= endMs) {
+    const startedMs = performance.now();
+    const order = rounds.length % 2 === 0 ? turns : turns.toReversed();
+    print(`round ${rounds.length + 1}`);
+    try {
+      rounds.push(await playRound(order, options));
+    } catch (error) {
+      if (rounds.length === 0) throw error;
+      print(`round ${rounds.length + 1} FAILED and doesn't count: ${String(error)}`);
+      process.exitCode = 1;
+      break;
+    }
+    longestMs = Math.max(longestMs, performance.now() - startedMs);
+  }
+  return rounds;
+}
+
+async function playRound(
+  turns: readonly (readonly [string, Start])[],
+  options: RoundOptions,
+): Promise<Round> {
+  const round = new Map<string, Figures>();
+  for (const [name, start] of turns) {
+    options.print(`  ${name}`);
+    const store = await start();
+    try {
+      round.set(name, await measureStore(store, options));
+    } finally {
+      await store.stop();
+    }
+  }
+  return round;
+}
+
+/** Returns the figures of s3d and a peer from the same rounds. */
+export function pairsOf(rounds: readonly Round[], peer: Peer, mode: Mode): Pair[] {
+  return rounds.flatMap((round) => {
+    const s3d = round.get(s3dKey(mode));
+    const other = round.get(peerKey(peer, mode));
+    return s3d === undefined || other === undefined ? [] : [{ s3d, peer: other }];
+  });
+}

@@ -1,0 +1,63 @@
+import { join } from 'node:path';
+import { Cluster } from '../../cluster/cluster.ts';
+import { ServerProcess } from '../../cluster/server_process.ts';
+import { writeTestConfig } from '../../cluster/test_config.ts';
+import type { Mode } from './comparison.ts';
+import type { RunningStore } from './store.ts';
+
+/** Number of threads that serve S3 in each process. */
+const top = `gateways = ${process.env['GATEWAYS'] ?? 1}`;
+
+/** Starts s3d as `make run` or `make cluster` does, with an empty store. */
+export function startS3d(mode: Mode): Promise<RunningStore> {
+  return mode === 'one' ? startOneProcess() : startCluster(mode);
+}
+
+async function startOneProcess(): Promise<RunningStore> {
+  // The database runs in the same process. It is in the config only to get a free port.
+  const config = await writeTestConfig({ nodes: 5, databases: 1, top });
+  try {
+    const server = await ServerProcess.start({
+      name: 's3d',
+      args: ['-backend', 'distributed', '-config', config.file],
+      logFile: join(config.directory, 'server.log'),
+    });
+    return {
+      urls: [server.url],
+      pids: [server.pid],
+      caFile: join(config.basePath, 'certs', 'ca.pem'),
+      stop: async () => {
+        await server.kill('SIGTERM');
+        await config.remove();
+      },
+    };
+  } catch (error) {
+    await config.remove();
+    throw error;
+  }
+}
+
+async function startCluster(driver: 'http3' | 'http2'): Promise<RunningStore> {
+  const config = await writeTestConfig({
+    nodes: 5,
+    databases: 3,
+    top,
+    extra: `[transport]\ndriver = "${driver}"`,
+  });
+  try {
+    const cluster = await Cluster.start(config.file);
+    const nodes = [...cluster.nodes.values()];
+    return {
+      urls: nodes.map(({ url }) => url),
+      pids: [...nodes, ...cluster.databases.values()].map(({ pid }) => pid),
+      caFile: cluster.caFile,
+      stop: async () => {
+        await cluster.stop('SIGTERM');
+        await config.remove();
+      },
+    };
+  } catch (error) {
+    await config.remove();
+    throw error;
+  }
+}
