@@ -116,6 +116,11 @@ export interface Connection {
 }
 
 export interface ByteStream {
+  /**
+   * Channel binding: a secret that only the two ends of the stream's TLS session know. Undefined if the driver has no TLS,
+   * or its library exports no keying material.
+   */
+  readonly binding?: Uint8Array | undefined;
   /** Starts the delivery of data. Must be called once; data that arrives earlier is kept until then. */
   start(events: ByteStreamEvents): void;
   /**

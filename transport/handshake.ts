@@ -12,9 +12,13 @@
  * one lane between these two peers and cannot be forwarded to another node. Both nonces are new, so it cannot be
  * replayed. The inputs of the two HMACs begin with different strings, so a client's proof cannot be sent back to it as
  * the server's. No clock is involved, so a wrong clock locks nobody out.
+ *
+ * If the client knows the channel binding of its TLS session, its nonce is `"s3d-tls1"`, 8 random bytes, and 16 bytes of
+ * HMAC-SHA256(binding, the 16 bytes before). A man in the middle has two different sessions, so the server refuses the
+ * HELLO that he relays, and he can't change it without the secret. Older servers see a nonce like any other.
  */
 import { Buffer } from 'node:buffer';
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { TransportError } from './errors.ts';
 import { type LaneKind, laneKinds, protocolVersion } from './frame.ts';
 import type { PeerId } from './transport.ts';
@@ -24,6 +28,7 @@ export const nonceBytes = 32;
 export const minSecretBytes = 16;
 
 const magic = Buffer.from('s3dL', 'latin1');
+const boundMark = Buffer.from('s3d-tls1', 'latin1');
 const fixedBytes = magic.length + 2 + 1 + nonceBytes;
 
 export interface Hello {
@@ -32,6 +37,22 @@ export interface Hello {
   readonly clusterId: string;
   readonly from: PeerId;
   readonly to: PeerId;
+}
+
+/** Returns a new nonce for a HELLO, bound to the TLS session if there is a channel binding. */
+export function clientNonce(binding: Uint8Array | undefined): Buffer {
+  if (binding === undefined) return randomBytes(nonceBytes);
+  return bound(Buffer.concat([boundMark, randomBytes(nonceBytes / 2 - boundMark.length)]), binding);
+}
+
+/** Returns whether the client bound its nonce to another TLS session than the one on which the nonce arrived. */
+export function isRelayed(nonce: Uint8Array, binding: Uint8Array | undefined): boolean {
+  if (!boundMark.equals(nonce.subarray(0, boundMark.length))) return false;
+  return binding === undefined || !proofsEqual(nonce, bound(nonce.subarray(0, nonceBytes / 2), binding));
+}
+
+function bound(firstHalf: Uint8Array, binding: Uint8Array): Buffer {
+  return Buffer.concat([firstHalf, createHmac('sha256', binding).update(firstHalf).digest()], nonceBytes);
 }
 
 export function encodeHello(hello: Hello): Buffer {

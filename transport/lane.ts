@@ -3,7 +3,16 @@ import { randomBytes } from 'node:crypto';
 import type { ByteStream } from './driver.ts';
 import { TransportError, messageOf, type TransportErrorCode } from './errors.ts';
 import { FrameParser, type LaneKind, decodeNamed, encodeError, frameType } from './frame.ts';
-import { type Hello, decodeHello, encodeHello, nonceBytes, proofsEqual, prove } from './handshake.ts';
+import {
+  type Hello,
+  clientNonce,
+  decodeHello,
+  encodeHello,
+  isRelayed,
+  nonceBytes,
+  proofsEqual,
+  prove,
+} from './handshake.ts';
 import { LaneWriter } from './lane_writer.ts';
 import { handshakeMs, maxDataBytes, maxSmallDataBytes } from './limits.ts';
 import type { PeerId } from './transport.ts';
@@ -89,7 +98,7 @@ export class Lane {
     const lane = new Lane(stream, handshake);
     const hello = encodeHello({
       kind: options.kind,
-      nonce: randomBytes(nonceBytes),
+      nonce: clientNonce(stream.binding),
       clusterId: options.clusterId,
       from: options.self,
       to: options.peer,
@@ -124,6 +133,12 @@ export class Lane {
       }
       if (hello.to !== identity.self) {
         throw new TransportError('refused', `this is ${identity.self}, not ${hello.to}`);
+      }
+      if (isRelayed(hello.nonce, stream.binding)) {
+        throw new TransportError(
+          'refused',
+          'the handshake belongs to another TLS session: something relays it',
+        );
       }
       const challenge = randomBytes(nonceBytes);
       lane.writer.frame(frameType.challenge, {}, challenge);

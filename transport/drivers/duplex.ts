@@ -10,6 +10,7 @@ const lingerMs = 1000;
  * the stream's library requires.
  */
 export class DuplexByteStream implements ByteStream {
+  readonly binding: Uint8Array | undefined;
   readonly #duplex: Duplex;
   readonly #abort: () => void;
   #events: ByteStreamEvents | undefined;
@@ -17,7 +18,8 @@ export class DuplexByteStream implements ByteStream {
   #closed = false;
   #linger: NodeJS.Timeout | undefined;
 
-  constructor(duplex: Duplex, abort: () => void) {
+  constructor(duplex: Duplex, abort: () => void, binding?: Uint8Array) {
+    this.binding = binding;
     this.#duplex = duplex;
     this.#abort = abort;
     duplex.on('error', (error: Error) => {

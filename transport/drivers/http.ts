@@ -1,5 +1,6 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { createSecureContext } from 'node:tls';
+import type { Http2Stream } from 'node:http2';
+import { createSecureContext, type TLSSocket } from 'node:tls';
 import type { ClientTls, ServerTls } from '../driver.ts';
 import { TransportError, messageOf } from '../errors.ts';
 import { mib } from '../limits.ts';
@@ -25,6 +26,12 @@ export const idleMs = 8000;
 
 export function isLaneRequest(method: unknown, path: unknown): boolean {
   return method === 'POST' && path === lanePath;
+}
+
+/** Returns the `tls-exporter` channel binding of the stream's TLS session (RFC 9266), unless the session has ended. */
+export function bindingOf({ session }: Http2Stream): Uint8Array | undefined {
+  if (session === undefined || session.destroyed) return undefined;
+  return (session.socket as TLSSocket).exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0));
 }
 
 export function requireServerTls(tls: ServerTls | undefined, driver: string): ServerTls {

@@ -4,6 +4,7 @@ import {
   createSecureServer,
   type ClientHttp2Session,
   type Http2SecureServer,
+  type Http2Stream,
   type IncomingHttpHeaders,
   type ServerHttp2Session,
   type ServerHttp2Stream,
@@ -25,6 +26,7 @@ import { handshakeMs } from '../limits.ts';
 import { listenAny } from '../listen_any.ts';
 import { DuplexByteStream } from './duplex.ts';
 import {
+  bindingOf,
   checkServerTls,
   http2ConnectionWindowBytes,
   http2StreamWindowBytes,
@@ -80,7 +82,7 @@ async function listen(options: DriverListenOptions, accept: AcceptStream): Promi
     }
     stream.respond({ ':status': 200 });
     const address = stream.session?.socket.remoteAddress ?? '';
-    accept(new DuplexByteStream(stream, () => stream.close(constants.NGHTTP2_CANCEL)), {
+    accept(byteStreamOf(stream), {
       address,
       drop: () => {
         if (stream.session === undefined) stream.close(constants.NGHTTP2_CANCEL);
@@ -101,6 +103,10 @@ async function listen(options: DriverListenOptions, accept: AcceptStream): Promi
     },
     close: () => closeServer(server, sessions),
   };
+}
+
+function byteStreamOf(stream: Http2Stream): ByteStream {
+  return new DuplexByteStream(stream, () => stream.close(constants.NGHTTP2_CANCEL), bindingOf(stream));
 }
 
 function bind(server: Http2SecureServer, port: number, address: string): Promise<number> {
@@ -189,7 +195,7 @@ class Http2Connection implements Connection {
   async openStream(): Promise<ByteStream> {
     if (this.#session.destroyed) throw new TransportError('unreachable', 'the HTTP/2 connection is closed');
     const stream = this.#session.request({ ':method': 'POST', ':path': lanePath }, { endStream: false });
-    return new DuplexByteStream(stream, () => stream.close(constants.NGHTTP2_CANCEL));
+    return byteStreamOf(stream);
   }
 
   onLost(listener: (error: Error) => void): void {

@@ -1,3 +1,4 @@
+import type { Http2Stream } from 'node:http2';
 import { given } from '../../base/given.ts';
 import type * as Http3 from '@currentspace/http3';
 import { formatAddress } from '../../base/address.ts';
@@ -19,6 +20,7 @@ import { closeGraceMs, mib, receiveBudgetBytes } from '../limits.ts';
 import { listenAny, requireFreePort } from '../listen_any.ts';
 import { DuplexByteStream } from './duplex.ts';
 import {
+  bindingOf,
   checkServerTls,
   http2ConnectionWindowBytes,
   http2StreamWindowBytes,
@@ -179,7 +181,11 @@ class Http3Listener implements Listener {
     }
     stream.respond({ ':status': '200' });
     const abort = (): void => stream.close(session === undefined ? 0 : requestCancelled);
-    this.#accept(new DuplexByteStream(stream, abort), { address: session?.remoteAddress ?? '', drop });
+    const binding = '_h2Stream' in stream ? bindingOf(stream._h2Stream as Http2Stream) : undefined;
+    this.#accept(new DuplexByteStream(stream, abort, binding), {
+      address: session?.remoteAddress ?? '',
+      drop,
+    });
   }
 
   #settle(closing: Promise<void>): void {
