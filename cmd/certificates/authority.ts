@@ -31,7 +31,7 @@ const authorityLifetimeMs = 3652 * dayMs;
 /** Validity of a host's certificate. Apple's TLS accepts at most 825 days. */
 const certificateLifetimeMs = 730 * dayMs;
 /** Certificates become valid this long before they are created, for hosts whose clocks are slow. */
-const leewayMs = 60 * 60 * 1000;
+const leewayMs = 30 * dayMs;
 
 const curve = { name: 'ECDSA', namedCurve: 'P-256' } as const;
 const signing = { name: 'ECDSA', hash: 'SHA-256' } as const;
@@ -75,8 +75,8 @@ function serialNumber(): string {
 
 /** Returns the validity period. Certificates store times in whole seconds. */
 function validity(nowMs: number, lifetimeMs: number): { notBefore: Date; notAfter: Date } {
-  const startMs = Math.floor((nowMs - leewayMs) / 1000) * 1000;
-  return { notBefore: new Date(startMs), notAfter: new Date(startMs + lifetimeMs) };
+  const startMs = Math.floor(nowMs / 1000) * 1000;
+  return { notBefore: new Date(startMs - leewayMs), notAfter: new Date(startMs + lifetimeMs) };
 }
 
 /**

@@ -379,7 +379,9 @@ describe('loadIdentity', () => {
     expect(await refusalOf(loadIdentity(files, { nowMs: nowMs + 3652 * dayMs }))).toMatchObject({
       file: files.caFile,
     });
-    expect(await refusalOf(loadIdentity(files, { nowMs: nowMs - dayMs }))).toMatchObject({
+    // A host whose clock is days behind can still connect to the others.
+    await loadIdentity(files, { nowMs: nowMs - 29 * dayMs });
+    expect(await refusalOf(loadIdentity(files, { nowMs: nowMs - 31 * dayMs }))).toMatchObject({
       code: 'not-yet-valid',
     });
   });

@@ -16,3 +16,13 @@ it.each([
   const options = { timeoutMs: 1000, signal: new AbortController().signal };
   expect((await new RestLink(endpoint).send(call, options)).reply).toMatchObject(reply);
 });
+
+it.each([
+  ['RequestTimeTooSkewed', { kind: 'retry', mayBeApplied: false }],
+  ['SignatureDoesNotMatch', { kind: 'refused' }],
+])('takes a refused signature (%s) for %o', async (reason, reply) => {
+  const answer = { status: 403, body: Buffer.from(JSON.stringify({ reason })), leader: undefined };
+  const endpoint = { name: 'db', send: async () => answer } as unknown as ClientEndpoint;
+  const options = { timeoutMs: 1000, signal: new AbortController().signal };
+  expect((await new RestLink(endpoint).send({ kind: 'time' }, options)).reply).toMatchObject(reply);
+});

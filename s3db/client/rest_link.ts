@@ -75,6 +75,10 @@ function toReply(call: DatabaseCall, answer: HttpAnswer): Reply {
   if (status === 408 || (status >= 500 && !finalStatuses.has(status))) {
     return { kind: 'retry', mayBeApplied: status !== 503, reason: `${status} ${messageOf(answer)}` };
   }
+  // It may be only this replica whose clock is wrong.
+  if (status === 403 && parseJson(answer)['reason'] === 'RequestTimeTooSkewed') {
+    return { kind: 'retry', mayBeApplied: false, reason: `${status} ${messageOf(answer)}` };
+  }
   switch (call.kind) {
     case 'get':
       if (status === 404) return { kind: 'value', value: undefined };
