@@ -183,7 +183,7 @@ for (const row of routes) {
 const neutralParameter =
   /^(?:x-id|x-amz-.*|awsaccesskeyid|signature|expires|content-md5|content-type|if-match|if-none-match)$/i;
 
-/** All sub-resources of S3. One that no route names is refused, never ignored. */
+/** All sub-resources of S3, in lower case. One that no route names is refused, never ignored. */
 const subresources: ReadonlySet<string> = new Set(
   [
     'abac accelerate acl analytics append attributes cors delete encryption intelligent-tiering inventory legal-hold',
@@ -191,7 +191,7 @@ const subresources: ReadonlySet<string> = new Set(
     'metadataTable metrics notification object-lock ownershipControls partNumber policy policyStatus',
     'publicAccessBlock renameObject replication requestPayment restore retention select select-type session tagging',
     'torrent uploadId uploads versionId versioning versions website',
-  ].flatMap((names) => names.split(' ')),
+  ].flatMap((names) => names.toLowerCase().split(' ')),
 );
 
 /**
@@ -220,12 +220,15 @@ export function selectOperation(request: {
 
 /**
  * Refuses parameters that the route doesn't name. Unknown parameters are ignored, as in S3, unless they are
- * sub-resources or look like one: a word without a value.
+ * sub-resources in any spelling, or look like one: a word without a value. Otherwise `DELETE key?versionid=1` would
+ * delete the newest version.
  */
 function refuseOtherParameters(row: Route, query: Query): void {
   for (const [name, value] of query.entries()) {
     if (row.query.includes(name) || row.optional.includes(name) || neutralParameter.test(name)) continue;
-    const ignorable = !subresources.has(name) && (value !== '' || !/^[a-z][A-Za-z-]*$/.test(name));
+    const lower = name.toLowerCase();
+    const isSubresource = subresources.has(lower) || subresources.has(lower.replace(/[-_]/g, ''));
+    const ignorable = !isSubresource && (value !== '' || !/^[a-z][a-z_-]*$/.test(lower));
     if (!ignorable) throw new S3Error('NotImplemented', '', { Parameter: name });
   }
 }

@@ -130,6 +130,7 @@ describe('the logging of a bucket', () => {
     await s3.send({ method: 'PUT', target: '/source/a%20b', body: 'hello', headers });
     await s3.send({ target: '/source/missing?versionId=v', as: null });
     await s3.send({ target: '/source/k?X-Amz-Signature=abcdef&x=1', as: null });
+    await s3.send({ target: '/source/k?AWSAccessKeyId=AK&Expires=1&Signature=abcdef', as: null });
     const customerKey = 'X-Amz-Server-Side-Encryption-Customer-Key';
     await s3.send({ target: `/source/k?${customerKey}=abcdef`, as: null });
     await s3.send({

@@ -104,7 +104,7 @@ function refererOf({ headers }: Exchange): string | undefined {
 }
 
 const secretParameter =
-  /^x-amz-(?:signature|security-token|(?:copy-source-)?server-side-encryption-customer-key)$/i;
+  /^(?:x-amz-)?(?:signature|security-token|(?:copy-source-)?server-side-encryption-customer-key)$/i;
 
 /**
  * Hides the signature, the session token and the client's own encryption keys, so that readers of the log can neither

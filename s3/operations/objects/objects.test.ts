@@ -712,3 +712,18 @@ describe('unexpected errors', () => {
     });
   });
 });
+
+it.each([
+  ['DELETE', 'versionid=abc'],
+  ['DELETE', 'version-id=abc'],
+  ['DELETE', 'UploadID=abc'],
+  ['DELETE', 'Tagging'],
+  ['PUT', 'ACL'],
+  ['PUT', 'partnumber=1&uploadid=x'],
+])('%s with the misspelt parameter %s leaves the object as it is', async (method, query) => {
+  await put('k', 'kept');
+  expect(await errorOf(await s3.send({ method, target: `/b/k?${query}`, body: '' }))).toBe(
+    '501 NotImplemented',
+  );
+  expect(await (await s3.send({ target: '/b/k' })).text()).toBe('kept');
+});
