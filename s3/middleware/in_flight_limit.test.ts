@@ -7,6 +7,7 @@ import { inFlightLimit } from './in_flight_limit.ts';
 interface Client {
   readonly signed: boolean;
   readonly address: string;
+  readonly key?: string;
 }
 
 /** Returns a function that begins a request and tells whether it got a slot. Requests with a slot go on until `end`. */
@@ -16,7 +17,7 @@ function limited(max: number) {
   let next: Client = { signed: false, address: '' };
   app.use(async (c, following) => {
     const exchange = {
-      caller: { kind: next.signed ? 'signed' : 'anonymous' },
+      caller: { kind: next.signed ? 'signed' : 'anonymous', credential: { accessKeyId: next.key ?? 'AK' } },
       remoteAddress: next.address,
       onSettled: [],
     } as unknown as Exchange;
@@ -57,4 +58,12 @@ it('leaves slots for other clients and for signed requests', async () => {
   }
   expect(await count(200, signed)).toBe(100);
   expect(await count(1, anonymous('192.0.2.2'))).toBe(0);
+});
+
+it('has a limited reserve for other keys when one key has taken all slots', async () => {
+  const slots = limited(100);
+  const of = (key: string) => () => slots.begin({ signed: true, address: '192.0.2.1', key });
+  expect([await count(200, of('a')), await count(200, of('b')), await count(200, of('c'))]).toEqual([
+    100, 8, 4,
+  ]);
 });

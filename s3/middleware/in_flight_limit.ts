@@ -13,22 +13,32 @@ interface InFlightLimitOptions {
 const anonymousShare = 0.75;
 /** Share of all requests in progress that may be anonymous and from one client. */
 const clientShare = 0.5;
+/** Further requests, as a share of the maximum, for access keys that have only few in progress. */
+const reserveShare = 1 / 8;
+const fewRequests = 8;
 
 /**
  * Answers 503 SlowDown when too many requests are in progress. It comes after the authentication: a request whose
  * signature is wrong doesn't count, and anonymous clients that send their bodies slowly can't keep anybody else out.
+ * One access key may use all slots, because many stores have no other. A reserve keeps it from locking out other keys.
  */
 export function inFlightLimit(options: InFlightLimitOptions): ReturnType<typeof createMiddleware<S3Env>> {
   const { max } = options;
   const maxAnonymous = Math.ceil(max * anonymousShare);
   const maxOfClient = Math.ceil(max * clientShare);
   const ofClients = new ClientCounts();
+  const ofKeys = new ClientCounts();
+  const reserve = Math.floor(max * reserveShare);
   let inFlight = 0;
   let anonymous = 0;
 
   function takeSlot({ onSettled, remoteAddress }: Exchange, caller: Caller | undefined): void {
-    if (inFlight >= max) throw new S3Error('SlowDown');
-    if (caller?.kind !== 'signed') {
+    const key = caller?.kind === 'signed' ? caller.credential.accessKeyId : undefined;
+    const mayUseReserve = key !== undefined && ofKeys.of(key) < fewRequests;
+    if (inFlight >= (mayUseReserve ? max + reserve : max)) throw new S3Error('SlowDown');
+    if (key !== undefined) {
+      onSettled.push(ofKeys.add(key));
+    } else {
       const client = clientNetwork(remoteAddress);
       if (anonymous >= maxAnonymous || ofClients.of(client) >= maxOfClient) throw new S3Error('SlowDown');
       anonymous += 1;
