@@ -4,10 +4,11 @@ import { Hono } from 'hono';
 import type { AccountDirectory, CredentialStore } from '../auth/credentials.ts';
 import type { Backend } from '../backend/backend.ts';
 import { Checksums } from '../backend/checksums/checksums.ts';
-import { refuseAnonymousWrite } from './access/anonymous_writes.ts';
+import { refuseBeforeBody } from './access/early_refusal.ts';
 import { accessPolicies } from './access/condition_keys.ts';
 import { CorsRules } from './cors/rules.ts';
 import type { Call, Exchange, S3Env, RequestLog, Services } from './exchange.ts';
+import { Query } from './http/query.ts';
 import { defaultLimits, type S3Limits } from './limits.ts';
 import { Answerer } from './middleware/answer.ts';
 import { authentication } from './middleware/authentication.ts';
@@ -88,18 +89,14 @@ export function createS3App(options: S3AppOptions): S3App {
   app.use(inFlightLimit({ max: services.limits.maxInFlight }));
   app.all('/', async (c) => {
     const exchange = c.get('exchange');
-    const call = callOf(exchange, services);
-    const asWebsite = exchange.resource?.website === true && call.method !== 'OPTIONS';
-    const operation = asWebsite
-      ? serveWebsite
-      : selectOperation({
-          method: call.method,
-          level: exchange.resource?.level ?? 'service',
-          query: call.query,
-          headers: call.headers,
-        });
+    const { method, resource, query = Query.empty, headers } = exchange;
+    const operation =
+      resource?.website === true && method !== 'OPTIONS'
+        ? serveWebsite
+        : selectOperation({ method, level: resource?.level ?? 'service', query, headers });
     exchange.operation = operation.name;
-    await refuseAnonymousWrite(call, operation.name);
+    const call = callOf(exchange, services);
+    await refuseBeforeBody(call);
     return answerer.answer(c, await operation.handle(call));
   });
   app.onError((error, c) => answerer.answerError(c, error));
@@ -108,8 +105,9 @@ export function createS3App(options: S3AppOptions): S3App {
 
 /** Combines what the middlewares found into one complete `Call`. */
 function callOf(exchange: Exchange, services: Services): Call {
-  const { resource, query, caller, payload, takeSlot } = exchange;
+  const { resource, query, caller, payload, takeSlot, operation } = exchange;
   if (
+    operation === undefined ||
     resource === undefined ||
     query === undefined ||
     caller === undefined ||
@@ -120,6 +118,7 @@ function callOf(exchange: Exchange, services: Services): Call {
   }
   return {
     services,
+    operation,
     requestId: exchange.requestId,
     method: exchange.method,
     scheme: exchange.scheme,

@@ -10,6 +10,7 @@ import type {
   Tags,
 } from '../backend/backend.ts';
 import { BackendError } from '../backend/errors.ts';
+import type { CredentialStore } from '../auth/credentials.ts';
 import { isGranted } from '../auth/policy.ts';
 import { conditionValues } from './access/condition_keys.ts';
 import { decide, type Decision } from './access/decide.ts';
@@ -98,11 +99,14 @@ export function controlsAccess(call: Call): (bucket: Bucket) => boolean {
  * @returns whether the key has changed.
  * @throws S3Error InvalidAccessKeyId if the key was deleted or disabled.
  */
-export async function renewCaller(call: Call): Promise<boolean> {
-  const { caller, services } = call;
+export async function renewCaller(
+  call: Call,
+  credentials: CredentialStore = call.services.credentials,
+): Promise<boolean> {
+  const { caller } = call;
   if (caller.kind === 'anonymous') return false;
   const before = caller.credential;
-  const now = await services.credentials.find(before.accessKeyId);
+  const now = await credentials.find(before.accessKeyId);
   if (now === undefined || now.accountId !== before.accountId) throw new S3Error('InvalidAccessKeyId');
   if (isDeepStrictEqual(now, before)) return false;
   caller.credential = now;

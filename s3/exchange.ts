@@ -62,6 +62,8 @@ export type Caller =
 export interface Call {
   readonly services: Services;
   readonly requestId: string;
+  /** Name of the operation, such as `PutObject`. */
+  readonly operation: string;
   readonly method: string;
   /** `https` if the connection to this server uses TLS, else `http`. */
   readonly scheme: string;

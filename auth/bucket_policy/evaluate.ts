@@ -56,12 +56,15 @@ export function evaluatePolicy(policy: Policy, question: PolicyQuestion): Policy
 }
 
 /**
- * Returns whether a statement allows an action, given in lower case, to everybody. Its resources and conditions aren't
+ * Returns whether a statement allows an action, given in lower case, to a principal. Its resources and conditions aren't
  * evaluated, so the answer for a particular request may still be no.
  */
-export function mayAllowEverybody(policy: Policy, action: string): boolean {
+export function mayAllow(
+  policy: Policy,
+  { action, principal }: Pick<PolicyQuestion, 'action' | 'principal'>,
+): boolean {
   return statementsAbout(policy, action).some(
-    ({ effect, principals }) => effect === 'Allow' && principals.everyone,
+    (statement) => statement.effect === 'Allow' && matchOf(statement, principal) !== 'none',
   );
 }
 

@@ -63,9 +63,8 @@ export interface ExistingUpload {
   readonly acl?: string;
   readonly tags?: Tags;
   readonly lock?: ObjectLock;
-  readonly storageClass: string;
-  readonly encryption?: ObjectEncryption;
-  readonly websiteRedirectLocation?: string;
+  /** The `accessFacts` of the request that started the upload. */
+  readonly accessFacts?: Readonly<Record<string, string>>;
 }
 
 /** Object tags: at most ten, ordered by the UTF-8 bytes of their keys. */

@@ -23,6 +23,8 @@ export interface CreateUploadRequest extends BucketRequest {
   readonly encryption?: EncryptionRequest;
   readonly tags?: Tags;
   readonly lock?: ObjectLock;
+  /** Facts about this request that `authorize` gets again for each part and for the completion. */
+  readonly accessFacts?: Readonly<Record<string, string>>;
 }
 
 export interface UploadCreated {

@@ -613,3 +613,78 @@ describe('the public access block', () => {
     expect(await isPublic(b)).toBe('false');
   });
 });
+
+/** Uploads one part and completes the upload. Returns the answers to these two requests. */
+async function uploadInParts(target: string, headers: Record<string, string>): Promise<string[]> {
+  const begun = await send({ method: 'POST', target: `${target}?uploads`, headers });
+  const upload = `${target}?uploadId=${textOf(await begun.text(), 'UploadId')}`;
+  const etag = createHash('md5').update('x').digest('hex');
+  const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part></CompleteMultipartUpload>`;
+  return [await put(`${upload}&partNumber=1`), await code(send({ method: 'POST', target: upload, body }))];
+}
+
+async function denyingPuts(Condition: object): Promise<string> {
+  const b = await newBucket();
+  await setPolicy(b, { Effect: 'Deny', Action: 's3:PutObject', Condition });
+  return b;
+}
+
+describe('conditions on new objects', () => {
+  it.each([
+    ['s3:x-amz-acl', { 'x-amz-acl': 'bucket-owner-full-control' }],
+    ['s3:x-amz-grant-read', { 'x-amz-grant-read': `id=${bob.accountId}` }],
+    ['s3:x-amz-storage-class', { 'x-amz-storage-class': 'STANDARD' }],
+    ['s3:RequestObjectTag/a', { 'x-amz-tagging': 'a=b' }],
+  ])('see %s in all requests of an upload as in the first one', async (key, headers) => {
+    const required = await denyingPuts({ Null: { [key]: 'true' } });
+    expect(await uploadInParts(`/${required}/k`, headers)).toEqual(['200', '200']);
+    const forbidden = await denyingPuts({ Null: { [key]: 'false' } });
+    expect(await uploadInParts(`/${forbidden}/k`, {})).toEqual(['200', '200']);
+  });
+
+  it.each([
+    ['x-amz-copy-source', 'other/k', 'POST', '?uploads'],
+    ['x-amz-metadata-directive', 'COPY', 'PUT', ''],
+    ['x-amz-object-ownership', 'ObjectWriter', 'PUT', ''],
+    ['if-none-match', '"x"', 'PUT', ''],
+  ])('are not met by %s: %s where it has no such effect', async (name, value, method, query) => {
+    const b = await denyingPuts({ Null: { [`s3:${name}`]: 'true' } });
+    expect(
+      await code(send({ method, target: `/${b}/k${query}`, headers: { [name]: value }, body: '' })),
+    ).toBe(denied);
+  });
+
+  it('see the tags that a copy takes from its source', async () => {
+    const source = await newBucket();
+    await put(`/${source}/k`, alice, { 'x-amz-tagging': 'public=yes' });
+    const b = await denyingPuts({ StringEquals: { 's3:RequestObjectTag/public': 'yes' } });
+    expect(await put(`/${b}/k`, alice, { 'x-amz-copy-source': `${source}/k` }, '')).toBe(denied);
+  });
+});
+
+describe.each([
+  ['POST', `/k?uploadId=${'0'.repeat(32)}`],
+  ['POST', '?delete'],
+  ['PUT', '/k?tagging'],
+  ['PUT', '/k?retention'],
+  ['PUT', '?versioning'],
+  ['PUT', '?policy'],
+])('the document of %s %s', (method, path) => {
+  const request = {
+    method,
+    body: 'x',
+    headers: { 'content-md5': createHash('md5').update('x').digest('base64') },
+  };
+
+  it('is not parsed for another account', async () => {
+    expect(await code(send({ ...request, target: `/${await newBucket()}${path}`, as: bob }))).toBe(denied);
+  });
+
+  it('is refused if the key was removed while it arrived', async () => {
+    const answers = [alice];
+    const late = createHarness({ backend, credentials: { find: async () => answers.shift() } });
+    expect(await code(late.send({ ...request, target: `/${await newBucket()}${path}` }))).toBe(
+      '403 InvalidAccessKeyId',
+    );
+  });
+});

@@ -1,4 +1,3 @@
-import { cannedAcl, cannedAcls, encodeAcl } from './acl.ts';
 import { knownActions, knownObjectActions } from './actions.ts';
 import { splitCopySource } from './copy_source_path.ts';
 import { Policies } from '../../auth/bucket_policy/policies.ts';
@@ -47,16 +46,9 @@ const query =
   (call) =>
     call.query.get(name);
 
-/** Request headers that bucket policies can test. The condition key is `s3:` followed by the header's name. */
-const headerKeys = [
-  'x-amz-content-sha256',
-  'x-amz-metadata-directive',
-  'x-amz-object-ownership',
-  'if-none-match',
-] as const;
-
-/** Headers with the grants of an ACL, which are condition keys too. */
-const grantKeys = [
+/** Headers with an ACL. The condition key of a header is `s3:` followed by its name. */
+const aclHeaders = [
+  'x-amz-acl',
   'x-amz-grant-full-control',
   'x-amz-grant-read',
   'x-amz-grant-read-acp',
@@ -80,28 +72,26 @@ const newObjectActions: ReadonlySet<string> = new Set(['s3:PutObject']);
 const sse = 'x-amz-server-side-encryption';
 
 /**
- * Condition keys for headers that describe a new object. For the parts of an upload, their values are those that the
- * start of the upload determined.
+ * Headers that describe a new object, and how to read each one. For the parts and the completion of an upload, their
+ * values are those of the request that started it.
  */
-const newObjectKeys: readonly (readonly [
-  header: string,
-  ofUpload: (upload: ExistingUpload, bucket: Bucket) => string | readonly string[] | undefined,
-])[] = [
-  ['x-amz-acl', cannedAclNames],
-  ['x-amz-storage-class', ({ storageClass }) => storageClass],
-  ['x-amz-website-redirect-location', ({ websiteRedirectLocation }) => websiteRedirectLocation],
-  [sse, ({ encryption }) => (encryption?.type === 'customer' ? undefined : encryption?.type)],
-  [
-    `${sse}-aws-kms-key-id`,
-    ({ encryption }) => (encryption?.type === 'aws:kms' ? encryption.keyId : undefined),
-  ],
-  [`${sse}-customer-algorithm`, ({ encryption }) => (encryption?.type === 'customer' ? 'AES256' : undefined)],
-];
+const newObjectHeaders: ReadonlyMap<string, Read> = new Map([
+  ...aclHeaders.map((name) => [name, headerOf(aclActions, name)] as const),
+  ...['x-amz-storage-class', 'x-amz-website-redirect-location', sse, `${sse}-aws-kms-key-id`].map(
+    (name) => [name, headerOf(newObjectActions, name)] as const,
+  ),
+  // Readers of objects send this one too.
+  [`${sse}-customer-algorithm`, header(`${sse}-customer-algorithm`)],
+]);
 
-/** Reads a header that describes a new object. Readers of objects send the one for the client's own key too. */
-function usersOf(name: string): Read {
-  if (name === 'x-amz-acl') return headerOf(aclActions, name);
-  return name === `${sse}-customer-algorithm` ? header(name) : headerOf(newObjectActions, name);
+/** Returns the headers that an upload keeps for the access checks of its later requests. */
+export function newObjectFacts({ headers }: Call): Record<string, string> {
+  const facts: Record<string, string> = {};
+  for (const name of newObjectHeaders.keys()) {
+    const value = headers.get(name);
+    if (value !== undefined) facts[name] = value;
+  }
+  return facts;
 }
 
 const single: ReadonlyMap<string, Read> = new Map<string, Read>([
@@ -134,16 +124,20 @@ const single: ReadonlyMap<string, Read> = new Map<string, Read>([
   ['s3:object-lock-retain-until-date', (_, { requestLock }) => retainUntil(requestLock)],
   ['s3:object-lock-legal-hold', (_, { requestLock }) => legalHold(requestLock)],
   ['s3:object-lock-remaining-retention-days', (call, { requestLock }) => remainingDays(call, requestLock)],
-  ...headerKeys.map((name) => [`s3:${name}`, header(name)] as const),
-  ...grantKeys.map((name) => [`s3:${name}`, headerOf(aclActions, name)] as const),
-  ...newObjectKeys.map(([name, ofUpload]): [string, Read] => {
-    const read = usersOf(name);
-    return [
-      `s3:${name}`,
-      (call, subject) =>
-        subject.upload === undefined ? read(call, subject) : ofUpload(subject.upload, subject.bucket),
-    ];
-  }),
+  ['s3:x-amz-content-sha256', header('x-amz-content-sha256')],
+  [
+    's3:x-amz-metadata-directive',
+    (call) => (call.operation === 'CopyObject' ? call.headers.get('x-amz-metadata-directive') : undefined),
+  ],
+  ['s3:x-amz-object-ownership', headerOf(new Set(['s3:CreateBucket']), 'x-amz-object-ownership')],
+  ['s3:if-none-match', ifNoneMatch],
+  ...[...newObjectHeaders].map(([name, read]): [string, Read] => [
+    `s3:${name}`,
+    (call, subject) => {
+      const facts = subject.upload?.accessFacts;
+      return facts === undefined ? read(call, subject) : facts[name];
+    },
+  ]),
 ]);
 
 /**
@@ -245,6 +239,7 @@ function signatureAgeMs(call: Call): string | undefined {
 
 /** Returns the source of a copy as `bucket/key`, decoded and without the version. */
 function copySourcePath(call: Call): string | undefined {
+  if (call.operation !== 'CopyObject' && call.operation !== 'UploadPartCopy') return undefined;
   const text = call.headers.get('x-amz-copy-source');
   return text === undefined ? undefined : splitCopySource(text).path;
 }
@@ -275,15 +270,11 @@ function remainingDays(call: Call, lock: ObjectLock | undefined): string | undef
     : String(Math.ceil((untilMs - call.services.clock()) / 86_400_000));
 }
 
-/**
- * Returns the names of all canned ACLs that mean the same as the upload's ACL. The name in the request that started the
- * upload is one of them, if it had one.
- */
-function cannedAclNames(upload: ExistingUpload, bucket: Bucket): readonly string[] {
-  const { owner } = upload;
-  return cannedAcls.filter(
-    (name) => encodeAcl(cannedAcl(name, { owner, bucketOwner: bucket.owner }), owner.id) === upload.acl,
-  );
+/** Policies require this key so that no object is overwritten. In a write, only `*` ensures that. */
+function ifNoneMatch({ method, headers }: Call, { action }: ConditionSubject): string | undefined {
+  const value = headers.get('if-none-match');
+  if (method === 'GET' || method === 'HEAD') return value;
+  return action === 's3:PutObject' && value === '*' ? value : undefined;
 }
 
 /** Creates the compiler for bucket policies. It refuses actions and condition keys that this store doesn't know. */

@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
+import { currentCredentials } from '../../auth/credentials.ts';
 import { checkFraming } from '../../auth/framing.ts';
 import { decodePayload } from '../../auth/payload.ts';
+import { renewCaller } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { checksumHeader, contentMd5, declaredChecksum } from './checksums.ts';
@@ -8,7 +10,7 @@ import { checksumHeader, contentMd5, declaredChecksum } from './checksums.ts';
 /**
  * Reads a whole XML body and verifies its signature, Content-MD5 and checksum.
  * @param options.digestRequired whether the operation needs a Content-MD5 or a checksum.
- * @throws S3Error MissingContentLength, EntityTooLargeXml, InvalidRequest, BadDigest, InvalidDigest
+ * @throws S3Error MissingContentLength, EntityTooLargeXml, InvalidRequest, BadDigest, InvalidDigest, InvalidAccessKeyId
  */
 export async function readXmlBody(
   call: Call,
@@ -57,5 +59,7 @@ export async function readXmlBody(
       );
     }
   }
+  // The client decides how long its body takes, and its key may have been removed meanwhile.
+  await renewCaller(call, currentCredentials(call.services.credentials));
   return bytes;
 }

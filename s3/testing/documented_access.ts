@@ -153,8 +153,14 @@ export const documentedAccess: readonly DocumentedAccess[] = [
     operation: 'PutObject',
     request: () => ({ method: 'PUT', target: '/k', headers: { [condition]: '"e"' }, body: 'x' }),
     onObject: 'PutObject GetObject',
-    keys: () => ({ [`s3:${condition}`]: '"e"' }),
+    keys: (): Record<string, string> => (condition === 'if-match' ? { 's3:if-match': '"e"' } : {}),
   })),
+  {
+    operation: 'PutObject',
+    request: () => ({ method: 'PUT', target: '/k', headers: { 'if-none-match': '*' }, body: 'x' }),
+    onObject: 'PutObject',
+    keys: () => ({ 's3:if-none-match': '*' }),
+  },
   {
     operation: 'PostObject',
     anonymous: true,

@@ -106,6 +106,8 @@ export interface UploadRow {
   readonly checksum: { readonly algorithm: ChecksumAlgorithm; readonly type: ChecksumType };
   /** Whether the client chose the checksum. */
   readonly checksumChosen: boolean;
+  /** Facts about the request that started the upload, for later access decisions. */
+  readonly accessFacts?: Readonly<Record<string, string>>;
   /** Encryption of the final object. */
   readonly sse?: SseRow;
   readonly tags?: Tags;
@@ -275,6 +277,7 @@ export function decodeUpload(bytes: Uint8Array): UploadRow {
     storageClass: fields.text('storageClass'),
     checksum: { algorithm: algorithmOf(checksum), type: typeOf(checksum) },
     checksumChosen: fields.boolean('checksumChosen'),
+    ...given({ accessFacts: fields.optionalMap('accessFacts')?.texts() }),
     ...(sse === undefined ? {} : { sse: sseOf(sse) }),
     ...marksOf(fields),
   };

@@ -23,7 +23,7 @@ import {
 } from '../rows/rows.ts';
 import { headOf, readTarget, type Target } from '../versions/targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
-import { endUpload, findUpload, refuseUpload } from './find_upload.ts';
+import { endUpload, existingUpload, findUpload, refuseUpload } from './find_upload.ts';
 
 const minPartBytes = 5 * 1024 ** 2;
 const maxObjectBytes = 5 * 1024 ** 4;
@@ -58,7 +58,10 @@ async function propose(
   }
   checkUploadKey(upload.row.sse, request.customerKey);
   const [target, parts] = await Promise.all([
-    readTarget(context, request),
+    readTarget(context, {
+      ...request,
+      authorize: (found, object) => request.authorize(found, object, existingUpload(upload.row)),
+    }),
     chooseParts(context, { request, uploadId, upload: upload.row }),
   ]);
   checkWritePreconditions(request.preconditions, target.current?.row);

@@ -46,7 +46,7 @@ export async function createMultipartUpload(
       storageClass,
       checksum,
       checksumChosen: request.checksum !== undefined,
-      ...given({ sse: encryption, tags: request.tags, lock: request.lock }),
+      ...given({ sse: encryption, tags: request.tags, lock: request.lock, accessFacts: request.accessFacts }),
     });
     const key = uploadKey(request.bucket, { key: request.key, uploadId });
     return {

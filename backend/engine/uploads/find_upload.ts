@@ -1,7 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { Condition, Operation } from '../../../s3db/database.ts';
 import type { ExistingUpload, UploadRequest } from '../../backend.ts';
-import { encryptionField } from '../content/protection.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 import { parseUploadId } from '../ids.ts';
@@ -42,15 +41,8 @@ export async function findUpload(
 }
 
 /** Returns the fields of an upload that are used for access decisions. */
-function existingUpload(row: UploadRow): ExistingUpload {
-  const { owner, acl, tags, lock, storageClass, sse, metadata } = row;
-  const { websiteRedirectLocation } = metadata.system;
-  return {
-    owner,
-    storageClass,
-    ...encryptionField(sse),
-    ...given({ acl, tags, lock, websiteRedirectLocation }),
-  };
+export function existingUpload({ owner, acl, tags, lock, accessFacts }: UploadRow): ExistingUpload {
+  return { owner, ...given({ acl, tags, lock, accessFacts }) };
 }
 
 export function refuseUpload(request: UploadRequest): never {

@@ -18,6 +18,7 @@ import {
 } from '../../request/encryption.ts';
 import { readMetadata, readRedirect } from '../../request/metadata.ts';
 import { originOf } from '../../request/origin.ts';
+import { lockHeaders } from '../../request/object_lock.ts';
 import { objectMarks } from '../../request/object_marks.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
 import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
@@ -107,7 +108,8 @@ function copyingTags(
   let tags: Tags = new Map();
   const checkTarget = (): void => {
     if (target === undefined || tags.size === 0) return;
-    authorize(call, 's3:PutObjectTagging', { requestTags: tags })(...target);
+    const subject = { requestTags: tags, requestLock: lockHeaders(call.headers) };
+    for (const needed of ['s3:PutObject', 's3:PutObjectTagging']) authorize(call, needed, subject)(...target);
   };
   return {
     // The backend asks for the target first, and again whenever its rows have changed.

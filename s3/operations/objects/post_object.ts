@@ -1,7 +1,7 @@
 import { given } from '../../../base/given.ts';
 import { authenticateForm, type FormFields } from '../../../auth/form.ts';
 import { decodePayload } from '../../../auth/payload.ts';
-import { refuseAnonymousWrite } from '../../access/anonymous_writes.ts';
+import { refuseBeforeBody } from '../../access/early_refusal.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call, Caller } from '../../exchange.ts';
 import { quoted } from '../../request/object_headers.ts';
@@ -114,7 +114,7 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   const signed = await authenticateForm(form.fields, { credentials, region, olderSignatures });
   let range = { minBytes: 0, maxBytes: Infinity };
   let caller: Caller = { kind: 'anonymous' };
-  if (signed === undefined) await refuseAnonymousWrite(call, 'PutObject');
+  if (signed === undefined) await refuseBeforeBody({ ...call, operation: 'PutObject' });
   if (signed !== undefined) {
     const policy = parsePostPolicy(signed.policy);
     checkPostPolicy(policy, new Map([...fields, ['bucket', call.bucket]]), clock());

@@ -1,5 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { CreateUploadRequest } from '../../../backend/backend.ts';
+import { newObjectFacts } from '../../access/condition_keys.ts';
 import { signedOwner } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
@@ -37,6 +38,7 @@ export const createMultipartUpload: Operation = {
       owner,
       metadata: { ...metadata, system: { ...metadata.system, contentType } },
       ...marks,
+      accessFacts: newObjectFacts(call),
       signal: call.signal,
       ...given({
         storageClass: call.headers.get('x-amz-storage-class'),
