@@ -17,6 +17,7 @@ import { ControlRefusedError, type ClusterControl } from './cluster_control.ts';
 import { nothingToRepair } from './cluster_view.ts';
 import { LoginThrottle } from './login_throttle.ts';
 import type { AdminOptions } from './options.ts';
+import { freePortBlock } from '../tests/cluster/test_config.ts';
 import { serveAdmin, type AdminServer } from './server.ts';
 
 const region = 'eu-central-1';
@@ -67,13 +68,15 @@ describe('the admin listener', () => {
   const changes: string[] = [];
   let isDatabaseAway = false;
   let nowMs = 0;
+  /** Number of lookups after which all keys are removed. */
+  let lookupsLeft = Infinity;
 
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), 's3d-admin-'));
     backend = await openFilesystemBackend({ basePath: directory, region, logger });
     const registry = createRegistry();
     s3Metrics(registry);
-    port = 20_000 + Math.floor(Math.random() * 10_000);
+    port = await freePortBlock();
     const options: AdminOptions = {
       view: {
         clusterId: 'c1',
@@ -96,7 +99,9 @@ describe('the admin listener', () => {
       region,
       logger,
       authenticate: administrators({
-        credentials: staticCredentials([admin, user]),
+        credentials: {
+          find: async (id) => (lookupsLeft-- > 0 ? staticCredentials([admin, user]).find(id) : undefined),
+        },
         region,
         clock: Date.now,
         hosts: ['admin.example.com'],
@@ -407,6 +412,23 @@ describe('the admin listener', () => {
     expect((await send('GET', '/cluster', { keys: admin })).status).toBe(200);
     nowMs += 1000;
     expect((await send('GET', '/cluster', { keys: other })).status).toBe(401);
+  });
+
+  test('guessing the metrics token is slowed down too', async () => {
+    const scrape = async (token: string) =>
+      (await send('GET', '/metrics', { headers: { authorization: `Bearer ${token}` } })).status;
+    for (let i = 0; i < 6; i++) await scrape(`guess-${i}`);
+    expect(await scrape(metricsToken)).toBe(429);
+    nowMs += 3_600_000;
+    expect(await scrape(metricsToken)).toBe(200);
+  });
+
+  test('a key that is removed while a body arrives changes nothing', async () => {
+    changes.length = 0;
+    lookupsLeft = 1;
+    const { status } = await send('POST', '/nodes', { keys: admin, body: '{"id":5,"host":"h","port":9995}' });
+    lookupsLeft = Infinity;
+    expect([status, changes]).toEqual([400, []]);
   });
 
   test('the audit log has who changed what from where, and failed logins', async () => {

@@ -59,7 +59,11 @@ export function administrators(
         return { refusal: 'the access key is not an administrator key', isWrongSecret: false };
       }
       const { accountId: id, displayName, accessKeyId } = credential;
-      return { owner: { id, displayName }, accessKeyId, payload };
+      const confirmKey = async (): Promise<void> => {
+        if ((await credentials.find(accessKeyId))?.admin === true) return;
+        throw new AuthError('InvalidAccessKeyId', 'the access key is no longer an administrator key');
+      };
+      return { owner: { id, displayName }, accessKeyId, payload, confirmKey };
     } catch (error) {
       if (error instanceof AuthError) {
         return { refusal: error.message, isWrongSecret: isWrongSecret(request, error) };
@@ -73,7 +77,11 @@ const maxWarnedKeys = 1000;
 
 /** Other errors of signed requests, such as a wrong clock, say nothing about the secret. */
 function isWrongSecret({ headers: { authorization = '' } }: IncomingMessage, error: AuthError): boolean {
-  return /^(?:basic|bearer)\b/i.test(authorization) || error.code === 'SignatureDoesNotMatch';
+  return (
+    /^(?:basic|bearer)\b/i.test(authorization) ||
+    error.code === 'SignatureDoesNotMatch' ||
+    error.code === 'InvalidAccessKeyId'
+  );
 }
 
 async function findCredential(

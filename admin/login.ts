@@ -20,12 +20,15 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
   const { logger } = options;
   const throttle = options.loginThrottle ?? new LoginThrottle(() => performance.now());
   return async (c, next) => {
-    if (c.req.path === '/metrics' && options.mayReadMetrics(c.req.header('authorization'))) return next();
     const { incoming } = c.env;
     const accessKeyId = claimedKey(incoming);
     const client = clientOf(incoming);
     const login = { address: client ?? '', accessKeyId: accessKeyId ?? '' };
     if (accessKeyId !== undefined && throttle.waitMs(login) > 0) return askToWait(c, throttle.waitMs(login));
+    if (c.req.path === '/metrics' && options.mayReadMetrics(c.req.header('authorization'))) {
+      throttle.succeeded(login);
+      return next();
+    }
     const administrator = await options.authenticate(incoming);
     // Other attempts may have failed in the meantime. Without this check, many guesses at once would all be answered.
     if (accessKeyId !== undefined && throttle.waitMs(login) > 0) return askToWait(c, throttle.waitMs(login));
@@ -40,6 +43,7 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
     throttle.succeeded(login);
     c.set('owner', administrator.owner);
     c.set('payload', administrator.payload);
+    c.set('confirmKey', administrator.confirmKey);
     await next();
     if (isAction(c)) auditAction(logger, c, { client, accessKeyId: administrator.accessKeyId });
     return undefined;

@@ -2,11 +2,11 @@ import { knownRepair } from './known_repair.ts';
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import { AuthError } from '../auth/errors.ts';
-import { decodePayload } from '../auth/payload.ts';
 import { repeatedName } from '../base/repeated_name.ts';
 import { ControlRefusedError } from './cluster_control.ts';
 import { describeNode, describeRepair } from './descriptions.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
+import { verifiedBody } from './request_body.ts';
 
 const maxBodyBytes = 64 * 1024;
 const host = z.string().min(1).max(253);
@@ -80,7 +80,7 @@ function idOf(c: Context<AdminEnv>): number {
 
 /** Reads a JSON body and verifies its signature. Returns undefined if there is no body. */
 export async function readJson(c: Context<AdminEnv>): Promise<unknown> {
-  const { stream } = decodePayload(readAll(c.req.raw.body), c.var.payload);
+  const stream = verifiedBody(c);
   const parts: Uint8Array[] = [];
   let sizeBytes = 0;
   for await (const part of stream) {
@@ -105,8 +105,4 @@ export async function readJson(c: Context<AdminEnv>): Promise<unknown> {
     );
   }
   return body;
-}
-
-async function* readAll(body: ReadableStream<Uint8Array> | null): AsyncGenerator<Uint8Array> {
-  if (body !== null) for await (const chunk of body) yield chunk;
 }

@@ -3,12 +3,12 @@ import { Hono, type Context } from 'hono';
 import type { ContentfulStatusCode } from 'hono/utils/http-status';
 import { AuthError } from '../auth/errors.ts';
 import { checkFraming } from '../auth/framing.ts';
-import { decodePayload } from '../auth/payload.ts';
 import type { BucketInfo, ObjectHead } from '../backend/backend.ts';
 import { BackendError, type BackendErrorCode } from '../backend/errors.ts';
 import { RequestHeaders } from '../s3/http/headers.ts';
 import { headerValue } from '../s3/request/header_text.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
+import { verifiedBody } from './request_body.ts';
 import { ownBucket } from './authenticate.ts';
 
 /**
@@ -47,7 +47,7 @@ export function objectRoutes(options: AdminOptions): Hono<AdminEnv> {
       return c.json({ error: 'MissingContentLength', message: `expected the header ${header}` }, 411);
     }
     // The signature is verified while the body is read, so a body that doesn't match it never becomes an object.
-    const { stream } = decodePayload(readAll(c.req.raw.body), c.var.payload);
+    const stream = verifiedBody(c);
     const written = await backend.putObject({
       ...target(c),
       owner: c.var.owner,
@@ -112,10 +112,6 @@ function target(c: Context<AdminEnv>): {
     key: c.req.param('key') ?? '',
     authorize: (bucket) => ownBucket(owner, bucket),
   };
-}
-
-async function* readAll(body: ReadableStream<Uint8Array> | null): AsyncGenerator<Uint8Array> {
-  if (body !== null) for await (const chunk of body) yield chunk;
 }
 
 function statusOf(code: BackendErrorCode): ContentfulStatusCode {

@@ -37,7 +37,13 @@ export interface AdminOptions {
 }
 
 export type Administrator =
-  | { readonly owner: Owner; readonly accessKeyId: string; readonly payload: PayloadCheck }
+  | {
+      readonly owner: Owner;
+      readonly accessKeyId: string;
+      readonly payload: PayloadCheck;
+      /** Throws an AuthError if the key is no longer that of an administrator. */
+      readonly confirmKey: () => Promise<void>;
+    }
   | {
       readonly refusal: string;
       /** Whether the secret or the signature was wrong, as when somebody guesses. */
@@ -50,6 +56,7 @@ export type AdminEnv = {
   Variables: {
     owner: Owner;
     payload: PayloadCheck;
+    confirmKey: () => Promise<void>;
     /** User, node or bucket that a request changes, if the path doesn't name it. Written to the audit log, so never a secret. */
     subject?: Readonly<Record<string, unknown>>;
   };

@@ -97,6 +97,7 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
   async findCurrent(accessKeyId: string): Promise<Credential | undefined> {
     const configured = await this.#options.configured.credentials.find(accessKeyId);
     if (configured !== undefined) return configured;
+    if (!isPossibleKeyId(accessKeyId)) return undefined;
     return lookedUp(this.#read(accessKeyId, this.#keys.get(accessKeyId)));
   }
 

@@ -237,6 +237,7 @@ describe('users made at run time', () => {
         Promise.resolve({
           owner: { id: '1', displayName: 'main' },
           accessKeyId: 'AKCONFIG',
+          confirmKey: async () => undefined,
           payload: { kind: 'unsigned' },
         }),
       mayReadMetrics: () => false,

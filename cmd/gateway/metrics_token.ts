@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { readTextFile } from '../../base/files/text_file.ts';
 import { bearerToken } from '../../admin/bearer_token.ts';
+import { requirePrivate } from '../certificates/files.ts';
 import { shellQuote } from '../config/command_line.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
@@ -37,6 +38,7 @@ async function loadMetricsToken(file: string): Promise<string | undefined> {
       `${file}: [admin] metrics_token_file can be read by everyone; run: chmod o= ${shellQuote(file)}`,
     );
   }
+  await requirePrivate(file);
   const token = text.trim();
   if (token.length < minCharacters || /\s/.test(token)) {
     throw new UsageError(
