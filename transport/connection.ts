@@ -14,6 +14,8 @@ interface PeerConnectionOptions extends LaneIdentity {
   readonly peer: PeerId;
   readonly connect: DriverConnectOptions;
   onSuspect(suspect: boolean): void;
+  /** Called while one lane is silent although the peer answers on others. */
+  onStalled(): void;
   onLost(error: TransportError): void;
 }
 
@@ -68,6 +70,11 @@ export class PeerConnection {
     self.#heartbeats = new Heartbeats({
       lanes: [self.lane('small').lane, self.lane('raft').lane, self.lane('bulk').lane],
       onSuspect: (suspect) => options.onSuspect(suspect),
+      onStalled: () => options.onStalled(),
+      onBeat: () => {
+        // Where large packets vanish, all connections then fall silent at once, and not each when it is needed.
+        if (connection.via === 'http2' || connection.via === 'http3') self.lane('small').lane.pad();
+      },
       onDown: () => self.#lose(new TransportError('unreachable', `silent for ${downAfterMs} ms`)),
     });
     self.#heartbeats.start();
@@ -77,6 +84,11 @@ export class PeerConnection {
   /** Name of the driver that the connection uses. `auto` chooses `http3` or `http2`. */
   get via(): string {
     return this.#connection.via;
+  }
+
+  /** Whether at least one lane is silent. */
+  get isStalled(): boolean {
+    return this.#heartbeats?.isStalled ?? false;
   }
 
   lane(kind: LaneKind): ClientLane {

@@ -16,14 +16,17 @@ class FakeLane {
 let lanes: [FakeLane, FakeLane, FakeLane];
 let events: { readonly what: string; readonly atMs: number }[];
 let heartbeats: Heartbeats;
+const onStalled = vi.fn();
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   lanes = [new FakeLane(), new FakeLane(), new FakeLane()];
   events = [];
+  onStalled.mockClear();
   const note = (what: string): void => void events.push({ what, atMs: performance.now() });
   heartbeats = new Heartbeats({
     lanes,
+    onStalled,
     onSuspect: (suspect) => note(suspect ? 'suspect' : 'up'),
     onDown: () => note('down'),
   });
@@ -86,4 +89,13 @@ it('stops when it is closed by a lane that can not be written to', () => {
   lanes[0].ping = () => heartbeats.close();
   vi.advanceTimersByTime(1000);
   expect(vi.getTimerCount()).toBe(0);
+});
+
+it('reports a single silent lane long before the connection is given up', () => {
+  vi.advanceTimersByTime(10_000);
+  expect(onStalled).not.toHaveBeenCalled();
+  lanes[2].answers = false;
+  vi.advanceTimersByTime(1600);
+  expect(onStalled).toHaveBeenCalled();
+  expect(events).toEqual([]);
 });

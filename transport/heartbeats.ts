@@ -1,4 +1,4 @@
-import { answerCheckMs, downAfterMs, heartbeatMs, suspectAfterMs } from './limits.ts';
+import { answerCheckMs, downAfterMs, heartbeatMs, stalledAfterMs, suspectAfterMs } from './limits.ts';
 
 /** What heartbeats need of a lane. */
 interface BeatingLane {
@@ -14,6 +14,10 @@ interface HeartbeatsOptions {
    */
   readonly lanes: readonly [BeatingLane, ...BeatingLane[]];
   readonly onSuspect: (suspect: boolean) => void;
+  /** Called again and again while one lane is silent and others aren't. */
+  readonly onStalled?: () => void;
+  /** Called after each regular heartbeat. */
+  readonly onBeat?: () => void;
   /** Called once if a lane has been silent for so long that the connection must be given up. */
   readonly onDown: () => void;
 }
@@ -51,6 +55,12 @@ export class Heartbeats {
     this.#wakeAt(this.#nextMs, nowMs);
   }
 
+  /** Whether at least one lane has been silent for longer than a working one is. */
+  get isStalled(): boolean {
+    const nowMs = performance.now();
+    return this.#options.lanes.some(({ heardMs }) => nowMs - heardMs >= stalledAfterMs);
+  }
+
   close(): void {
     this.#closed = true;
     clearTimeout(this.#timer);
@@ -86,6 +96,7 @@ export class Heartbeats {
       this.#beatIfDue(nowMs);
     }
     this.#wakeAt(Math.min(this.#nextMs, downAtMs, suspect ? Infinity : suspectAtMs), nowMs);
+    if (!suspect && lateMs <= suspendedMs && this.isStalled) this.#options.onStalled?.();
     if (suspect === this.#suspect) return;
     this.#suspect = suspect;
     onSuspect(suspect);
@@ -98,6 +109,7 @@ export class Heartbeats {
     this.#beatMs = nowMs;
     this.#count++;
     first.ping();
+    if (isAnswered) this.#options.onBeat?.();
     if (!isAnswered || this.#count % 2 === 0) for (const lane of others) lane.ping();
   }
 }

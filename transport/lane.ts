@@ -2,7 +2,14 @@ import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
 import type { ByteStream } from './driver.ts';
 import { TransportError, messageOf, type TransportErrorCode } from './errors.ts';
-import { FrameParser, type LaneKind, decodeNamed, encodeError, frameType } from './frame.ts';
+import {
+  FrameParser,
+  type LaneKind,
+  decodeNamed,
+  encodeError,
+  frameHeaderBytes,
+  frameType,
+} from './frame.ts';
 import {
   type Hello,
   clientNonce,
@@ -14,7 +21,7 @@ import {
   prove,
 } from './handshake.ts';
 import { LaneWriter } from './lane_writer.ts';
-import { handshakeMs, maxDataBytes, maxSmallDataBytes } from './limits.ts';
+import { handshakeMs, heartbeatPaddingBytes, maxDataBytes, maxSmallDataBytes } from './limits.ts';
 import type { PeerId } from './transport.ts';
 
 /** Handles the requests on an authenticated lane, as its client or as its server. */
@@ -44,6 +51,9 @@ interface OpenLaneOptions extends LaneIdentity {
 function tooEarly(): never {
   throw new TransportError('protocol', 'a frame before the lane is open');
 }
+
+/** Payload of a PING or PONG for which no round trip waits. */
+const noToken = Buffer.alloc(8);
 
 const notOpen: LaneRole = { onFrame: tooEarly, onData: tooEarly, onClosed: () => undefined };
 
@@ -186,7 +196,13 @@ export class Lane {
 
   ping(): void {
     // Anything that is waiting to be sent already shows that this side is alive.
-    if (this.writer.queuedBytes === 0) this.writer.frame(frameType.ping, {}, Buffer.alloc(8));
+    if (this.writer.queuedBytes === 0) this.writer.frame(frameType.ping, {}, noToken);
+  }
+
+  /** Fills a packet of the full size with answers that nobody has asked for. The other side ignores them. */
+  pad(): void {
+    const frames = (heartbeatPaddingBytes - this.writer.queuedBytes) / (frameHeaderBytes + noToken.length);
+    for (let i = 0; i < frames; i++) this.writer.frame(frameType.pong, {}, noToken);
   }
 
   /**

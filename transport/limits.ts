@@ -61,6 +61,10 @@ export const answerCheckMs = 250;
 /** How long a peer must be silent to count as suspect or down. */
 export const suspectAfterMs = 1000;
 export const downAfterMs = 5000;
+/** How long one lane must be silent, while others aren't, to count as stalled. */
+export const stalledAfterMs = 1300;
+/** Padding of a heartbeat: more than fits into an Ethernet packet. */
+export const heartbeatPaddingBytes = 1500;
 /** Time after which a server closes a silent lane. */
 export const serverSilenceMs = 10_000;
 
@@ -76,6 +80,8 @@ export const maxLanesPerPeer = 96;
 export const connectMs = 2000;
 /** Time after which `auto` also tries the other driver. */
 export const headStartMs = 500;
+/** The same while a silent connection is replaced. It is shorter, because calls have waited for a second already. */
+export const rescueHeadStartMs = 150;
 /**
  * Backoff between attempts to connect: doubles from the first value to the last. Each pause is shortened at random by
  * up to half.

@@ -233,6 +233,10 @@ export class DialedPeer implements Peer {
         this.#become(suspect ? 'suspect' : 'up');
         if (suspect) void this.#switchDriver();
       },
+      onStalled: () => {
+        // Under packet loss, one stream of the QUIC library can stop for seconds. The streams of TCP stop only together.
+        if (isCurrent() && this.via === 'http3') void this.#switchDriver();
+      },
       onLost: (error) => {
         if (isCurrent()) this.#lost(error);
       },
@@ -256,13 +260,14 @@ export class DialedPeer implements Peer {
     this.#isSwitching = true;
     try {
       const fresh = await this.#open(other);
-      if (this.#connection !== silent || this.#state !== 'suspect' || this.#closing.signal.aborted) {
+      const isStillSilent = this.#state === 'suspect' || silent.isStalled;
+      if (this.#connection !== silent || !isStillSilent || this.#closing.signal.aborted) {
         await fresh.close();
         return;
       }
       logger?.warn(
         { peer: this.id, from: silent.via, to: fresh.via },
-        'the peer was silent: switched protocols',
+        `the peer was silent: ${silent.via === fresh.via ? 'connected again' : 'switched protocols'}`,
       );
       this.#switches++;
       void this.#upgrade?.stop();

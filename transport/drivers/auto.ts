@@ -2,7 +2,7 @@ import { sleep, systemClock } from '../../base/clock.ts';
 import { given } from '../../base/given.ts';
 import type { Connection, Driver, DriverConnectOptions, Listener } from '../driver.ts';
 import { TransportError, messageOf } from '../errors.ts';
-import { headStartMs } from '../limits.ts';
+import { headStartMs, rescueHeadStartMs } from '../limits.ts';
 import { http2Driver } from './http2.ts';
 import { http3Driver, loadHttp3 } from './http3.ts';
 
@@ -15,14 +15,24 @@ export const autoDriver: Driver = eitherOf(http3Driver, http2Driver, 'auto');
 /** Like `auto`, but prefers HTTP/2. Uses HTTP/3 only where TCP is blocked. */
 export const tcpFirstDriver: Driver = eitherOf(http2Driver, http3Driver, 'auto over TCP');
 
+/**
+ * Replaces a silent HTTP/3 connection. If large packets vanish, TCP doesn't get through either. But a new QUIC connection
+ * does: the library finds out the path's MTU when it connects, and never again.
+ */
+const afterSilentQuic: Driver = {
+  ...http2Driver,
+  connect: (options) =>
+    connectEither({ preferred: http2Driver, other: http3Driver, headStartMs: rescueHeadStartMs }, options),
+};
+
 function eitherOf(preferred: Driver, other: Driver, name: string): Driver {
   return {
     name,
     ...given({ receiveBudget: preferred.receiveBudget }),
     listen,
-    connect: (options) => connectEither(preferred, other, options),
+    connect: (options) => connectEither({ preferred, other, headStartMs }, options),
     better: (via) => (via === preferred.name ? undefined : preferred),
-    other: (via) => (via === preferred.name ? other : preferred),
+    other: (via) => (via === http3Driver.name ? afterSilentQuic : http3Driver),
   };
 }
 
@@ -38,8 +48,11 @@ async function listen(...[options, accept]: Parameters<Driver['listen']>): Promi
 
 /** Connects with the preferred driver. If that fails or takes long, tries the other one too, and uses the quicker one. */
 async function connectEither(
-  preferred: Driver,
-  other: Driver,
+  {
+    preferred,
+    other,
+    headStartMs,
+  }: { readonly preferred: Driver; readonly other: Driver; readonly headStartMs: number },
   options: DriverConnectOptions,
 ): Promise<Connection> {
   const first = attempt(preferred, options);
