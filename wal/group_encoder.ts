@@ -1,3 +1,4 @@
+import { directAlignBytes } from '../base/files/direct_io.ts';
 import type { LogPoint, LogRecord, Position } from './append_log.ts';
 import { RecordInvalidError } from './errors.ts';
 import {
@@ -12,6 +13,7 @@ import {
 
 /** Size below which a payload is copied next to its header: an extra buffer in the write costs more than the copy. */
 const COPY_BELOW_BYTES = 2048;
+const ZEROS = Buffer.alloc(directAlignBytes);
 
 /** A record that is complete except for its position. */
 export interface PreparedRecord {
@@ -44,7 +46,7 @@ export function prepareRecord(record: LogRecord): PreparedRecord {
   return prepare({ type, key, pieces, payloadBytes });
 }
 
-/** Prepares an anchor or a seal, the records that the log writes for its own use. */
+/** Prepares an anchor, a seal or a padding, the records that the log writes for its own use. */
 export function prepareInternal(payload: Buffer): PreparedRecord {
   return prepare({
     type: INTERNAL_TYPE,
@@ -52,6 +54,12 @@ export function prepareInternal(payload: Buffer): PreparedRecord {
     pieces: [payload],
     payloadBytes: payload.length,
   });
+}
+
+/** Prepares a record of zeros that begins at `offset` and ends at a block boundary. */
+export function preparePadding(offset: number): PreparedRecord {
+  const beyond = (offset + RECORD_HEADER_BYTES) % directAlignBytes;
+  return prepareInternal(ZEROS.subarray(0, beyond === 0 ? 0 : directAlignBytes - beyond));
 }
 
 function prepare(parts: Pick<PreparedRecord, 'type' | 'key' | 'pieces' | 'payloadBytes'>): PreparedRecord {

@@ -393,3 +393,20 @@ describe('failing disks', () => {
     await log.close();
   });
 });
+
+it('pads a large group to a block boundary, whatever its length, and shows the padding to nobody', async () => {
+  const disk = new SimulatedDisk(new Random(1));
+  const log = await openOn(disk, { minPaddedBytes: 3000 });
+  // With these lengths, the gap to the boundary is larger than a header, equal to it, smaller, and zero.
+  const lengths = Array.from({ length: 70 }, (_, i) => 3990 + i);
+  for (const length of lengths) {
+    await log.append([record('k', Buffer.alloc(length, 7))]);
+    expect(log.end.offset % 4096).toBe(0);
+  }
+  await log.append([record('k')]);
+  expect(log.end.offset % 4096).toBe(50);
+  await log.close();
+  await using again = await openOn(disk);
+  const items = await collect(again.scan());
+  expect(items.map((item) => item.kind === 'record' && item.record.payload.length)).toEqual([...lengths, 1]);
+});

@@ -22,7 +22,13 @@ import {
 } from './errors.ts';
 import type { DirectoryLock } from '../base/files/file_system.ts';
 import { ANCHOR_PAYLOAD, SEAL_PAYLOAD, SEGMENT_HEADER_BYTES, type LogIdentity } from './format.ts';
-import { encodeGroup, prepareInternal, prepareRecord, type PreparedRecord } from './group_encoder.ts';
+import {
+  encodeGroup,
+  prepareInternal,
+  preparePadding,
+  prepareRecord,
+  type PreparedRecord,
+} from './group_encoder.ts';
 import { openLocked, type OpenParts } from './log_opening.ts';
 import { withDefaults, type LogOptions } from './log_options.ts';
 import { readRecord, scanSegments } from './log_reader.ts';
@@ -287,7 +293,7 @@ export class Log implements AppendLog {
     const group = await this.#takeGroup();
     if (group.length === 0) return;
     try {
-      const positions = await this.#commit(group.flatMap((append) => append.records));
+      const positions = await this.#commit(this.#recordsOf(group));
       let from = 0;
       for (const append of group) {
         append.resolve(positions.slice(from, from + append.records.length));
@@ -307,6 +313,16 @@ export class Log implements AppendLog {
       this.#waiting.unshift(...essential);
       for (const append of essential) this.#waitingBytes += append.lengthBytes;
     }
+  }
+
+  /** Returns the records of a group. A large group is padded to a block boundary, so that it can use direct I/O. */
+  #recordsOf(group: readonly WaitingAppend[]): PreparedRecord[] {
+    const records = group.flatMap((append) => append.records);
+    const groupBytes = group.reduce((sum, append) => sum + append.lengthBytes, 0);
+    if (groupBytes < this.#options.minPaddedBytes) return records;
+    const padding = preparePadding(this.#active.segment.sizeBytes + groupBytes);
+    if (this.#fits(groupBytes, padding.lengthBytes)) records.push(padding);
+    return records;
   }
 
   /**

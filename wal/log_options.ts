@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { RecordInvalidError } from './errors.ts';
+import { minDirectBytes } from '../base/files/direct_io.ts';
 import type { FileSystem } from '../base/files/file_system.ts';
 import { NodeFileSystem } from '../base/files/node_file_system.ts';
 
@@ -22,6 +23,8 @@ export interface LogOptions {
   readonly maxWaitingBytes?: number;
   /** Maximum size of a group commit, unless a single append is larger. Default 16 MiB. */
   readonly maxGroupBytes?: number;
+  /** Size from which a group is padded to a block boundary. Default 128 KiB. */
+  readonly minPaddedBytes?: number;
   /** Time after which a write or fsync counts as failed. Default 60 s. */
   readonly stallTimeoutMs?: number;
   /** Maximum number of idle file descriptors kept for reading. Default 64. */
@@ -40,6 +43,7 @@ export function withDefaults(options: LogOptions): Required<LogOptions> {
     reserveBytes: 64 * MIB,
     maxWaitingBytes: 64 * MIB,
     maxGroupBytes: 16 * MIB,
+    minPaddedBytes: minDirectBytes,
     stallTimeoutMs: 60_000,
     maxOpenFiles: 64,
     randomBytes,

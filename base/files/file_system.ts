@@ -33,7 +33,8 @@ export interface File {
   dataSync(): Promise<void>;
   /**
    * Does the same as `write` and then `dataSync`, with one system call if possible. An `ENOSPC` error can then come
-   * from the write or from the sync. If it came from the sync, the next `dataSync` fails too.
+   * from the write or from the sync. If it came from the sync, the next `dataSync` fails too. Only one call
+   * may run at a time. A large write that ends at a block boundary bypasses the page cache (`direct_io.ts`).
    */
   writeDurably(pieces: readonly Uint8Array[], position: number): Promise<void>;
   truncate(sizeBytes: number): Promise<void>;

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, readFile, readlink, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -49,3 +50,33 @@ async function flagsOfDescriptors(path: string): Promise<number[]> {
   }
   return flags;
 }
+
+it('mixes direct writes with others, and reads all of them meanwhile', async () => {
+  const path = join(directory, 'file');
+  const file = await new NodeFileSystem().open(path, 'create');
+  const ends = [
+    64,
+    256 * 1024,
+    512 * 1024,
+    512 * 1024 + 5000,
+    3 << 20,
+    (3 << 20) + 1,
+    4 << 20,
+    (5 << 20) + 7,
+  ];
+  const bytes = randomBytes(ends.at(-1)!);
+  const expectUpTo = async (end: number): Promise<void> => {
+    const read = Buffer.alloc(end);
+    await file.read(read, 0);
+    expect(read.equals(bytes.subarray(0, end))).toBe(true);
+  };
+  let at = 0;
+  for (const end of ends) {
+    const pieces = [bytes.subarray(at, at + 1), bytes.subarray(at + 1, end)];
+    await Promise.all([file.writeDurably(pieces, at), expectUpTo(at)]);
+    expect(await file.size()).toBe(end);
+    await expectUpTo(end);
+    at = end;
+  }
+  await file.close();
+});

@@ -5,6 +5,7 @@ import { destroyLevel, holdLevelLock, isLevelFull } from '../level/level_store.t
 import { freeSpaceOf } from './free_space.ts';
 import type { DirectoryLock, File, FileSystem } from './file_system.ts';
 import { createDirectories } from './create_directories.ts';
+import { AlignedMemory, directAlignBytes, minDirectBytes } from './direct_io.ts';
 import { syncDirectory } from './durable_files.ts';
 import { hasCode } from './system_errors.ts';
 
@@ -13,9 +14,16 @@ import { hasCode } from './system_errors.ts';
  * reads per second.
  */
 export class NodeFileSystem implements FileSystem {
+  readonly #direct: DirectWrites;
+
+  /** @param options.onNoDirectIo called once if direct I/O turns out impossible; writes then use the page cache */
+  constructor(options: { readonly onNoDirectIo?: (error: unknown) => void } = {}) {
+    this.#direct = { isPossible: canWriteSynced, onImpossible: options.onNoDirectIo };
+  }
+
   async open(name: string, mode: 'read' | 'write' | 'create'): Promise<File> {
     const descriptor = await openDescriptor(name, mode === 'read' ? 'r' : mode === 'write' ? 'r+' : 'wx+');
-    return new NodeFile(name, descriptor);
+    return new NodeFile(name, { descriptor, direct: this.#direct });
   }
 
   async makeDirectory(name: string): Promise<void> {
@@ -98,15 +106,26 @@ function openDescriptor(name: string, flags: string | number): Promise<number> {
   });
 }
 
+/** Whether the files of one `NodeFileSystem` use direct I/O. */
+interface DirectWrites {
+  isPossible: boolean;
+  readonly onImpossible: ((error: unknown) => void) | undefined;
+}
+
 class NodeFile implements File {
   readonly #name: string;
   readonly #descriptor: number;
   /** Second descriptor of the same file, with O_DSYNC. Opened on first use. */
   #synced: Promise<number> | undefined;
+  /** Third descriptor, with O_DIRECT too. Opened on first use. */
+  #directDescriptor: number | undefined;
+  readonly #direct: DirectWrites;
+  readonly #aligned = new AlignedMemory();
 
-  constructor(name: string, descriptor: number) {
+  constructor(name: string, opened: { readonly descriptor: number; readonly direct: DirectWrites }) {
     this.#name = name;
-    this.#descriptor = descriptor;
+    this.#descriptor = opened.descriptor;
+    this.#direct = opened.direct;
   }
 
   async read(target: Uint8Array, position: number): Promise<number> {
@@ -124,6 +143,11 @@ class NodeFile implements File {
   }
 
   async writeDurably(pieces: readonly Uint8Array[], position: number): Promise<void> {
+    let end = position;
+    for (const piece of pieces) end += piece.length;
+    if (this.#direct.isPossible && end - position >= minDirectBytes && end % directAlignBytes === 0) {
+      if (await this.#writeDirectly(pieces, { position, end })) return;
+    }
     if (!canWriteSynced || pieces.length > maxSyncedPieces) {
       await this.write(pieces, position);
       try {
@@ -137,6 +161,35 @@ class NodeFile implements File {
     }
     this.#synced ??= openDescriptor(this.#name, fs.constants.O_WRONLY | fs.constants.O_DSYNC);
     await writeAll(await this.#synced, pieces, position);
+  }
+
+  /** Writes and syncs whole blocks by direct I/O. Returns false if that isn't possible. */
+  async #writeDirectly(
+    pieces: readonly Uint8Array[],
+    { position, end }: { readonly position: number; readonly end: number },
+  ): Promise<boolean> {
+    const { O_WRONLY, O_DSYNC, O_DIRECT } = fs.constants;
+    let at = position % directAlignBytes;
+    const start = position - at;
+    try {
+      this.#directDescriptor ??= await openDescriptor(this.#name, O_WRONLY | O_DSYNC | O_DIRECT);
+      const blocks = this.#aligned.take(end - start);
+      // The beginning of the first block is written again as it is. The page cache does the same.
+      if (at > 0) blocks.fill(0, await this.read(blocks.subarray(0, at), start), at);
+      for (const piece of pieces) {
+        blocks.set(piece, at);
+        at += piece.length;
+      }
+      await writeAll(this.#directDescriptor, [blocks], start);
+      return true;
+    } catch (error) {
+      if (hasCode(error, 'EMFILE') || hasCode(error, 'ENFILE')) return false;
+      // EINVAL: the file system has no direct I/O, or larger blocks.
+      if (!hasCode(error, 'EINVAL') && !(error instanceof RangeError)) throw error;
+      this.#direct.isPossible = false;
+      this.#direct.onImpossible?.(error);
+      return false;
+    }
   }
 
   dataSync(): Promise<void> {
@@ -162,6 +215,7 @@ class NodeFile implements File {
     const synced = await this.#synced?.catch(() => undefined);
     await closeDescriptor(this.#descriptor);
     if (synced !== undefined) await closeDescriptor(synced);
+    if (this.#directDescriptor !== undefined) await closeDescriptor(this.#directDescriptor);
   }
 
   #readOnce(target: Uint8Array, position: number): Promise<number> {

@@ -72,6 +72,7 @@ export interface ShardStoreOptions {
     | 'reserveBytes'
     | 'maxWaitingBytes'
     | 'maxGroupBytes'
+    | 'minPaddedBytes'
     | 'stallTimeoutMs'
     | 'maxOpenFiles'
   >;

@@ -6,7 +6,13 @@ import { DiskCrashedError, type SimulatedDisk } from '../../../base/files/testin
 
 /** Opens a log on a disk that may crash. Its segments are so small that a short history has many of them. */
 export function openSimulatedLog(disk: SimulatedDisk): Promise<Log> {
-  return Log.open({ directory: '/log', fileSystem: disk, segmentSizeBytes: 8192, reserveBytes: 0 });
+  return Log.open({
+    directory: '/log',
+    fileSystem: disk,
+    segmentSizeBytes: 8192,
+    minPaddedBytes: 2048,
+    reserveBytes: 0,
+  });
 }
 
 /**
