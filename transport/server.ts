@@ -54,6 +54,8 @@ export interface ReloadableServer extends TransportServer {
    * ListenError if nothing listens any more
    */
   reloadCertificates(tls: ServerTls): Promise<void>;
+  /** Returns for how many milliseconds the oldest active call has been running; 0 if there is none. */
+  longestCallMs(): number;
 }
 
 /**
@@ -129,6 +131,10 @@ class Server implements ReloadableServer {
       if (this.#notices.has(method)) throw new TypeError(`handlers: the notice ${method} is taken`);
       this.#notices.set(method, handler);
     }
+  }
+
+  longestCallMs(): number {
+    return Math.max(0, ...[...this.#lanes].map((lane) => lane.longestCallMs()));
   }
 
   async reloadCertificates(tls: ServerTls): Promise<void> {

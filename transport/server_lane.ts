@@ -71,6 +71,12 @@ export class ServerLane implements LaneRole {
     }
   }
 
+  /** Returns for how many milliseconds the oldest active call has been running; 0 if there is none. */
+  longestCallMs(): number {
+    const [oldest] = this.#calls.values();
+    return oldest === undefined ? 0 : performance.now() - oldest.startMs;
+  }
+
   onData(id: number, part: Buffer, last: boolean): void {
     this.#known(id);
     // If the call has ended, ignore its data: the client does not know yet.
@@ -167,6 +173,7 @@ interface IncomingRequest {
 class ServerCall implements IncomingCall, Due {
   readonly header: Uint8Array;
   readonly body: AsyncIterable<Uint8Array>;
+  readonly startMs = performance.now();
   dueMs: number;
   readonly #lane: ServerLane;
   readonly #id: number;
@@ -182,7 +189,7 @@ class ServerCall implements IncomingCall, Due {
     this.#id = incoming.id;
     this.#deadlineMs = incoming.request.deadlineMs;
     this.header = incoming.request.header;
-    this.dueMs = performance.now() + this.#deadlineMs;
+    this.dueMs = this.startMs + this.#deadlineMs;
     lane.deadlines.add(this);
     if (incoming.end) {
       this.body = emptyBody;

@@ -1,3 +1,4 @@
+import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import type { NodeDisk } from '../../backend/distributed/repair/node_position.ts';
 import type { Driver } from '../../transport/driver.ts';
 import { selectDriver, type DriverName } from '../../transport/drivers/select.ts';
@@ -83,7 +84,7 @@ export function diskOf({ log }: ShardStore): NodeDisk {
 export async function openStampedStore(
   directory: string,
   stamp: Stamp,
-  options: Pick<ShardStoreOptions, 'maxUnsyncedBytes' | 'onReindex'> = {},
+  options: Pick<ShardStoreOptions, 'maxUnsyncedBytes' | 'onReindex' | 'fileSystem'> = {},
 ): Promise<ShardStore> {
   try {
     return await ShardStore.open({ directory, stamp, ...options });
@@ -103,6 +104,13 @@ async function openStore(context: ProcessContext, node: NodeConfig): Promise<Sha
   let reportedAt = -Infinity;
   const store = await openStampedStore(node.path, stamp, {
     ...(roles.development ? { maxUnsyncedBytes: developmentUnsyncedBytes } : {}),
+    fileSystem: new NodeFileSystem({
+      onNoDirectIo: (error) =>
+        logger.info(
+          { node: node.id, reason: String(error) },
+          'no direct I/O on this disk: shards are written through the page cache',
+        ),
+    }),
     onReindex: (read) => {
       if (performance.now() - reportedAt < reindexReportMs) return;
       reportedAt = performance.now();
@@ -189,6 +197,7 @@ async function listen(
     current: tls,
     read: () => identity.certificate(node.host, [self]),
     use: (next) => server.reloadCertificates(next),
+    longestCallMs: () => server.longestCallMs(),
     position: Math.max(
       context.config.nodes.findIndex(({ id }) => id === node.id),
       0,

@@ -6,6 +6,8 @@ import type { ProcessContext } from './context.ts';
 /** Time for one process to open its port again, and for its peers to connect to it. */
 const turnMs = 5000;
 const turns = 12;
+/** Number of its turns that a listener lets pass for long calls: an hour in all. */
+const maxSkippedTurns = 60;
 
 interface ReloadedListener {
   readonly name: string;
@@ -18,6 +20,11 @@ interface ReloadedListener {
    * connections. So that not all of them lose theirs when all processes get the signal at once, they take turns.
    */
   readonly position: number;
+  /**
+   * Returns the age of the oldest call that closing would end. An upload survives the loss of one shard, but one that began
+   * before this turn may have lost another in the previous turn. So the listener then waits for its next turn.
+   */
+  readonly longestCallMs?: () => number;
 }
 
 /**
@@ -26,12 +33,15 @@ interface ReloadedListener {
  */
 export function reloadListener(
   { onReload, fatal }: Pick<ProcessContext, 'onReload' | 'fatal'>,
-  { name, current, read, use, position }: ReloadedListener,
+  { name, current, read, use, position, longestCallMs = () => 0 }: ReloadedListener,
 ): void {
   let used = current;
   onReload(name, async () => {
     if (isSame(await read(), used)) return;
     await sleep((position % turns) * turnMs, { clock: systemClock });
+    for (let skipped = 0; skipped < maxSkippedTurns && longestCallMs() > turnMs / 2; skipped++) {
+      await sleep(turns * turnMs, { clock: systemClock });
+    }
     const next = await read();
     try {
       await use(next);
