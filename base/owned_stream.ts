@@ -3,11 +3,15 @@
  * FileHandle is garbage collected. This registry keeps a reference to the handle until `release` has closed it, so that
  * this cannot happen.
  */
-const forgotten = new FinalizationRegistry<() => Promise<void>>((release) => {
-  release().catch((error: unknown) => {
+const forgotten = new FinalizationRegistry<Resource>(({ release }) => {
+  release?.().catch((error: unknown) => {
     process.emitWarning(error instanceof Error ? error : String(error), 'UnreadStreamWarning');
   });
 });
+
+interface Resource {
+  release: (() => Promise<void>) | undefined;
+}
 
 /**
  * A stream that owns a resource (an open file, another stream) and releases it exactly once: at its end, on an error,
@@ -15,15 +19,15 @@ const forgotten = new FinalizationRegistry<() => Promise<void>>((release) => {
  * If the stream is simply dropped, the resource is released when the stream is garbage collected.
  */
 export class OwnedStream implements AsyncIterableIterator<Uint8Array> {
-  readonly #source: AsyncIterator<Uint8Array>;
-  readonly #release: () => Promise<void>;
-  #ended = false;
+  /** Undefined once the stream has ended. */
+  #source: AsyncIterator<Uint8Array> | undefined;
+  readonly #resource: Resource;
 
   /** @param release must not refer to this stream, which could then never be garbage collected */
   constructor(source: AsyncIterable<Uint8Array>, release: () => Promise<void>) {
     this.#source = source[Symbol.asyncIterator]();
-    this.#release = release;
-    forgotten.register(this, release, this);
+    this.#resource = { release };
+    forgotten.register(this, this.#resource, this);
   }
 
   [Symbol.asyncIterator](): this {
@@ -31,7 +35,7 @@ export class OwnedStream implements AsyncIterableIterator<Uint8Array> {
   }
 
   async next(): Promise<IteratorResult<Uint8Array>> {
-    if (this.#ended) return { done: true, value: undefined };
+    if (this.#source === undefined) return { done: true, value: undefined };
     let result: IteratorResult<Uint8Array, unknown>;
     try {
       result = await this.#source.next();
@@ -45,7 +49,7 @@ export class OwnedStream implements AsyncIterableIterator<Uint8Array> {
   }
 
   async return(): Promise<IteratorResult<Uint8Array>> {
-    if (!this.#ended) {
+    if (this.#source !== undefined) {
       try {
         await this.#source.return?.();
       } finally {
@@ -56,10 +60,11 @@ export class OwnedStream implements AsyncIterableIterator<Uint8Array> {
   }
 
   async #end(): Promise<void> {
-    if (this.#ended) return;
-    this.#ended = true;
+    const { release } = this.#resource;
+    // Only a full collection frees what was in the registry, so it must not refer to the request's buffers any more.
+    this.#source = this.#resource.release = undefined;
     forgotten.unregister(this);
-    await this.#release();
+    await release?.();
   }
 }
 

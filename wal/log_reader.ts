@@ -1,3 +1,4 @@
+import { bufferPool } from '../base/buffer_pool.ts';
 import type { LogPoint, Position, ScanItem, ScanOptions, StoredRecord } from './append_log.ts';
 import { RecordDamagedError } from './errors.ts';
 import type { File } from '../base/files/file_system.ts';
@@ -31,7 +32,7 @@ export async function readRecord(source: Source, position: Position): Promise<St
   if (lengthBytes < RECORD_HEADER_BYTES || lengthBytes > MAX_RECORD_BYTES || offset < SEGMENT_HEADER_BYTES) {
     throw new RecordDamagedError(position, `no record has ${lengthBytes} bytes there`);
   }
-  const bytes = Buffer.allocUnsafeSlow(lengthBytes);
+  const bytes = bufferPool.take(lengthBytes);
   let count: number;
   try {
     count = await source.files.withFile(segment, (file) => file.read(bytes, offset));

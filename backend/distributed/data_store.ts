@@ -12,7 +12,7 @@ import type {
 } from '../data_store.ts';
 import type { GlobalState } from '../global_state.ts';
 import { readContent } from './read/content_reader.ts';
-import { BufferPool } from './write/buffer_pool.ts';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import type { ContentIndex } from './content_index.ts';
 import { writeContent } from './write/write_content.ts';
 import { WriteMemory } from './write/write_memory.ts';
@@ -74,7 +74,6 @@ export class DistributedDataStore implements DataStore {
   readonly #codecs: CodecFactory;
   readonly #codec: Codec;
   readonly #codecOfClass: ReadonlyMap<string, Codec>;
-  readonly #pool: BufferPool;
   readonly #epochs: Epochs;
   readonly #hedgeDelay: HedgeDelay;
   /** Nodes that are slow to store, send and delete shards. */
@@ -89,12 +88,7 @@ export class DistributedDataStore implements DataStore {
   readonly #cleanUps = new Set<Promise<void>>();
   readonly #rings = new NodeRings();
 
-  private constructor(
-    options: DistributedDataStoreOptions,
-    erasure: { readonly codecs: CodecFactory; readonly pool: BufferPool },
-  ) {
-    const { codecs, pool } = erasure;
-    this.#pool = pool;
+  private constructor(options: DistributedDataStoreOptions, codecs: CodecFactory) {
     this.#options = options;
     this.#timing = { ...defaultTiming, ...options.timing };
     this.#codecs = codecs;
@@ -116,12 +110,11 @@ export class DistributedDataStore implements DataStore {
 
   /** @throws RangeError for an impossible erasure code; Error when the erasure kernel was not built */
   static async open(options: DistributedDataStoreOptions): Promise<DistributedDataStore> {
-    const pool = new BufferPool();
-    const codecs = await CodecFactory.open((bytes) => pool.take(bytes));
+    const codecs = await CodecFactory.open((bytes) => bufferPool.take(bytes));
     if (codecs.kind === 'crate') {
       options.logger.warn({}, 'no SIMD in this runtime: erasure coding is several times slower');
     }
-    return new DistributedDataStore(options, { codecs, pool });
+    return new DistributedDataStore(options, codecs);
   }
 
   /** @throws UnavailableError when too few nodes accept their shards */
@@ -148,7 +141,7 @@ export class DistributedDataStore implements DataStore {
       signal: options.signal,
       epochs: this.#epochs,
       order: () => this.#order(id),
-      pool: this.#pool,
+      pool: bufferPool,
       cleanUps: this.#cleanUps,
       clock,
       timing: this.#timing,

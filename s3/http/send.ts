@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import { type PaceLimits, PacedWait } from './pace.ts';
 import type { Reply, ReplyStream } from './reply.ts';
 
@@ -76,7 +77,7 @@ async function writeStream(
         if (!outgoing.headersSent) outgoing.writeHead(reply.status, reply.headers);
         sentBytes += chunk.length;
         finished = true;
-        outgoing.end(chunk);
+        outgoing.end(chunk, whenSent(outgoing, chunk));
         break;
       }
       if (!outgoing.headersSent) outgoing.writeHead(reply.status, reply.headers);
@@ -85,7 +86,7 @@ async function writeStream(
         throw new Error(`The body is longer than the announced ${sizeBytes} bytes.`);
       }
       drain.progress(chunk.length);
-      if (!outgoing.write(chunk)) await drain.wait();
+      if (!outgoing.write(chunk, whenSent(outgoing, chunk))) await drain.wait();
       result = await following;
     }
     if (!finished) {
@@ -101,6 +102,14 @@ async function writeStream(
     drain.release();
     if (!finished) await iterator.return?.();
   }
+}
+
+/** Returns a callback for the write of a chunk, which lets its memory be used again. */
+function whenSent({ socket }: ServerResponse, chunk: Uint8Array): () => void {
+  return () => {
+    // A socket that was destroyed may call back before the system has let go of the bytes.
+    if (socket?.destroyed === false) bufferPool.sent(chunk);
+  };
 }
 
 function checkOpen(outgoing: ServerResponse): void {

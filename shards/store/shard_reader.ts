@@ -1,3 +1,4 @@
+import { bufferPool } from '../../base/buffer_pool.ts';
 import type { DamagedShards } from './damaged_shards.ts';
 import { RecordDamagedError, SegmentNotFoundError } from '../../wal/errors.ts';
 import type { Log } from '../../wal/log.ts';
@@ -53,7 +54,7 @@ export class ShardReader {
       const block = await ahead.shift();
       if (block === undefined) throw new TypeError('a block that was not read');
       const start = number * blockSizeBytes;
-      yield block.subarray(Math.max(0, range.offset - start), Math.min(block.length, end - start));
+      yield bufferPool.lend(block.subarray(Math.max(0, range.offset - start), end - start));
     }
   }
 

@@ -2,6 +2,7 @@ import type { Logger } from '../../../base/logger.ts';
 import assert from 'node:assert/strict';
 
 import { UnavailableError } from '../../../s3db/errors.ts';
+import { hasCode } from '../../../base/files/system_errors.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Codec, Pieces } from '../erasure/codec.ts';
 import type { ShardNode, Timing } from '../ports.ts';
@@ -75,7 +76,7 @@ export class ContentWriter {
   readonly #spares: ShardNode[];
   readonly #attempts: ShardPut[] = [];
   /** Blocks that can be sent again, by stripe and shard index. Undefined once the content is too big. */
-  #replay: Pieces[][] | undefined;
+  #replay: Pieces[][] | undefined = [];
   #contentBytes = 0;
   /**
    * Memory of all blocks so far, which returns to the pool after the write. Undefined once the content is too big for
@@ -130,7 +131,6 @@ export class ContentWriter {
       put: undefined,
     }));
     this.#targets = targets;
-    this.#replay = this.#spares.length > 0 ? [] : undefined;
   }
 
   /** Node for the first attempt to store each shard. Undefined if none was available. */
@@ -264,7 +264,7 @@ export class ContentWriter {
     for (const slot of this.#slots) {
       while (slot.put?.phase === 'failed') {
         const { put } = slot;
-        const spare = this.#replay === undefined ? undefined : this.#nextSpare();
+        const spare = this.#replay === undefined ? undefined : this.#nextNode(put);
         this.#options.logger.warn(
           {
             err: put.error,
@@ -293,7 +293,10 @@ export class ContentWriter {
     }
   }
 
-  #nextSpare(): ShardNode | undefined {
+  /** Returns the node for the next attempt. If only the connection was replaced, the same node gets a second one. */
+  #nextNode({ node, error }: ShardPut): ShardNode | undefined {
+    const isReconnected = hasCode(error, 'unreachable') && node.state() === 'up';
+    if (isReconnected && this.#attempts.filter((put) => put.node === node).length === 1) return node;
     while (this.#spares.length > 0) {
       const spare = this.#spares.shift();
       if (spare?.state() === 'up') return spare;

@@ -11,7 +11,7 @@ import type { SlowNodes } from '../slow_nodes.ts';
 import { chooseBlockSize, StripeCutter } from '../stripes.ts';
 import type { Stripe } from '../stripes.ts';
 import { abortReason, Interruptible, withDeadline } from '../waiting.ts';
-import type { BufferPool } from './buffer_pool.ts';
+import type { BufferPool } from '../../../base/buffer_pool.ts';
 import { ContentWriter } from './content_writer.ts';
 import type { WriteMemory } from './write_memory.ts';
 

@@ -1,30 +1,10 @@
 import { createHash, randomBytes } from 'node:crypto';
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 
-import { BufferPool } from './buffer_pool.ts';
 import { get, openCluster, put } from '../testing/cluster.ts';
 
-const mib = 1024 * 1024;
-
-describe('BufferPool', () => {
-  it('gives again what it was given, by size, and keeps a bounded amount', () => {
-    const pool = new BufferPool();
-    const buffer = pool.take(mib);
-    expect(buffer.byteLength).toBe(mib);
-    pool.give(buffer.buffer);
-    expect(pool.take(mib / 2).buffer).not.toBe(buffer.buffer);
-    expect(pool.take(mib).buffer).toBe(buffer.buffer);
-    expect(pool.take(mib).buffer).not.toBe(buffer.buffer);
-    const many = Array.from({ length: 80 }, () => pool.take(mib));
-    for (const each of many) pool.give(each.buffer);
-    const again = Array.from({ length: 80 }, () => pool.take(mib));
-    expect(again.filter((each) => many.some((given) => given.buffer === each.buffer)).length).toBe(64);
-    const small = pool.take(100);
-    pool.give(small.buffer);
-    expect(pool.take(100).buffer).not.toBe(small.buffer);
-  });
-
+describe('memory that is used again', () => {
   it('never shows one write the bytes of another, while some fail and some are replaced', async () => {
     const cluster = await openCluster({ data: 3, parity: 2 }, { count: 7 });
     const written: { readonly locator: Uint8Array; readonly hash: string }[] = [];
@@ -45,4 +25,17 @@ describe('BufferPool', () => {
     for (const { locator, hash } of written) expect(hashOf(await get(cluster.store, locator))).toBe(hash);
     await cluster.store.close();
   });
+});
+
+it('sends a shard again to a node whose connection was replaced, but only once', async () => {
+  const cluster = await openCluster({ data: 3, parity: 2 }, { count: 5 });
+  const lost = Object.assign(new Error('the connection was lost'), { code: 'unreachable' });
+  const puts = cluster.nodes.map((node) => vi.spyOn(node, 'put').mockRejectedValueOnce(lost));
+  puts[0]!.mockRejectedValue(lost);
+  const bytes = randomBytes(2_000_000);
+  const { locator } = await put(cluster.store, bytes);
+  expect(puts.map(({ mock }) => mock.calls.length)).toEqual([2, 2, 2, 2, 2]);
+  expect(cluster.nodes.map(({ shards }) => shards.size)).toEqual([0, 1, 1, 1, 1]);
+  expect(bytes.equals(await get(cluster.store, locator))).toBe(true);
+  await cluster.store.close();
 });
