@@ -12,8 +12,16 @@ export function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
   return true;
 }
 
+/**
+ * Returns memory with undefined content for a short-lived key or value. It is a part of a slab, because memory of its own
+ * would cost more than the rest of a row's handling.
+ */
+export function allocateBytes(length: number): Uint8Array {
+  return plainView(Buffer.allocUnsafe(length), 0);
+}
+
 export function concatBytes(a: Uint8Array, b: Uint8Array): Uint8Array {
-  const joined = new Uint8Array(a.length + b.length);
+  const joined = allocateBytes(a.length + b.length);
   joined.set(a, 0);
   joined.set(b, a.length);
   return joined;

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { LevelMemory } from './level_memory.ts';
 import { DirectoryLockedError, lockHolder } from './lock_holder.ts';
+import { RowCache } from './row_cache.ts';
 import { syncDirectory } from '../files/durable_files.ts';
 import { makePrivateDirectory } from '../files/private_directory.ts';
 import { hasCode } from '../files/system_errors.ts';
@@ -28,15 +29,20 @@ import { hasCode } from '../files/system_errors.ts';
 export class LevelStore {
   readonly #level: Database;
   readonly #memory: LevelMemory;
+  #rows: RowCache | undefined;
   readonly #reads = new Set<Promise<unknown>>();
   /** Reads that began before the last write ended. */
   #olderReads: readonly Promise<unknown>[] = [];
   #lastWrite: Promise<void> = Promise.resolve();
   #waitingWrites = 0;
 
-  private constructor(level: Database, memory: LevelMemory) {
+  private constructor(
+    level: Database,
+    parts: { readonly memory: LevelMemory; readonly rows: RowCache | undefined },
+  ) {
     this.#level = level;
-    this.#memory = memory;
+    this.#memory = parts.memory;
+    this.#rows = parts.rows;
   }
 
   /**
@@ -58,17 +64,26 @@ export class LevelStore {
           writeBufferSize,
         }),
     );
-    return new LevelStore(level, new LevelMemory(directory, writeBufferSize));
+    const rows = options.rowCacheBytes === undefined ? undefined : new RowCache(options.rowCacheBytes);
+    return new LevelStore(level, { memory: new LevelMemory(directory, writeBufferSize), rows });
+  }
+
+  /** Number of rows that `get` and `getMany` found in the row cache, and didn't find there. */
+  get cacheUse(): CacheUse {
+    return this.#rows ?? { hits: 0, misses: 0 };
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    if (this.#rows !== undefined) return (await this.getMany([key]))[0];
     // The declared type of `level` omits that a missing row is undefined.
     return this.#read(this.#level.get(key));
   }
 
   /** Returns the values in the order of `keys`, as one consistent view. */
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
-    return this.#read(this.#level.getMany([...keys]));
+    const load = (some: Uint8Array[]): Promise<(Uint8Array | undefined)[]> =>
+      this.#read(this.#level.getMany(some));
+    return this.#rows === undefined ? load([...keys]) : this.#rows.read(keys, load);
   }
 
   /**
@@ -116,6 +131,8 @@ export class LevelStore {
   /** Finishes the current writes and closes the database, including open iterators. */
   async close(): Promise<void> {
     await this.#lastWrite;
+    // Reads of a closed database must fail.
+    this.#rows = undefined;
     await this.#level.close();
   }
 
@@ -132,8 +149,9 @@ export class LevelStore {
     // Waiting for reads needs no timeout: each is one call of LevelDB, and a disk that does not answer it would not
     // answer the write either.
     if (await this.#memory.mayMove()) await Promise.allSettled(this.#olderReads);
+    const write = (): Promise<void> => this.#level.batch([...operations], { sync });
     try {
-      await this.#level.batch([...operations], { sync });
+      await (this.#rows === undefined ? write() : this.#rows.write(operations, write));
     } finally {
       this.#olderReads = [...this.#reads];
       this.#memory.wrote(operations);
@@ -164,7 +182,11 @@ type Snapshot = ReturnType<Database['snapshot']>;
  */
 const maxWaitingWrites = 1000;
 
+export type CacheUse = Readonly<Pick<RowCache, 'hits' | 'misses'>>;
+
 export interface LevelStoreOptions {
+  /** Memory for the most recently read rows. Default: none are kept. */
+  readonly rowCacheBytes?: number;
   /** Memory for cached blocks of tables. Default 8 MiB. */
   readonly cacheBytes?: number;
   /**

@@ -10,6 +10,7 @@ import {
   UnavailableError,
   UnknownOutcomeError,
 } from '../errors.ts';
+import { GatheredReads, type RowName } from '../gathered_reads.ts';
 import { LearnedTime } from '../time/learned_time.ts';
 import { checkKey, checkTableName, validateBatch } from '../tables/level_tables.ts';
 import {
@@ -97,6 +98,7 @@ export class DatabaseClient implements Database {
     },
   });
   readonly #hedgeBudget = new HedgeBudget();
+  readonly #gets: GatheredReads | undefined;
   #preferred: KnownReplica;
 
   private constructor(links: readonly ReplicaLink[], policy: CallPolicy) {
@@ -106,6 +108,9 @@ export class DatabaseClient implements Database {
     const first = this.#replicas[Math.floor(this.#random() * this.#replicas.length)];
     if (first === undefined) throw new InvalidRequestError('endpoints: at least one is needed');
     this.#preferred = first;
+    if (links.every((link) => link.takesManyRows === true)) {
+      this.#gets = new GatheredReads((rows, options) => this.#getMany(rows, options));
+    }
   }
 
   /**
@@ -133,9 +138,20 @@ export class DatabaseClient implements Database {
   async get(table: string, key: Uint8Array, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
     checkTableName(table);
     checkKey(key);
+    if (this.#gets !== undefined) return this.#gets.get({ table, key }, options);
     const stale = options.consistency === 'stale';
     const reply = await this.#read({ kind: 'get', table, key, stale }, options);
     if (reply.kind === 'value') return reply.value;
+    if (reply.kind === 'values') return reply.values[0];
+    throw refusal(reply);
+  }
+
+  async #getMany(
+    rows: readonly RowName[],
+    options: ReadOptions,
+  ): Promise<readonly (Uint8Array | undefined)[]> {
+    const reply = await this.#read({ kind: 'gets', rows, stale: options.consistency === 'stale' }, options);
+    if (reply.kind === 'values') return reply.values;
     throw refusal(reply);
   }
 

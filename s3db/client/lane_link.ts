@@ -14,17 +14,20 @@ import {
   inlineBytes,
   laneMethods,
   maxBatches,
-  maxGets,
-  type LaneReply,
 } from '../wire/lane_codec.ts';
-import { NotSentError, type Answer, type DatabaseCall, type ReplicaLink } from '../wire/replica_link.ts';
+import {
+  NotSentError,
+  type Answer,
+  type DatabaseCall,
+  type ReplicaLink,
+  type Reply,
+} from '../wire/replica_link.ts';
 
-type Get = Extract<DatabaseCall, { kind: 'get' }>;
+type Gets = Extract<DatabaseCall, { kind: 'gets' }>;
 type Batch = Extract<DatabaseCall, { kind: 'batch' }>;
 
 /** Maximum number of waiting calls. More would not be answered in time anyway. */
 const maxWaiting = 16_384;
-const maxGetsInFlight = 4;
 const maxBatchesInFlight = 4;
 /** How much longer the client waits than the replica, so that it receives the replica's answer instead of a timeout. */
 const marginMs = 50;
@@ -45,14 +48,13 @@ interface Waiting<Call> {
 }
 
 /**
- * Connection to a replica over the transport. Calls made at the same time are sent as one request and answered
+ * Connection to a replica over the transport. Batches made at the same time are sent as one request and answered
  * together.
  */
 export class LaneLink implements ReplicaLink {
   readonly name: string;
+  readonly takesManyRows = true;
   readonly #peer: Peer;
-  readonly #gets: CallBatcher<Waiting<Get>>;
-  readonly #staleGets: CallBatcher<Waiting<Get>>;
   readonly #batches: CallBatcher<Waiting<Batch>>;
 
   /**
@@ -62,8 +64,6 @@ export class LaneLink implements ReplicaLink {
   constructor(name: string, peer: Peer) {
     this.name = name;
     this.#peer = peer;
-    this.#gets = this.#getBundler(false);
-    this.#staleGets = this.#getBundler(true);
     this.#batches = new CallBatcher({
       maxInFlight: maxBatchesInFlight,
       maxItems: maxBatches,
@@ -88,7 +88,9 @@ export class LaneLink implements ReplicaLink {
     if (this.#peer.state === 'down') throw new NotSentError(`${this.name}: not connected`);
     switch (call.kind) {
       case 'get':
-        return this.#add(call.stale ? this.#staleGets : this.#gets, call, options);
+        return this.#gets({ kind: 'gets', rows: [call], stale: call.stale }, options);
+      case 'gets':
+        return this.#gets(call, options);
       case 'batch':
         return this.#add(this.#batches, call, options);
       case 'scan':
@@ -99,27 +101,29 @@ export class LaneLink implements ReplicaLink {
   }
 
   async close(): Promise<void> {
-    for (const bundler of [this.#gets, this.#staleGets, this.#batches]) {
-      for (const item of bundler.clear()) item.reject(new NotSentError('the link is closed'));
-    }
+    for (const item of this.#batches.clear()) item.reject(new NotSentError('the link is closed'));
     await this.#peer.close();
   }
 
-  #getBundler(stale: boolean): CallBatcher<Waiting<Get>> {
-    return new CallBatcher({
-      maxInFlight: maxGetsInFlight,
-      maxItems: maxGets,
-      maxBytes: inlineBytes,
-      sizeOf: ({ call }) => call.key.length + itemBytes,
-      isWanted: ({ settled }) => !settled,
-      send: async (items) =>
-        this.#exchange(laneMethods.gets, items, (timeoutMs) =>
-          encodeGets(
-            items.map(({ call }) => call),
-            { stale, timeoutMs },
-          ),
-        ),
-    });
+  async #gets(
+    { rows, stale }: Gets,
+    options: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  ): Promise<Answer> {
+    const request = encodeGets(rows, { stale, timeoutMs: options.timeoutMs });
+    try {
+      const { leader, replies } = decodeReplies(
+        await this.#call(laneMethods.gets, request, options),
+        rows.length,
+      );
+      const values: (Uint8Array | undefined)[] = [];
+      for (const reply of replies) {
+        if (reply.kind !== 'value') return answerOf(leader, reply);
+        values.push(reply.value);
+      }
+      return answerOf(leader, { kind: 'values', values });
+    } catch (error) {
+      throw this.#failureOf(error);
+    }
   }
 
   #add<Call>(
@@ -239,6 +243,6 @@ export class LaneLink implements ReplicaLink {
   }
 }
 
-function answerOf(leader: string, reply: LaneReply): Answer {
+function answerOf(leader: string, reply: Reply): Answer {
   return { reply, leader: leader === '' ? undefined : leader };
 }

@@ -7,6 +7,8 @@ import { binaryBatchType, binaryPageType, decodePage } from '../wire/binary_page
 import { toHex } from '../wire/json_batch.ts';
 import type { Answer, DatabaseCall, Reply, ReplicaLink } from '../wire/replica_link.ts';
 
+type RestCall = Exclude<DatabaseCall, { kind: 'gets' }>;
+
 /** Connection to a replica over its public REST service. */
 export class RestLink implements ReplicaLink {
   readonly #endpoint: ClientEndpoint;
@@ -23,6 +25,7 @@ export class RestLink implements ReplicaLink {
     call: DatabaseCall,
     options: { readonly timeoutMs: number; readonly signal: AbortSignal },
   ): Promise<Answer> {
+    if (call.kind === 'gets') throw new TypeError('REST reads one row at a time');
     const request = toHttp(call);
     const headers = { ...request.headers, 'x-s3db-timeout-ms': String(options.timeoutMs) };
     const answer = await this.#endpoint.send({ ...request, headers }, options.signal);
@@ -34,7 +37,7 @@ export class RestLink implements ReplicaLink {
   }
 }
 
-function toHttp(call: DatabaseCall): Call {
+function toHttp(call: RestCall): Call {
   switch (call.kind) {
     case 'get': {
       const stale = call.stale ? '?consistency=stale' : '';
@@ -69,7 +72,7 @@ function scanPath({ table, prefix, startAfter, delimiter, limit }: ScanRequest, 
  */
 const finalStatuses: ReadonlySet<number> = new Set([501, 507]);
 
-function toReply(call: DatabaseCall, answer: HttpAnswer): Reply {
+function toReply(call: RestCall, answer: HttpAnswer): Reply {
   const { status, body } = answer;
   // 408: a busy listener gave up before it had read the whole request.
   if (status === 408 || (status >= 500 && !finalStatuses.has(status))) {

@@ -102,6 +102,9 @@ export interface StatusInfo {
     /** Highest timestamp of any applied write. */
     readonly log_time: string | null;
     readonly remembered_requests: number;
+    /** Number of rows that were read from the row cache, and from LevelDB, since the state was opened. */
+    readonly row_cache_hits: number;
+    readonly row_cache_misses: number;
     /** Command version in use, and the newest one that this program supports. */
     readonly command_version: number;
     readonly newest_command_version: number;

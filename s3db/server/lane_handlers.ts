@@ -1,3 +1,4 @@
+import { maxGatheredRows } from '../gathered_reads.ts';
 import { TransportError } from '../../transport/errors.ts';
 import { bodyOf, readWhole } from '../../transport/bodies.ts';
 import type { Handler, Handlers } from '../../transport/transport.ts';
@@ -35,7 +36,6 @@ const requestLimit = {
 };
 /** Once the values in an answer exceed this size, the client must ask for the remaining values again. */
 const maxAnswerBytes = 8 * 1024 * 1024;
-const getsAtOnce = 128;
 
 /** Functions that a replica offers to gateways over the transport. */
 export interface LaneService extends Pick<DatabaseService, 'scan' | 'leaderAddress' | 'time'> {
@@ -108,7 +108,7 @@ async function readAll(
   let bytes = 0;
   try {
     while (replies.length < gets.length && bytes <= maxAnswerBytes) {
-      const some = gets.slice(replies.length, replies.length + getsAtOnce);
+      const some = gets.slice(replies.length, replies.length + maxGatheredRows);
       for (const value of await service.getMany(some, read)) {
         bytes += value?.length ?? 0;
         replies.push({ kind: 'value', value });

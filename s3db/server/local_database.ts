@@ -1,24 +1,34 @@
 import { abortable } from '../../base/waiting.ts';
 import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
 import { ConditionFailedError, InvalidRequestError, UnknownOutcomeError } from '../errors.ts';
+import { GatheredReads } from '../gathered_reads.ts';
+import { checkKey, checkTableName } from '../tables/level_tables.ts';
 import { LearnedTime } from '../time/learned_time.ts';
 import { mintRequestId, parseRequestId } from '../request_id.ts';
 import type { DatabaseService } from './database_service.ts';
+import type { LaneService } from './lane_handlers.ts';
+
+type LocalService = DatabaseService & Pick<LaneService, 'getMany'>;
 
 const defaultDeadlineMs = 5000;
 
 /** `Database` that uses a replica in the same process. */
 export class LocalDatabase implements Database {
-  readonly #service: DatabaseService;
+  readonly #service: LocalService;
   readonly #time: LearnedTime;
+  readonly #gets = new GatheredReads((rows, options) =>
+    this.#read(options, () => this.#service.getMany(rows, readRequest(options))),
+  );
 
-  constructor(service: DatabaseService) {
+  constructor(service: LocalService) {
     this.#service = service;
     this.#time = new LearnedTime({ ask: (timeoutMs) => service.time(timeoutMs) });
   }
 
   async get(table: string, key: Uint8Array, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
-    return this.#read(options, () => this.#service.get(table, key, readRequest(options)));
+    checkTableName(table);
+    checkKey(key);
+    return this.#gets.get({ table, key }, options);
   }
 
   async scan(request: ScanRequest, options: ReadOptions = {}): Promise<ScanPage> {

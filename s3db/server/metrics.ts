@@ -156,6 +156,8 @@ function statusGauges(registry: Registry, sources: ReadonlyMap<number, () => Sta
   );
   gauge('reads_waiting', 'Reads that wait to be confirmed', (s) => s.queue.reads_waiting);
   gauge('remembered_requests', 'Request ids that are remembered', (s) => s.state.remembered_requests);
+  gauge('row_cache_hits', 'Rows that were read from the row cache', (s) => s.state.row_cache_hits);
+  gauge('row_cache_misses', 'Rows that were not in the row cache', (s) => s.state.row_cache_misses);
   gauge('command_version', 'Version of commands that is used', (s) => s.state.command_version);
 }
 

@@ -36,7 +36,8 @@ it('status and metrics say what an operator needs, to those who sign', async () 
   await until('it is seen to be down', () =>
     leader.status().peers.some((peer) => peer.id === down && peer.connection === 'down'),
   );
-  await client.batch({
+  // A replica counts only the writes that it was asked for, and the client may have asked others.
+  await leader.database().batch({
     conditions: [],
     operations: [{ type: 'put', table: 't', key: bytes('more'), value: bytes('v') }],
   });
@@ -62,6 +63,7 @@ it('status and metrics say what an operator needs, to those who sign', async () 
   expect(text).toContain(`s3d_db_peer_up{db="${id}",peer="${down}"} 0`);
   expect(text).toContain(`s3d_db_commit_index{db="${id}"} ${leader.status().commit_index}`);
   expect(text).toContain('s3d_db_write_seconds_bucket');
+  expect(text).toMatch(/s3d_db_row_cache_misses\{.*\} [1-9]/);
   expect((await cluster.send(id, get('/metrics'), { signed: false })).status).toBe(403);
   expect((await cluster.send(id, get('/status'), { signed: false })).status).toBe(403);
   expect(cluster.log.filter((line) => line.includes('database login failed'))).toEqual([

@@ -56,6 +56,8 @@ export function replicaStatus(sources: StatusSources): StatusInfo {
     state: {
       log_time: state.applied.logTimeMs === 0 ? null : new Date(state.applied.logTimeMs).toISOString(),
       remembered_requests: state.rememberedRequests,
+      row_cache_hits: state.cacheUse.hits,
+      row_cache_misses: state.cacheUse.misses,
       command_version: state.cluster.commandVersion,
       newest_command_version: state.newestCommandVersion,
       restoring: state.cluster.restore !== undefined,

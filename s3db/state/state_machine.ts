@@ -21,7 +21,7 @@ import type { AppliedState, OnOutcome } from '../driver/driver_ports.ts';
 import { asBuffer, bytesEqual, startsWith } from '../key_bytes.ts';
 import { checkLevel } from '../../base/level/level_check.ts';
 import type { RebuildOptions } from '../../base/level/level_rebuild.ts';
-import { isWrittenSafely, type LevelIterator } from '../../base/level/level_store.ts';
+import { isWrittenSafely, type CacheUse, type LevelIterator } from '../../base/level/level_store.ts';
 import {
   getRow,
   getRows,
@@ -151,6 +151,10 @@ export class StateMachine implements AppliedState {
   /** Approximate number of remembered request IDs. A leader refuses writes when there are too many. */
   get rememberedRequests(): number {
     return this.#rememberedRequests;
+  }
+
+  get cacheUse(): CacheUse {
+    return this.#level.cacheUse;
   }
 
   /** Settings and status of the cluster, as far as this replica has applied them. */

@@ -1,6 +1,7 @@
+import { byteString } from '../../base/byte_string.ts';
 import { essential, type Batch, type Condition } from '../database.ts';
 import { ConditionFailedError } from '../errors.ts';
-import { asBuffer, bytesEqual, startsWith } from '../key_bytes.ts';
+import { bytesEqual, startsWith } from '../key_bytes.ts';
 import {
   encodeKey,
   openValue,
@@ -37,7 +38,7 @@ export class BatchRound {
     for (const condition of conditions) {
       if ('prefix' in condition) continue;
       const key = encodeKey(condition.table, condition.key);
-      const name = nameOf(key);
+      const name = byteString(key);
       if (this.#rows.has(name)) continue;
       this.#rows.set(name, undefined);
       keys.push(key);
@@ -65,7 +66,7 @@ export class BatchRound {
     if (batch.operations.length > 0) this.#putKeys = undefined;
     for (const operation of batch.operations) {
       const effect = toLevelOperation(operation);
-      this.#effects.set(nameOf(effect.key), effect);
+      this.#effects.set(byteString(effect.key), effect);
     }
     return undefined;
   }
@@ -77,7 +78,7 @@ export class BatchRound {
 
   #rowHolds(condition: Exclude<Condition, { prefix: Uint8Array }>): boolean {
     const key = encodeKey(condition.table, condition.key);
-    const name = nameOf(key);
+    const name = byteString(key);
     const effect = this.#effects.get(name);
     const stored =
       effect === undefined ? this.#rows.get(name) : effect.type === 'put' ? effect.value : undefined;
@@ -112,7 +113,7 @@ export class BatchRound {
       for (;;) {
         const page = await keys.nextv(16);
         if (page.length === 0) return false;
-        if (page.some((key) => this.#effects.get(nameOf(key))?.type !== 'del')) return true;
+        if (page.some((key) => this.#effects.get(byteString(key))?.type !== 'del')) return true;
       }
     } finally {
       await keys.close();
@@ -153,8 +154,4 @@ export async function applyBatches(
   const operations = round.operations();
   if (operations.length > 0) await level.batch(operations, { sync: options.sync ?? true });
   return answers;
-}
-
-function nameOf(levelKey: Uint8Array): string {
-  return asBuffer(levelKey).toString('latin1');
 }

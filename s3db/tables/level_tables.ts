@@ -2,7 +2,7 @@ import { crc32 } from '@node-rs/crc32';
 import { LevelStore, type LevelOperation } from '../../base/level/level_store.ts';
 import type { Batch, Operation } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
-import { afterPrefix, asBuffer, concatBytes, plainView } from '../key_bytes.ts';
+import { afterPrefix, allocateBytes, asBuffer, concatBytes, plainView } from '../key_bytes.ts';
 
 /**
  * Stores tables in one Level database. The Level key of a row is the table's name, a NUL byte and the row's key. The
@@ -33,6 +33,7 @@ const valueHeaderBytes = 5;
 const tableNames = /^[a-z][a-z0-9_-]{0,63}$/;
 const prefixes = new Map<string, Uint8Array>();
 const maxRememberedPrefixes = 256;
+const rowCacheBytes = 8 * 1024 * 1024;
 
 /** Memory for a Level database with tables. */
 export interface TablesMemory {
@@ -45,6 +46,7 @@ export interface TablesMemory {
 /** Opens a Level database with tables. Creates it if it is missing. */
 export function openBytesLevel(directory: string, memory: TablesMemory = {}): Promise<BytesLevel> {
   return LevelStore.open(directory, {
+    rowCacheBytes,
     cacheBytes: memory.cacheBytes ?? 32 * 1024 * 1024,
     writeBufferBytes: memory.writeBufferBytes ?? 16 * 1024 * 1024,
   });
@@ -78,7 +80,7 @@ export function encodeKey(table: string, key: Uint8Array): Uint8Array {
 }
 
 export function sealValue(levelKey: Uint8Array, value: Uint8Array): Uint8Array {
-  const stored = new Uint8Array(valueHeaderBytes + value.length);
+  const stored = allocateBytes(valueHeaderBytes + value.length);
   const checksum = crc32(value, crc32(levelKey));
   stored[0] = valueFormat;
   stored[1] = checksum & 0xff;

@@ -28,7 +28,7 @@ export const laneMethods = {
 
 /** Maximum size of a request or answer that is sent in the header. Larger ones are sent as a body. */
 export const inlineBytes = 60 * 1024;
-export const maxGets = 1024;
+const maxGets = 1024;
 export const maxBatches = 1024;
 
 export interface Get {
@@ -181,7 +181,7 @@ const noSpace = 8;
 const time = 9;
 
 /** Reply of a replica to one get, one batch or a request for the time. */
-export type LaneReply = Exclude<Reply, { kind: 'page' }>;
+export type LaneReply = Exclude<Reply, { kind: 'page' | 'values' }>;
 
 /** @param leader address of the leader; empty if unknown */
 export function encodeReplies(leader: string, replies: readonly LaneReply[]): Uint8Array {

@@ -1,8 +1,11 @@
 import type { ScanPage, ScanRequest } from '../database.ts';
+import type { RowName } from '../gathered_reads.ts';
 
 /** One request to the database. Its arguments have been checked, and a batch is already encoded. */
 export type DatabaseCall =
   | { readonly kind: 'get'; readonly table: string; readonly key: Uint8Array; readonly stale: boolean }
+  /** Only for links with `takesManyRows`. */
+  | { readonly kind: 'gets'; readonly rows: readonly RowName[]; readonly stale: boolean }
   | { readonly kind: 'scan'; readonly request: ScanRequest; readonly stale: boolean }
   | { readonly kind: 'batch'; readonly body: Uint8Array; readonly requestId: Uint8Array }
   | { readonly kind: 'time' };
@@ -13,6 +16,7 @@ export type DatabaseCall =
  */
 export type Reply =
   | { readonly kind: 'value'; readonly value: Uint8Array | undefined }
+  | { readonly kind: 'values'; readonly values: readonly (Uint8Array | undefined)[] }
   | { readonly kind: 'page'; readonly page: ScanPage }
   /** The database's own time (log time); undefined if the replica's version does not report it. */
   | { readonly kind: 'time'; readonly timeMs: number | undefined }
@@ -31,6 +35,8 @@ export interface Answer {
 export interface ReplicaLink {
   /** `host:port` of the replica's REST listener. */
   readonly name: string;
+  /** Whether one call can read several rows. */
+  readonly takesManyRows?: boolean;
   /**
    * Sends a call.
    * @param options.timeoutMs time limit for the replica; the signal ends the caller's own wait

@@ -1,3 +1,4 @@
+import { byteString } from '../../../base/byte_string.ts';
 import type { ContentRow } from './rows.ts';
 
 const bytesPerRow = 512;
@@ -20,7 +21,7 @@ export class ContentRowCache {
   }
 
   get(contentId: Uint8Array): ContentRow | undefined {
-    const name = nameOf(contentId);
+    const name = byteString(contentId);
     const entry = this.#rows.get(name);
     if (entry === undefined) return undefined;
     if (performance.now() >= entry.untilMs) {
@@ -36,7 +37,7 @@ export class ContentRowCache {
     this.forget(contentId);
     const size = sizeOf(row);
     if (size > this.#limitBytes / 4) return;
-    this.#rows.set(nameOf(contentId), { row, untilMs: performance.now() + this.#keepMs });
+    this.#rows.set(byteString(contentId), { row, untilMs: performance.now() + this.#keepMs });
     this.#bytes += size;
     for (const [name, oldest] of this.#rows) {
       if (this.#bytes <= this.#limitBytes) break;
@@ -46,7 +47,7 @@ export class ContentRowCache {
   }
 
   forget(contentId: Uint8Array): void {
-    const name = nameOf(contentId);
+    const name = byteString(contentId);
     const entry = this.#rows.get(name);
     if (entry === undefined) return;
     this.#rows.delete(name);
@@ -64,8 +65,4 @@ function sizeOf(row: ContentRow): number {
     0,
   );
   return bytesPerRow + (row.locator?.length ?? 0) + bytesPerPart * (row.parts?.length ?? 0) + text;
-}
-
-function nameOf(contentId: Uint8Array): string {
-  return Buffer.from(contentId.buffer, contentId.byteOffset, contentId.length).toString('latin1');
 }
