@@ -38,17 +38,18 @@ connection.on('end', () => { result.whole = Buffer.concat(pieces).equals(content
 setTimeout(() => process.exit(1), Number(process.argv[2]));
 `;
 
-/** Program that prints whether a byte sent over one protocol comes back within a second. */
+/** Program that prints whether bytes sent over one protocol come back in time. */
 const echoOver = `
-const [host, protocol] = process.argv.slice(1);
+const [host, protocol, bytes, ms] = process.argv.slice(1);
 const end = (isBack) => { console.log(isBack); process.exit(); };
-setTimeout(() => end(false), 1000);
+setTimeout(() => end(false), Number(ms));
+const data = Buffer.alloc(Number(bytes));
 if (protocol === 'udp') {
   const socket = require('node:dgram').createSocket('udp4');
   socket.on('message', () => end(true));
-  socket.send('x', ${port}, host);
+  socket.send(data, ${port}, host);
 } else {
-  const connection = require('node:net').connect({ host, port: ${port} }, () => connection.write('x'));
+  const connection = require('node:net').connect({ host, port: ${port} }, () => connection.write(data));
   connection.on('data', () => end(true));
 }
 `;
@@ -80,8 +81,10 @@ async function roundTrip(from: number, to: number, withinMs = 20_000): Promise<R
   return JSON.parse(line) as RoundTrip;
 }
 
-async function echoed(from: number, to: number, protocol: 'udp' | 'tcp'): Promise<boolean> {
-  return (await linesOf(start(from, [echoOver, network.address(to), protocol]))) === 'true';
+/** Sends bytes from host 1 to host 2. An echo that is expected may take long on a busy machine. */
+async function expectEcho(protocol: 'udp' | 'tcp', bytes: number, isExpected: boolean): Promise<void> {
+  const args = [network.address(2), protocol, String(bytes), isExpected ? '30000' : '1000'];
+  expect(await linesOf(start(1, [echoOver, ...args]))).toBe(String(isExpected));
 }
 
 beforeAll(async () => {
@@ -139,11 +142,22 @@ describe('a network of namespaces', () => {
   test('one protocol can be blocked alone', async (context) => {
     context.skip(!network.canCut, network.description);
     await network.cut([[1, 2, 'udp']]);
-    expect(await echoed(1, 2, 'tcp')).toBe(true);
-    expect(await echoed(1, 2, 'udp')).toBe(false);
+    await expectEcho('tcp', 1, true);
+    await expectEcho('udp', 1, false);
     await network.cut([[1, 2, 'tcp']]);
-    expect(await echoed(1, 2, 'tcp')).toBe(false);
-    expect(await echoed(1, 2, 'udp')).toBe(true);
+    await expectEcho('tcp', 1, false);
+    await expectEcho('udp', 1, true);
     await network.cut([]);
+  });
+
+  test('large packets can vanish, and their sender is not told', async (context) => {
+    context.skip(!network.canCut, network.description);
+    await network.cut([[1, 2, 'large']]);
+    for (const protocol of ['udp', 'tcp'] as const) {
+      await expectEcho(protocol, 1300, true);
+      await expectEcho(protocol, 1440, false);
+    }
+    await network.cut([]);
+    await expectEcho('udp', 1440, true);
   });
 });

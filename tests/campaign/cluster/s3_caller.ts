@@ -1,5 +1,8 @@
 import { Agent, request } from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
+
+const maxAttempts = 4;
 
 export interface S3Answer {
   readonly status: number;
@@ -32,6 +35,8 @@ interface CallerOptions {
 export class S3Caller {
   readonly #options: CallerOptions;
   readonly #agent: Agent;
+  /** How far the gateway's clock is ahead, as far as its last refusal told. */
+  #skewMs = 0;
 
   constructor(options: CallerOptions) {
     this.#options = options;
@@ -39,10 +44,21 @@ export class S3Caller {
   }
 
   /**
-   * Sends a request.
+   * Sends a request. If the gateway refuses its time, signs it again by the gateway's clock, as the AWS SDKs do.
    * @throws if the answer is incomplete; the outcome of the request is unknown then
    */
   async call(call: S3Call): Promise<S3Answer> {
+    for (let attempt = 1; ; attempt++) {
+      const answer = await this.#send(call);
+      if ((answer.status !== 401 && answer.status !== 403) || attempt === maxAttempts) return answer;
+      // The `Date` header can be a second old, but the answer to a HEAD has nothing else.
+      const told = /<ServerTime>([^<]+)/.exec(answer.body.toString())?.[1] ?? String(answer.headers['date']);
+      this.#skewMs = Date.parse(told) - Date.now();
+      if (attempt > 1) await sleep(1000);
+    }
+  }
+
+  #send(call: S3Call): Promise<S3Answer> {
     const { host, port, region, accessKeyId, secretAccessKey } = this.#options;
     const { method, path, body, timeoutMs = 30_000 } = call;
     const signed = aws4.sign(
@@ -54,6 +70,7 @@ export class S3Caller {
         region,
         headers: {
           ...call.headers,
+          'X-Amz-Date': new Date(Date.now() + this.#skewMs).toISOString().replace(/[:-]|\.\d+/g, ''),
           'x-amz-content-sha256': 'UNSIGNED-PAYLOAD',
           'content-length': String(body?.byteLength ?? 0),
         },

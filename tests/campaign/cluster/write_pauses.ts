@@ -1,16 +1,40 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Fleet } from './fleet.ts';
+import { isOverloaded } from '../operation_counts.ts';
+import type { Scene } from './faults/scene.ts';
+import { hostOf, type Fleet } from './fleet.ts';
 import { bucket } from './workload.ts';
 
 /** Pause between two writes of the same gateway, in milliseconds. */
 const betweenMs = 100;
+/** Size of each object. Its shards need packets of the full size. */
+const objectBytes = 10_000;
+/**
+ * Maximum milliseconds for which a gateway may complete no write although it reaches a majority of the databases and
+ * enough nodes. Normally, it is one or two seconds; the rest is for machines on which all processes share two cores.
+ */
+const maxPauseMs = 10_000;
+
+/** Checks that the gateways on all hosts but `lost` complete writes all the time while `run` runs. */
+export async function keepsWriting(
+  scene: Scene,
+  lost: readonly number[],
+  run: () => Promise<void>,
+): Promise<void> {
+  const { fleet, log, onViolation } = scene;
+  const gateways = fleet.runningNodes.filter((node) => !lost.includes(hostOf(node)));
+  if (gateways.length === 0) return run();
+  const { node, ms } = await longestWritePause(fleet, gateways, run);
+  const what = `the longest time without a write was ${Math.round(ms)} ms, through node ${node}`;
+  log(what);
+  if (ms > maxPauseMs && !isOverloaded()) onViolation(what);
+}
 
 /**
  * Writes small objects through each of the gateways while `run` runs.
  * @returns the longest time in milliseconds in which a gateway completed no write, and that gateway
  */
-export async function longestWritePause(
+async function longestWritePause(
   fleet: Fleet,
   gateways: readonly number[],
   run: () => Promise<void>,
@@ -38,7 +62,7 @@ async function pauseOf(
     // The body differs each time, because a repeated write could be answered without storing anything.
     const answer = await fleet
       .caller(node)
-      .call({ method: 'PUT', path, body: randomBytes(1000) })
+      .call({ method: 'PUT', path, body: randomBytes(objectBytes) })
       .catch(() => undefined);
     const nowMs = performance.now();
     ms = Math.max(ms, nowMs - lastMs);

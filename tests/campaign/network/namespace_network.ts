@@ -2,7 +2,7 @@ import { readdir } from 'node:fs/promises';
 import { within, type Range } from '../range.ts';
 import { ip, run } from './ip.ts';
 import { SlowPath } from './slow_path.ts';
-import type { Cut, Delay, TestNetwork } from './test_network.ts';
+import { smallMtuBytes, type Cut, type Delay, type TestNetwork } from './test_network.ts';
 
 const namePrefix = 's3dnet';
 /**
@@ -13,6 +13,8 @@ const cutPreference = 1000;
 const delayPreference = 2000;
 /** Subnets of the two proxies, after those of the hosts. The routing tables for them have the same numbers. */
 const subnetOf = { toHost: 250, fromHost: 251 } as const;
+/** Routing table with the same routes as the main one, but a smaller MTU. */
+const smallMtuTable = 249;
 type Proxy = keyof typeof subnetOf;
 /** Last part of the address from which a proxy makes its own calls. No cut affects it. */
 const proxyAddress = 3;
@@ -69,9 +71,10 @@ export class NamespaceNetwork implements TestNetwork {
   }
 
   async cut(cuts: readonly Cut[]): Promise<void> {
-    const rule = ([from, to, protocol]: Cut): string => {
-      const packets = protocol === undefined ? '' : ` ipproto ${protocol}`;
-      return `from ${this.address(from)} to ${this.address(to)}${packets} blackhole pref ${cutPreference}`;
+    const rule = ([from, to, packets]: Cut): string => {
+      const path = `pref ${cutPreference} from ${this.address(from)} to ${this.address(to)}`;
+      if (packets === 'large') return `${path} lookup ${smallMtuTable}`;
+      return packets === undefined ? `${path} blackhole` : `${path} ipproto ${packets} blackhole`;
     };
     const has = (list: readonly Cut[], cut: Cut): boolean => list.some((other) => rule(other) === rule(cut));
     await this.#next(async () => {
@@ -201,6 +204,17 @@ export class NamespaceNetwork implements TestNetwork {
     }
     await ip(
       Object.values(subnetOf).map((host) => `route add default via ${this.address(host)} table ${host}`),
+      this.#router,
+    );
+    await ip(
+      [
+        ...this.#hosts.map(
+          (host) =>
+            `route add ${this.address(host)} dev ${outerName(host)} mtu lock ${smallMtuBytes} table ${smallMtuTable}`,
+        ),
+        // The router would tell senders that their packets are too large. Many firewalls drop these messages.
+        `rule add iif lo ipproto icmp blackhole pref ${cutPreference}`,
+      ],
       this.#router,
     );
     // Proxies answer from the addresses of other hosts, so the router must accept such packets.

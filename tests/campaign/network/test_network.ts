@@ -2,10 +2,14 @@ import type { Random } from '../../sim/random.ts';
 import type { Range } from '../range.ts';
 
 /**
- * A lost direction from one host to another, for all packets or those of one protocol. Host 0 runs the campaign and its
- * clients.
+ * A lost direction from one host to another: for all packets, those of one protocol, or those larger than
+ * `smallMtuBytes`. Host 0 runs the campaign and its clients.
  */
-export type Cut = readonly [from: number, to: number, protocol?: 'udp' | 'tcp'];
+export type Cut = readonly [from: number, to: number, packets?: Packets];
+export type Packets = 'udp' | 'tcp' | 'large';
+
+/** Size of the largest packet that passes a cut of large packets, as in a tunnel. */
+export const smallMtuBytes = 1400;
 
 /** Returns the cuts in both directions between two groups of hosts. */
 export function cutsBetween(these: readonly number[], those: readonly number[]): Cut[] {

@@ -1,18 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Fault } from '../../fault.ts';
 import { drawSlowNetwork } from '../../slow_network.ts';
-import { cutsBetween, type Cut } from '../../network/test_network.ts';
-import { isOverloaded } from '../../operation_counts.ts';
+import { cutsBetween, type Cut, type Packets } from '../../network/test_network.ts';
 import { databaseIds, hostOf, hostsOfFleet } from '../fleet.ts';
-import { longestWritePause } from '../write_pauses.ts';
+import { keepsWriting } from '../write_pauses.ts';
 import type { Scene } from './scene.ts';
 
 const hosts = Array.from({ length: hostsOfFleet }, (_, i) => i + 1);
-/**
- * Maximum milliseconds for which a gateway may complete no write although it reaches a majority of the databases and
- * enough nodes. Normally, it is one or two seconds; the rest is for machines on which all processes share two cores.
- */
-const maxPauseMs = 10_000;
 
 /** Returns the faults that this network supports. */
 export function networkFaults(scene: Scene): Fault[] {
@@ -25,8 +19,10 @@ export function networkFaults(scene: Scene): Fault[] {
     { name: 'a link that comes and goes', run: () => flap(scene) },
     { name: 'UDP is blocked', run: () => block(scene, 'udp') },
     { name: 'TCP is blocked', run: () => block(scene, 'tcp') },
+    { name: 'a small MTU', run: () => block(scene, 'large') },
   ];
   const delays = [
+    { name: 'lost datagrams', run: () => loseDatagrams(scene) },
     { name: 'a slow network to a node', run: () => slow(scene, hostOf(random.pick(nodes()))) },
     { name: 'a slow network to a database', run: () => slow(scene, random.pick(databaseIds)) },
   ];
@@ -45,14 +41,24 @@ async function cutOff(scene: Scene, host: number): Promise<void> {
   });
 }
 
-async function oneWay({ network, random, log }: Scene): Promise<void> {
+async function oneWay(scene: Scene): Promise<void> {
+  const { network, random, log } = scene;
   const cuts = Array.from({ length: random.between(1, 3) }, (): Cut => {
     const [from = 1, to = 2] = random.shuffled(hosts);
     return [from, to];
   });
   log(`lost one way: ${cuts.map(([from, to]) => `${from} -> ${to}`).join(', ')}`);
-  await network.cut(cuts);
-  await sleep(random.between(3000, 20_000));
+  // A gateway that has lost two others may reach too few nodes, and databases that have lost two links may lack a quorum.
+  const ends = cuts.flatMap(([from, to]) => [from, to]);
+  const cutTwice = ends.filter((host, at) => ends.indexOf(host) !== at);
+  await keepsWriting(
+    scene,
+    cutTwice.some((host) => databaseIds.includes(host)) ? hosts : cutTwice,
+    async () => {
+      await network.cut(cuts);
+      await sleep(random.between(3000, 20_000));
+    },
+  );
 }
 
 /** Cuts the link between two hosts. All others still reach both. */
@@ -72,19 +78,21 @@ async function flap(scene: Scene): Promise<void> {
   const others = hosts.filter((other) => other !== host);
   const untilMs = performance.now() + random.between(8000, 25_000);
   log(`the link of host ${host} comes and goes`);
-  while (performance.now() < untilMs) {
-    await network.cut(cutsBetween([host], others));
-    await sleep(random.between(200, 4000));
-    await network.cut([]);
-    await sleep(random.between(200, 4000));
-  }
+  await keepsWriting(scene, [host], async () => {
+    while (performance.now() < untilMs) {
+      await network.cut(cutsBetween([host], others));
+      await sleep(random.between(200, 4000));
+      await network.cut([]);
+      await sleep(random.between(200, 4000));
+    }
+  });
 }
 
-/** Blocks a protocol between all hosts, or to and from one of them, as a firewall does. */
-async function block(scene: Scene, protocol: 'udp' | 'tcp'): Promise<void> {
+/** Blocks some packets between all hosts, or to and from one of them, as a firewall or a tunnel does. */
+async function block(scene: Scene, packets: Packets): Promise<void> {
   const { network, random, log } = scene;
   const some = random.chance(0.5) ? hosts : [random.pick(hosts)];
-  log(`${protocol} is blocked ${some.length > 1 ? 'everywhere' : `for host ${some.join()}`}`);
+  log(`${packets} packets are blocked ${some.length > 1 ? 'everywhere' : `for host ${some.join()}`}`);
   await keepsWriting(scene, [], async () => {
     const pairs = some.flatMap((host) =>
       cutsBetween(
@@ -92,20 +100,22 @@ async function block(scene: Scene, protocol: 'udp' | 'tcp'): Promise<void> {
         hosts.filter((other) => other !== host),
       ),
     );
-    const unique = new Map(pairs.map(([from, to]) => [`${from} ${to}`, [from, to, protocol] as const]));
+    const unique = new Map(pairs.map(([from, to]) => [`${from} ${to}`, [from, to, packets] as const]));
     await network.cut([...unique.values()]);
     await sleep(random.between(8000, 25_000));
   });
 }
 
-/** Checks that the gateways on all hosts but `lost` complete writes all the time. */
-async function keepsWriting(scene: Scene, lost: readonly number[], run: () => Promise<void>): Promise<void> {
-  const { fleet, log, onViolation } = scene;
-  const gateways = fleet.runningNodes.filter((node) => !lost.includes(hostOf(node)));
-  const { node, ms } = await longestWritePause(fleet, gateways, run);
-  const what = `the longest time without a write was ${Math.round(ms)} ms, through node ${node}`;
-  log(what);
-  if (ms > maxPauseMs && !isOverloaded()) onViolation(what);
+/** Loses a tenth of the datagrams to and from a node, on a network that is fast otherwise. */
+async function loseDatagrams(scene: Scene): Promise<void> {
+  const { fleet, network, random, log, nodes } = scene;
+  const host = hostOf(random.pick(nodes()));
+  log(`10 % of the datagrams of host ${host} are lost`);
+  const quality = { toMs: [0, 1], fromMs: [0, 1], lossShare: 0.1, random: random.fork() } as const;
+  await keepsWriting(scene, [], async () => {
+    await network.delay({ ...quality, host, listeners: fleet.listeners });
+    await sleep(random.between(10_000, 25_000));
+  });
 }
 
 async function slow({ fleet, network, random, log }: Scene, host: number): Promise<void> {

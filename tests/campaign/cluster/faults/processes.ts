@@ -2,20 +2,28 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Fault } from '../../fault.ts';
 import { canStepClocks, clockStepsSeconds } from '../../stepped_clock.ts';
 import { databaseIds } from '../fleet.ts';
+import { keepsWriting } from '../write_pauses.ts';
 import type { Scene } from './scene.ts';
 
 /** Returns the process faults: kills, pauses and, if supported, clocks that jump. */
 export async function processFaults(scene: Scene): Promise<Fault[]> {
   const { random, nodes } = scene;
+  const clocks = [
+    { name: 'a clock that steps', run: () => stepClock(scene, `node-${random.pick(nodes())}`) },
+    { name: 'a database clock that steps', run: () => stepClock(scene, `db-${random.pick(databaseIds)}`) },
+  ];
   return [
     { name: 'kill -9 of two nodes', run: () => killNodes(scene, 2) },
     { name: 'kill -9 of a node', run: () => killNodes(scene, 1) },
-    { name: 'kill -9 of a database', run: () => killDatabase(scene) },
+    { name: 'kill -9 of a database', run: () => keepsWriting(scene, [], () => killDatabase(scene)) },
     { name: 'SIGSTOP of a node', run: () => pause(scene, `node-${random.pick(nodes())}`) },
-    { name: 'SIGSTOP of a database', run: () => pause(scene, `db-${random.pick(databaseIds)}`) },
+    {
+      name: 'SIGSTOP of a database',
+      run: () => keepsWriting(scene, [], () => pause(scene, `db-${random.pick(databaseIds)}`)),
+    },
     { name: 'a sluggish node', run: () => sluggish(scene) },
     { name: 'kill -9 of everything', run: () => killAll(scene) },
-    ...((await canStepClocks()) ? [{ name: 'a clock that steps', run: () => stepClock(scene) }] : []),
+    ...((await canStepClocks()) ? clocks : []),
   ];
 }
 
@@ -67,10 +75,15 @@ async function sluggish({ fleet, random, log, nodes }: Scene): Promise<void> {
   }
 }
 
-async function stepClock({ fleet, random, log, nodes }: Scene): Promise<void> {
-  const name = random.chance(0.7) ? `node-${random.pick(nodes())}` : `db-${random.pick(databaseIds)}`;
-  const seconds = random.pick(clockStepsSeconds);
-  log(`the clock of ${name} steps by ${seconds} s`);
-  await fleet.clockOf(name).set(seconds);
-  await sleep(random.between(5000, 20_000));
+/** Sets the clock of one host wrong by days in both directions, and then by minutes. */
+async function stepClock(scene: Scene, name: string): Promise<void> {
+  const { fleet, random, log } = scene;
+  const days = random.shuffled([random.between(1, 10), -random.between(1, 10)]);
+  await keepsWriting(scene, [], async () => {
+    for (const seconds of [...days.map((count) => count * 86_400), random.pick(clockStepsSeconds)]) {
+      log(`the clock of ${name} is wrong by ${seconds} s`);
+      await fleet.clockOf(name).set(seconds);
+      await sleep(random.between(4000, 10_000));
+    }
+  });
 }
