@@ -7,6 +7,8 @@ import type { RunningStore } from './store.ts';
 
 /** Number of threads that serve S3 in each process. */
 const top = `gateways = ${process.env['GATEWAYS'] ?? 1}`;
+/** As in the configs of `make run`, `make cluster` and `s3d init`. */
+const objects = '[objects]\ninline = "4KiB"';
 
 /** Starts s3d as `make run` or `make cluster` does, with an empty store. */
 export function startS3d(mode: Mode): Promise<RunningStore> {
@@ -15,7 +17,7 @@ export function startS3d(mode: Mode): Promise<RunningStore> {
 
 async function startOneProcess(): Promise<RunningStore> {
   // The database runs in the same process. It is in the config only to get a free port.
-  const config = await writeTestConfig({ nodes: 5, databases: 1, top });
+  const config = await writeTestConfig({ nodes: 5, databases: 1, top, extra: objects });
   try {
     const server = await ServerProcess.start({
       name: 's3d',
@@ -42,7 +44,7 @@ async function startCluster(driver: 'http3' | 'http2'): Promise<RunningStore> {
     nodes: 5,
     databases: 3,
     top,
-    extra: `[transport]\ndriver = "${driver}"`,
+    extra: `${objects}\n[transport]\ndriver = "${driver}"`,
   });
   try {
     const cluster = await Cluster.start(config.file);
