@@ -8,7 +8,7 @@ import type { Flags } from '../config/flags.ts';
 import { loadConfig } from '../config/load.ts';
 import { UsageError } from '../errors.ts';
 
-export const envUsage = `eval "$(s3d env [-config FILE] [-base-path DIR])"
+export const envUsage = `eval "$(s3d env [-config FILE] [-base-path DIR] [-host HOST])"
   sets the environment variables of aws-cli and the AWS SDKs in this shell: the first access key of the config with its
   secret, the region, the address and the CA`;
 

@@ -5,7 +5,7 @@ import { stringify } from 'smol-toml';
 import { parseCommand } from '../config/arguments.ts';
 import { createOnce, ensureDirectory } from '../certificates/files.ts';
 import { configFlag, inText, s3dCommand, s3dCommandAnywhere } from '../config/command_line.ts';
-import { loadConfig } from '../config/load.ts';
+import { loadConfig, movePorts } from '../config/load.ts';
 import { UsageError } from '../errors.ts';
 import { isConfigNamed } from './first_start.ts';
 import { parseFlags, type Flags } from '../config/flags.ts';
@@ -94,7 +94,11 @@ name = "main"
 admin = true
 policy = [{ bucket = "*", actions = ["s3:*"] }]
 `;
-  return [top, flags.backend === 'distributed' ? clusterTables() : bucketExample, auth].join('\n');
+  return [
+    top,
+    flags.backend === 'distributed' ? clusterTables((flags.port ?? 8443) - 8443) : bucketExample,
+    auth,
+  ].join('\n');
 }
 
 const bucketExample = `# To serve a folder that exists as a bucket:
@@ -105,9 +109,11 @@ const bucketExample = `# To serve a folder that exists as a bucket:
 
 /**
  * Returns the config of a database and five shard nodes, the minimum for RS(3,2). The ports are those of the example
- * configs. The shard nodes don't open theirs while one process runs all of them.
+ * configs, and those of the database move with `-port`. The shard nodes don't open theirs while one
+ * process runs all of them.
  */
-function clusterTables(): string {
+function clusterTables(portShift: number): string {
+  const db = movePorts({ port: 6660, raft_port: 7660 }, portShift);
   const nodes = Array.from(
     { length: 5 },
     (_, id) => `[[nodes]]
@@ -131,8 +137,8 @@ inline = "4KiB"
 ${keyTable('db')}
 id = 1
 host = "127.0.0.1"
-port = 6660
-raft_port = 7660
+port = ${db.port}
+raft_port = ${db.raft_port}
 path = "db/node-1/"
 
 # The shard nodes. To survive the loss of a disk, put each path on a disk of its own (an absolute path) before the first
