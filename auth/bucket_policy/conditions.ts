@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { comparisons, type Comparison } from './comparisons.ts';
 import { PolicyError } from '../errors.ts';
 import type { PatternContext } from './pattern.ts';
@@ -22,6 +23,8 @@ const maxValues = 1000;
 /** Cost of comparing a value of the request with one of the policy, without wildcards. */
 const stepsPerTest = 10;
 const charactersPerStep = 8;
+/** Cheaper conditions are evaluated again, because remembering them costs as much. */
+const minRememberedSteps = 100;
 
 /**
  * Compiles a `Condition` block. A statement applies only if all returned conditions hold.
@@ -88,7 +91,26 @@ function compileCondition(
   }
   const comparison = Object.hasOwn(comparisons, operator) ? comparisons[operator] : undefined;
   if (comparison === undefined) throw unknownOperator(name);
-  return { ...found, holds: comparing({ ...found, comparison, variables: options.variables }) };
+  const holds = comparing({ ...found, comparison, variables: options.variables });
+  const hasVariables = options.variables && values.some((value) => value.includes('${'));
+  return { ...found, holds: hasVariables ? holds : oncePerRequest(key, holds) };
+}
+
+/**
+ * Remembers the result of an expensive condition for as long as its key has the same values. A DeleteObjects asks for
+ * each of its objects, and most conditions don't depend on the object. Each request has its own budget of steps.
+ */
+function oncePerRequest(key: string, holds: Condition['holds']): Condition['holds'] {
+  const known = new WeakMap<PatternContext['steps'], { readonly given: unknown; readonly result: boolean }>();
+  return (request, context) => {
+    const { steps } = context;
+    const last = known.get(steps);
+    if (last !== undefined && isDeepStrictEqual(last.given, request(key))) return last.result;
+    const before = steps.left;
+    const result = holds(request, context);
+    if (before - steps.left >= minRememberedSteps) known.set(steps, { given: request(key), result });
+    return result;
+  };
 }
 
 function comparing(line: {

@@ -47,6 +47,20 @@ describe('a bucket policy that would take long to evaluate', () => {
     expect((await s3.send({ target: '/b/k', headers: { referer: `${text}b` }, as: null })).status).toBe(404);
   });
 
+  it('evaluates a condition once for all keys, and again where its values differ', async () => {
+    const others = Array.from({ length: 50 }, (_, i) => `other-${i}`);
+    const s3 = await withPolicy({
+      StringEqualsIgnoreCase: { 'aws:Referer': [...others, text] },
+      StringEquals: { 's3:VersionId': [...others, 'null'] },
+    });
+    const versions = Array.from({ length: 100 }, (_, i) => (i === 50 ? 'f'.repeat(32) : 'null'));
+    const keys = versions.map((id, i) => `<Object><Key>${i}</Key><VersionId>${id}</VersionId></Object>`);
+    const body = `<Delete>${keys.join('')}</Delete>`;
+    const headers = { referer: text, 'content-md5': createHash('md5').update(body).digest('base64') };
+    const answer = await s3.send({ method: 'POST', target: '/b?delete', body, headers, as: null });
+    expect(textsOf(await answer.text(), 'Code')).toEqual(['AccessDenied']);
+  });
+
   it('has enough steps for a hundred statements and a thousand keys', async () => {
     const conditions = Array.from({ length: 100 }, (_, i) => ({ StringLike: { 'aws:Referer': `*/${i}` } }));
     const s3 = await withPolicy(...conditions);
