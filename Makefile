@@ -19,7 +19,7 @@ INSTALLED := node_modules/.package-lock.json
 
 .DEFAULT_GOAL := help
 .PHONY: help run cluster test check e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
-.PHONY: crash-mutants crash-points campaign campaign-db campaign-cluster
+.PHONY: sim-driver sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
 .PHONY: bench bench-faults bench-garbage bench-idle bench-keys bench-memory bench-million bench-peers bench-policy
 .PHONY: bench-s3db bench-storage bench-strangers
 
@@ -80,9 +80,15 @@ kill-node: $(WASM) ## kill -9 a shard node under load, a thousand times (half an
 sim: $(WASM) ## replay one simulated history of the metadata quorum: make sim SEED=n
 	node tests/sim/run.ts --seed $(or $(SEED),1)
 
-sim-many: $(WASM) ## simulated histories: 2,000 on the real driver, 100 with the real state machine too, and all mutants
+sim-many: sim-driver sim-stored sim-mutants ## simulated histories: 2,000 on the real driver, 100 with the real state machine too, and all mutants
+
+sim-driver: $(WASM)
 	node tests/sim/run.ts --driver --seeds 2000
-	node tests/sim/run.ts --stored --seeds 100 --events 8000
+
+sim-stored: $(WASM)
+	UV_THREADPOOL_SIZE=1 node tests/sim/run.ts --stored --seeds 100 --events 8000
+
+sim-mutants: $(WASM)
 	node tests/sim/run.ts --mutants
 
 stores: $(WASM) ## small stores as this version leaves them, for tests of later ones: make stores TO=tests/compatibility/stores/2
