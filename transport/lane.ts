@@ -21,7 +21,13 @@ import {
   prove,
 } from './handshake.ts';
 import { LaneWriter } from './lane_writer.ts';
-import { handshakeMs, heartbeatPaddingBytes, maxDataBytes, maxSmallDataBytes } from './limits.ts';
+import {
+  answerCheckMs,
+  handshakeMs,
+  heartbeatPaddingBytes,
+  maxDataBytes,
+  maxSmallDataBytes,
+} from './limits.ts';
 import type { PeerId } from './transport.ts';
 
 /** Handles the requests on an authenticated lane, as its client or as its server. */
@@ -70,6 +76,8 @@ export class Lane {
   #lastRoundTrip = 0n;
   /** Time of the last sign of life from the other side, by `performance.now()`. */
   #heardMs = performance.now();
+  /** Time of the last PONG. Undefined except on the server's side of an open lane. */
+  #answeredMs: number | undefined;
 
   private constructor(stream: ByteStream, handshake: Handshake) {
     this.#stream = stream;
@@ -163,6 +171,7 @@ export class Lane {
       });
       await handshake.next(frameType.proof);
       lane.#hello = hello;
+      lane.#answeredMs = performance.now();
     });
   }
 
@@ -273,12 +282,20 @@ export class Lane {
       this.#handshake?.fail(error);
       this.fail(error);
     }
+    // On a slow link, the client's PING waits behind its data. It must hear that the lane works all the same.
+    if (this.#answeredMs !== undefined && this.#heardMs - this.#answeredMs >= answerCheckMs)
+      this.#pong(noToken);
+  }
+
+  #pong(token: Buffer): void {
+    if (this.#answeredMs !== undefined) this.#answeredMs = this.#heardMs;
+    this.writer.frame(frameType.pong, {}, token);
   }
 
   #onFrame(type: number, flags: number, id: number, payload: Buffer): void {
     switch (type) {
       case frameType.ping:
-        this.writer.frame(frameType.pong, {}, payload);
+        this.#pong(payload);
         return;
       case frameType.pong: {
         const token = payload.length === 8 ? payload.readBigUInt64BE() : 0n;

@@ -9,7 +9,7 @@ import { pausedMs } from './deadlines.ts';
 import { dialPeer } from './peer.ts';
 import { listenTransport } from './server.ts';
 import { turn } from './testing/bodies.ts';
-import { RawLane } from './testing/raw_lane.ts';
+import { RawLane, rawFrame } from './testing/raw_lane.ts';
 import { Rig, clusterId, echo, host, secret } from './testing/rig.ts';
 
 const rig = new Rig({ driver: () => new PipeNetwork().driver, secure: false });
@@ -30,6 +30,16 @@ async function openSilently(port: number): Promise<{ readonly connection: Connec
 }
 
 describe('a server', () => {
+  it('gives signs of life while a frame arrives slowly, although no PING can pass it', async () => {
+    const lane = await rig.raw((await rig.serve({ echo })).port);
+    await lane.authenticate(asGateway);
+    await lane.frame(frameType.accept);
+    const later = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 300);
+    onTestFinished(() => later.mockRestore());
+    lane.write(rawFrame(frameType.request, Buffer.alloc(1000), { id: 1 }).subarray(0, 100));
+    expect((await lane.frame(frameType.pong)).payload).toEqual(Buffer.alloc(8));
+  });
+
   it('drops the oldest of too many streams that prove nothing, and goes on serving', async () => {
     // The time stands still, so no stream is closed because its handshake takes too long.
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] });
