@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { EngineContext } from './context.ts';
 
 const idBytes = 16;
@@ -18,13 +18,12 @@ export function mintId(context: Pick<EngineContext, 'clock' | 'randomBytes'>): U
  * Returns the ID of one write's content: SHA-256 over length-prefixed bucket, key and unique ID. It is never reused.
  */
 export function contentIdOf(bucket: string, key: string, uniqueId: Uint8Array): Uint8Array {
-  const hash = createHash('sha256');
-  for (const piece of [Buffer.from(bucket, 'utf8'), Buffer.from(key, 'utf8'), uniqueId]) {
-    const length = Buffer.alloc(4);
+  const pieces = [Buffer.from(bucket, 'utf8'), Buffer.from(key, 'utf8'), uniqueId].flatMap((piece) => {
+    const length = Buffer.allocUnsafe(4);
     length.writeUInt32BE(piece.length);
-    hash.update(length).update(piece);
-  }
-  return new Uint8Array(hash.digest());
+    return [length, piece];
+  });
+  return new Uint8Array(hash('sha256', Buffer.concat(pieces), 'buffer'));
 }
 
 /** Returns the ID of a version created at `mtimeMs`: the time, which is needed to find its row, then 80 random bits. */

@@ -36,6 +36,6 @@ it('keeps nothing of a read that a write overtook', async () => {
 
 it('keeps nothing of a read that began during a write', async () => {
   const cache = new RowCache(10_000);
-  await cache.write([{ key }], async () => void (await read(cache, 'old')));
+  await cache.write([{ key }], async () => expect(await read(cache, 'old')).toBe('old'));
   expect(await read(cache, 'new')).toBe('new');
 });

@@ -1,3 +1,5 @@
+import { rememberLast } from '../../base/remember_last.ts';
+
 export const xmlDeclaration = '<?xml version="1.0" encoding="UTF-8"?>\n';
 
 /** S3's namespace, set on the root element of every answer except errors. */
@@ -48,5 +50,7 @@ export function root(name: string, ...children: readonly string[]): string {
  * Formats a time as in `2026-11-21T11:49:12.000Z`. Like S3, rounds down to whole seconds, so it equals Last-Modified.
  */
 export function isoTime(timeMs: number): string {
-  return new Date(Math.floor(timeMs / 1000) * 1000).toISOString();
+  return isoSecond(Math.floor(timeMs / 1000));
 }
+
+const isoSecond = rememberLast((second: number) => new Date(second * 1000).toISOString());
