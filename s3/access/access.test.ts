@@ -614,13 +614,14 @@ describe('the public access block', () => {
   });
 });
 
-/** Uploads one part and completes the upload. Returns the answers to these two requests. */
+/** Uploads one part and completes the upload twice. Returns the answers to these requests. */
 async function uploadInParts(target: string, headers: Record<string, string>): Promise<string[]> {
   const begun = await send({ method: 'POST', target: `${target}?uploads`, headers });
   const upload = `${target}?uploadId=${textOf(await begun.text(), 'UploadId')}`;
   const etag = createHash('md5').update('x').digest('hex');
   const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part></CompleteMultipartUpload>`;
-  return [await put(`${upload}&partNumber=1`), await code(send({ method: 'POST', target: upload, body }))];
+  const complete = () => code(send({ method: 'POST', target: upload, body }));
+  return [await put(`${upload}&partNumber=1`), await complete(), await complete()];
 }
 
 async function denyingPuts(Condition: object): Promise<string> {
@@ -637,9 +638,9 @@ describe('conditions on new objects', () => {
     ['s3:RequestObjectTag/a', { 'x-amz-tagging': 'a=b' }],
   ])('see %s in all requests of an upload as in the first one', async (key, headers) => {
     const required = await denyingPuts({ Null: { [key]: 'true' } });
-    expect(await uploadInParts(`/${required}/k`, headers)).toEqual(['200', '200']);
+    expect(await uploadInParts(`/${required}/k`, headers)).toEqual(['200', '200', '200']);
     const forbidden = await denyingPuts({ Null: { [key]: 'false' } });
-    expect(await uploadInParts(`/${forbidden}/k`, {})).toEqual(['200', '200']);
+    expect(await uploadInParts(`/${forbidden}/k`, {})).toEqual(['200', '200', '200']);
   });
 
   it.each([

@@ -25,7 +25,7 @@ export type Acl = readonly Grant[];
 export const maxGrants = 100;
 
 /** The supported values of `x-amz-acl`. */
-export const cannedAcls = [
+const cannedAcls = [
   'private',
   'public-read',
   'public-read-write',

@@ -5,6 +5,7 @@ import type {
   Checksum,
   ChecksumAlgorithm,
   ChecksumType,
+  ExistingUpload,
   ObjectMetadata,
   ObjectLock,
   Owner,
@@ -152,6 +153,8 @@ export interface CompletedRow {
   readonly key: string;
   /** SHA-256 over the list of parts in the request. */
   readonly request: Uint8Array;
+  /** What access was decided by, so that a repeated request gets the same decision. */
+  readonly upload?: ExistingUpload;
   readonly etag: string;
   readonly lastModifiedMs: number;
   readonly sizeBytes: number;
@@ -263,23 +266,19 @@ export function decodeUpload(bytes: Uint8Array): UploadRow {
   const fields = decodeRecord(bytes, { kind: 'upload', newest: VERSION });
   const checksum = fields.map('checksum');
   const initiator = fields.optionalMap('initiator');
-  const acl = fields.optionalText('acl');
   const sse = fields.optionalMap('sse');
   const storedMs = fields.optionalInteger('storedMs');
   return {
     bucketId: fields.bytes('bucketId'),
-    owner: ownerOf(fields),
+    ...existingUploadOf(fields),
     ...(initiator === undefined ? {} : { initiator: ownerIn(initiator) }),
-    ...given({ acl }),
     metadata: metadataOf(fields.map('metadata')),
     initiatedMs: fields.integer('initiatedMs'),
     ...given({ storedMs, newestMs: fields.optionalInteger('newestMs') }),
     storageClass: fields.text('storageClass'),
     checksum: { algorithm: algorithmOf(checksum), type: typeOf(checksum) },
     checksumChosen: fields.boolean('checksumChosen'),
-    ...given({ accessFacts: fields.optionalMap('accessFacts')?.texts() }),
     ...(sse === undefined ? {} : { sse: sseOf(sse) }),
-    ...marksOf(fields),
   };
 }
 
@@ -328,7 +327,8 @@ export function decodeCleanup(bytes: Uint8Array): CleanupRow {
 }
 
 export function encodeCompleted(row: CompletedRow): Uint8Array {
-  return encodeRecord(VERSION, { ...row });
+  const { upload } = row;
+  return encodeRecord(VERSION, { ...row, upload: upload && given({ ...upload, ...marksRecord(upload) }) });
 }
 
 export function decodeCompleted(bytes: Uint8Array): CompletedRow {
@@ -340,11 +340,20 @@ export function decodeCompleted(bytes: Uint8Array): CompletedRow {
     bucketId: fields.bytes('bucketId'),
     key: fields.text('key'),
     request: fields.bytes('request'),
+    ...(fields.has('upload') ? { upload: existingUploadOf(fields.map('upload')) } : {}),
     etag: fields.text('etag'),
     lastModifiedMs: fields.integer('lastModifiedMs'),
     sizeBytes: fields.integer('sizeBytes'),
     ...given({ checksum, versionId }),
     ...(sse === undefined ? {} : { sse: sseOf(sse) }),
+  };
+}
+
+function existingUploadOf(fields: RecordFields): ExistingUpload {
+  return {
+    owner: ownerOf(fields),
+    ...given({ acl: fields.optionalText('acl'), accessFacts: fields.optionalMap('accessFacts')?.texts() }),
+    ...marksOf(fields),
   };
 }
 

@@ -14,13 +14,7 @@ import { readAllParts } from './read_parts.ts';
 import { checkWritePreconditions } from '../objects/preconditions.ts';
 import { checkUploadKey, encryptionField } from '../content/protection.ts';
 import { STATE_KEYS } from '../rows/row_keys.ts';
-import {
-  decodeCompleted,
-  encodeCompleted,
-  type BucketRow,
-  type CompletedRow,
-  type UploadRow,
-} from '../rows/rows.ts';
+import { encodeCompleted, type BucketRow, type CompletedRow, type UploadRow } from '../rows/rows.ts';
 import { headOf, readTarget, type Target } from '../versions/targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { endUpload, existingUpload, findUpload, refuseUpload } from './find_upload.ts';
@@ -49,11 +43,9 @@ async function propose(
   request: CompleteUploadRequest,
   contentId: Uint8Array,
 ): Promise<Proposal<ObjectWritten>> {
-  const { bucket, uploadId, upload } = await findUpload(context, request);
+  const { bucket, uploadId, upload, completed: before } = await findUpload(context, request);
   if (upload === undefined) {
-    const before = await readCompleted(context, uploadId);
-    if (before === undefined || !answersSame(before, { request, bucketId: bucket.row.id }))
-      refuseUpload(request);
+    if (before === undefined || !answersSame(before, request)) refuseUpload(request);
     return { conditions: [], operations: [], result: writtenOf(before) };
   }
   checkUploadKey(upload.row.sse, request.customerKey);
@@ -88,6 +80,7 @@ async function propose(
   });
   const completed = completedRow(request, {
     bucket: bucket.row,
+    upload: upload.row,
     object,
     mtimeMs: row.mtimeMs,
     sse: upload.row.sse,
@@ -149,6 +142,7 @@ export function completedRow(
   request: CompleteUploadRequest,
   made: {
     readonly bucket: BucketRow;
+    readonly upload: UploadRow;
     readonly object: AssembledObject;
     readonly mtimeMs: number;
     readonly sse?: SseRow | undefined;
@@ -160,6 +154,7 @@ export function completedRow(
     bucketId: made.bucket.id,
     key: request.key,
     request: digestOf(request),
+    upload: existingUpload(made.upload),
     etag,
     lastModifiedMs: made.mtimeMs,
     sizeBytes,
@@ -289,23 +284,9 @@ function refuseParts(request: CompleteUploadRequest, partNumber: number): never 
   );
 }
 
-export async function readCompleted(
-  context: EngineContext,
-  uploadId: Uint8Array,
-): Promise<CompletedRow | undefined> {
-  const bytes = await context.state.get('state', STATE_KEYS.completed(uploadId));
-  return bytes === undefined ? undefined : decodeCompleted(bytes);
-}
-
-export function answersSame(
-  before: CompletedRow,
-  now: { readonly request: CompleteUploadRequest; readonly bucketId: Uint8Array },
-): boolean {
-  return (
-    before.key === now.request.key &&
-    Buffer.compare(before.bucketId, now.bucketId) === 0 &&
-    Buffer.compare(before.request, digestOf(now.request)) === 0
-  );
+/** Returns whether the request names the same parts as the one that completed the upload. */
+export function answersSame(before: CompletedRow, request: CompleteUploadRequest): boolean {
+  return Buffer.compare(before.request, digestOf(request)) === 0;
 }
 
 function digestOf(request: CompleteUploadRequest): Uint8Array {

@@ -5,7 +5,13 @@ import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 import { parseUploadId } from '../ids.ts';
 import { STATE_KEYS, uploadKey } from '../rows/row_keys.ts';
-import { decodeUpload, encodeCleanup, type UploadRow } from '../rows/rows.ts';
+import {
+  decodeCompleted,
+  decodeUpload,
+  encodeCleanup,
+  type CompletedRow,
+  type UploadRow,
+} from '../rows/rows.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { bucketUnchanged, readWithBucket, type ReadRow } from '../read_bucket.ts';
 
@@ -22,22 +28,38 @@ export async function readUpload(context: EngineContext, request: UploadRequest)
   return { bucket, uploadId, upload: upload ?? refuseUpload(request) };
 }
 
+/** The row of an upload in progress, or that of its completion a short time ago, or neither. */
+interface FoundRows {
+  readonly upload?: ReadRow<UploadRow>;
+  readonly completed?: CompletedRow;
+}
+
 export async function findUpload(
   context: EngineContext,
   request: UploadRequest,
-): Promise<Omit<UploadTarget, 'upload'> & { readonly upload: ReadRow<UploadRow> | undefined }> {
+): Promise<Omit<UploadTarget, 'upload'> & FoundRows> {
   const uploadId = parseUploadId(request.uploadId);
-  const key = uploadId === undefined ? undefined : uploadKey(request.bucket, { key: request.key, uploadId });
-  const { bucket, read } = await readWithBucket(context, request, {
-    read: async () => {
-      const bytes = key === undefined ? undefined : await context.state.get('multipart', key);
-      if (key === undefined || bytes === undefined) return undefined;
-      return { key, bytes, row: decodeUpload(bytes) };
+  const { bucket, read } = await readWithBucket<FoundRows>(context, request, {
+    read: async (inBucket) => {
+      if (uploadId === undefined) return {};
+      const key = uploadKey(request.bucket, { key: request.key, uploadId });
+      const bytes = await context.state.get('multipart', key);
+      if (bytes !== undefined) return { upload: { key, bytes, row: decodeUpload(bytes) } };
+      const [found, ended] = await Promise.all([
+        inBucket,
+        context.state.get('state', STATE_KEYS.completed(uploadId)),
+      ]);
+      if (found === undefined || ended === undefined) return {};
+      const completed = decodeCompleted(ended);
+      return completed.key === request.key && Buffer.compare(completed.bucketId, found.id) === 0
+        ? { completed }
+        : {};
     },
-    bucketIds: (upload) => (upload === undefined ? [] : [upload.row.bucketId]),
-    upload: (upload) => (upload === undefined ? undefined : existingUpload(upload.row)),
+    bucketIds: ({ upload }) => (upload === undefined ? [] : [upload.row.bucketId]),
+    upload: ({ upload, completed }) =>
+      upload === undefined ? completed?.upload : existingUpload(upload.row),
   });
-  return { bucket, uploadId: uploadId ?? refuseUpload(request), upload: read };
+  return { bucket, uploadId: uploadId ?? refuseUpload(request), ...read };
 }
 
 /** Returns the fields of an upload that are used for access decisions. */

@@ -10,7 +10,6 @@ import {
   checkOrder,
   chooseParts,
   completedRow,
-  readCompleted,
   writtenOf,
 } from '../../engine/uploads/complete_upload.ts';
 import type { ChosenPart } from '../../engine/uploads/composite_checksum.ts';
@@ -221,11 +220,9 @@ export class TreeBucket {
     checkKey(request.key);
     checkOrder(request);
     return this.#locks.run(request.key, async () => {
-      const { bucket, uploadId, upload } = await findUpload(this.#context, request);
+      const { bucket, uploadId, upload, completed: before } = await findUpload(this.#context, request);
       if (upload === undefined) {
-        const before = await readCompleted(this.#context, uploadId);
-        if (before === undefined || !answersSame(before, { request, bucketId: bucket.row.id }))
-          refuseUpload(request);
+        if (before === undefined || !answersSame(before, request)) refuseUpload(request);
         return writtenOf(before);
       }
       await this.#checkWrite(request.key, request.preconditions);
@@ -246,7 +243,12 @@ export class TreeBucket {
         await findUpload(this.#context, request);
         return this.#place({ key, locator, facts, preconditions });
       });
-      const completed = completedRow(request, { bucket: bucket.row, object, mtimeMs: mtimeMsOf(stamp) });
+      const completed = completedRow(request, {
+        bucket: bucket.row,
+        upload: upload.row,
+        object,
+        mtimeMs: mtimeMsOf(stamp),
+      });
       await commit(this.#context, async () => {
         const operations: Operation[] = [
           ...endUpload({ upload, uploadId }),
