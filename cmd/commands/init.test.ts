@@ -150,9 +150,7 @@ describe('a first start in an empty folder', { timeout: 400_000 }, () => {
 
   test('the ports of the database move with -port, so that two stores can run on one host', async () => {
     await s3d('init', '-backend', 'distributed', '-port', '8543');
-    expect(await readFile(join(folder, 'config/server.toml'), 'utf8')).toContain(
-      'port = 6760\nraft_port = 7760',
-    );
+    expect(await readFile(join(folder, 'cluster.toml'), 'utf8')).toContain('port = 6760\nraft_port = 7760');
   });
 
   test('s3d alone starts what init has made, and s3d admin finds it', async () => {

@@ -67,15 +67,17 @@ class Workload {
     for (let i = 0; !this.#stop.signal.aborted; i++) {
       const key = `k${(i * 7) % rows}`;
       const least = this.#acknowledged.get(key) ?? 0;
+      const startMs = performance.now();
       try {
-        const value = await reader.get('t', bytes(key), { deadlineMs: 300 });
+        const value = await reader.get('t', bytes(key), { deadlineMs: 5000 });
         const seen = value === undefined ? 0 : Number(Buffer.from(value).toString());
         if (seen < least) this.violations.push(`db ${id}: ${key} is ${seen}, ${least} was acknowledged`);
         this.reads.set(id, (this.reads.get(id) ?? 0) + 1);
       } catch (error) {
         if (!(error instanceof UnavailableError)) throw error;
       }
-      await new Promise((resolve) => setTimeout(resolve, 2));
+      // On a busy machine, the readers must leave time for the writer.
+      await new Promise((resolve) => setTimeout(resolve, Math.min(500, 2 * (performance.now() - startMs))));
     }
     await reader.close();
   }

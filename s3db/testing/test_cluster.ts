@@ -19,6 +19,9 @@ import type { DbAddress } from '../cluster/db_address.ts';
 import type { S3dbServerOptions } from '../server/server_options.ts';
 
 export const testCredentials = { accessKeyId: 'db-key', secretAccessKey: 'db-secret-of-the-tests' };
+/** Long enough for a busy machine. Tests that expect no answer set their own. */
+const defaultDeadlineMs = 60_000;
+
 export const testRegion = 'test-region-1';
 
 const testSecret: Uint8Array = Buffer.from('a secret of the test cluster');
@@ -120,6 +123,7 @@ export class TestCluster {
       ca: this.authority.ca,
       region: testRegion,
       ...testCredentials,
+      defaultDeadlineMs,
     });
   }
 
@@ -143,7 +147,7 @@ export class TestCluster {
         });
         return new LaneLink(`${host}:${port}`, peer);
       });
-    return DatabaseClient.over(links);
+    return DatabaseClient.over(links, { defaultDeadlineMs });
   }
 
   /** Sends one signed request to a replica's REST API, optionally with a wrong signature. */

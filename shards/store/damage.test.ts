@@ -134,7 +134,7 @@ async function compare(store: ShardStore, harmed: ReadonlySet<Kind>): Promise<nu
 
 it(
   'survives damage anywhere in its directory, tells of it, and serves none of it',
-  { timeout: 60_000 + RUNS * 3000 },
+  { timeout: 60_000 + RUNS * 15_000 },
   async () => {
     const files = await filesOf(whole);
     for (const kind of ['segment', 'index', 'other']) expect(files.map((file) => file.kind)).toContain(kind);

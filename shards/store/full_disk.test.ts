@@ -105,6 +105,7 @@ it.for([6 * MIB, 0])(
   async (reserveBytes, { skip }) => {
     const reason = await mount(disk);
     skip(reason !== undefined, reason);
+    await writeFile(path.join(disk, 'other'), Buffer.alloc(64 * 1024));
     let store = await open(reserveBytes);
     let names = await fill(store, 1);
     expect(names.length).toBeGreaterThan(50);
@@ -116,6 +117,8 @@ it.for([6 * MIB, 0])(
     expect(await store.stat(key(9999))).toBeUndefined();
 
     if (reserveBytes === 0) {
+      // Closing writes the index, and the last put may have left no room for it.
+      await rm(path.join(disk, 'other'));
       // Then there may not even be enough space to open the store. The reserve prevents that. Still, nothing is lost.
       await store.close();
       await fillToTheLastByte();
