@@ -9,6 +9,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vit
 import { staticCredentials } from '../auth/static_credentials.ts';
 import type { Backend } from '../backend/backend.ts';
 import { openFilesystemBackend } from '../backend/filesystem/filesystem_backend.ts';
+import { freePortBlock } from '../base/testing/free_ports.ts';
 import { createRegistry, s3Metrics } from '../cmd/gateway/metrics.ts';
 import { createAdminApp } from './app.ts';
 import { administrators } from './authenticate.ts';
@@ -17,7 +18,6 @@ import { ControlRefusedError, type ClusterControl } from './cluster_control.ts';
 import { nothingToRepair } from './cluster_view.ts';
 import { LoginThrottle } from './login_throttle.ts';
 import type { AdminOptions } from './options.ts';
-import { freePortBlock } from '../tests/cluster/test_config.ts';
 import { serveAdmin, type AdminServer } from './server.ts';
 
 const region = 'eu-central-1';

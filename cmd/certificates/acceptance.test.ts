@@ -4,12 +4,13 @@ import { execFile, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import https from 'node:https';
-import { type AddressInfo, createServer } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { freePortBlock } from '../../base/testing/free_ports.ts';
 import { ensureDevelopmentCertificates } from './ensure.ts';
 import { type Identity, type IdentityFiles, loadIdentity } from './identity.ts';
 
@@ -180,17 +181,8 @@ describe('TLS', () => {
 });
 
 describe('the HTTP/3 library', () => {
-  async function freePort(): Promise<number> {
-    const server = createServer().listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const { port } = server.address() as AddressInfo;
-    server.close();
-    await once(server, 'close');
-    return port;
-  }
-
   test('connects by the node name under the CA, and refuses other names and CAs', async () => {
-    const port = await freePort();
+    const port = await freePortBlock();
     const server = createSecureServer(
       {
         key: Buffer.from(identity.key),

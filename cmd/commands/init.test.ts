@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { freePortBlock } from '../../base/testing/free_ports.ts';
 import { runS3d } from '../../tests/cluster/run_s3d.ts';
 import { ServerProcess } from '../../tests/cluster/server_process.ts';
-import { freePortBlock } from '../../tests/cluster/test_config.ts';
 import { loadConfig } from '../config/load.ts';
 
 const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));

@@ -17,12 +17,29 @@ afterEach(async () => {
   await cluster.close();
 });
 
-/** Starts replicas that compare their states all the time, with some rows. */
-async function start(size: number): Promise<void> {
-  cluster = await TestCluster.create({ size });
-  await Promise.all(cluster.addresses.map(({ id }) => cluster.startServer(id, { comparison })));
+/** Starts replicas that compare their states all the time. `changed` has other values of one row, by replica. */
+async function start(changed: Record<number, string> = {}): Promise<void> {
+  cluster = await TestCluster.create({ size: 3 });
+  const ids = cluster.addresses.map(({ id }) => id);
+  const never = { ...comparison, firstMs: Infinity };
+  await Promise.all(ids.map((id) => cluster.startServer(id, { comparison: never })));
   client = await cluster.client();
   for (let i = 0; i < 10; i++) await put(`key-${i}`, 'value');
+  for (const id of ids) await expect.poll(() => rowOf(id, 'key-9')).toBe('value');
+  // No comparison may see only some of the changes.
+  await Promise.all(ids.map((id) => cluster.stopServer(id)));
+  for (const [id, value] of Object.entries(changed)) await setRowBehindItsBack(Number(id), value);
+  await Promise.all(ids.map((id) => cluster.startServer(id, { comparison })));
+}
+
+async function rowOf(id: number, key: string): Promise<string | undefined> {
+  const through = await cluster.client([id]);
+  try {
+    const value = await through.get('t', bytes(key), { consistency: 'stale' });
+    return value && Buffer.from(value).toString();
+  } finally {
+    await through.close();
+  }
 }
 
 async function put(key: string, value: string): Promise<void> {
@@ -34,7 +51,6 @@ async function put(key: string, value: string): Promise<void> {
 
 /** Changes a row on one replica's disk, as a stale read of LevelDB or a reappeared row would. */
 async function setRowBehindItsBack(id: number, value: string): Promise<void> {
-  await cluster.stopServer(id);
   const names = (await readdir(cluster.directoryOf(id))).filter((name) => name.startsWith('state-'));
   const level = await openBytesLevel(join(cluster.directoryOf(id), names.sort().at(-1)!));
   const key = encodeKey('t', bytes('key-3'));
@@ -60,15 +76,13 @@ const verdictOf = (server: S3dbServer | undefined): string | null =>
 
 describe('a comparison of the replicas', () => {
   it('finds what equal replicas hold equal', async () => {
-    await start(3);
+    await start();
     await until(() => [...cluster.servers.values()].every((server) => verdictOf(server) === 'equal'));
     expect(cluster.failures).toEqual([]);
   });
 
   it('has a replica that differs from the majority take its state from the others', async () => {
-    await start(3);
-    await setRowBehindItsBack(2, 'an older value');
-    await cluster.startServer(2, { comparison });
+    await start({ 2: 'an older value' });
     await until(() => cluster.failures.length > 0);
     expect(cluster.failures.map(({ message }) => message)).toEqual([
       expect.stringContaining('differ from those of the majority'),
@@ -79,19 +93,11 @@ describe('a comparison of the replicas', () => {
       () =>
         cluster.servers.get(2)?.status().role === 'follower' && verdictOf(cluster.servers.get(2)) === 'equal',
     );
-    const through = await cluster.client([2]);
-    expect(Buffer.from((await through.get('t', bytes('key-3'), { consistency: 'stale' }))!).toString()).toBe(
-      'value',
-    );
-    await through.close();
+    expect(await rowOf(2, 'key-3')).toBe('value');
   });
 
   it('replaces nothing where no majority agrees, and names the row', async () => {
-    await start(3);
-    await setRowBehindItsBack(1, 'one');
-    await cluster.startServer(1, { comparison: { ...comparison, firstMs: 3_600_000 } });
-    await setRowBehindItsBack(2, 'two');
-    await cluster.startServer(2, { comparison: { ...comparison, firstMs: 3_600_000 } });
+    await start({ 1: 'one', 2: 'two' });
     const named = bytes('t\0key-3');
     await until(() =>
       [...cluster.servers.values()].some((server) =>

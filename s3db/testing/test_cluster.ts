@@ -1,8 +1,8 @@
 import { given } from '../../base/given.ts';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePorts } from '../../base/testing/free_ports.ts';
 import type { Driver } from '../../transport/driver.ts';
 import { PipeNetwork } from '../../transport/drivers/pipe.ts';
 import type { DriverName } from '../../transport/drivers/select.ts';
@@ -178,17 +178,4 @@ export class TestCluster {
     await Promise.all([...this.servers.keys()].map((id) => this.stopServer(id)));
     await rm(this.directory, { recursive: true, force: true });
   }
-}
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server = createServer();
-      await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-      return server;
-    }),
-  );
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
 }

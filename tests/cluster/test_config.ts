@@ -1,7 +1,7 @@
-import { createServer } from 'node:net';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePortBlock } from '../../base/testing/free_ports.ts';
 
 export interface TestConfigOptions {
   /** Number of shard nodes. 0: a config for the filesystem backend. */
@@ -93,26 +93,4 @@ account_id = "${account}"
 name = "${name}"
 email = "${name}@example.com"
 admin = ${admin}`;
-}
-
-/**
- * Returns a port P such that P to P+60, and the admin listeners' ports from P+1000, are free now. They are below the
- * ephemeral range, so that no outgoing connection takes one of them before the start.
- */
-export async function freePortBlock(): Promise<number> {
-  for (let attempt = 0; attempt < 100; attempt++) {
-    const base = 11_000 + Math.floor(Math.random() * 190) * 100;
-    const ports = [0, 1, 2, 3, 4, 21, 22, 23, 31, 32, 33, 40, 41, 42, 43, 44, 1000, 1001, 1002, 1003, 1004];
-    const free = await Promise.all(ports.map((offset) => isFree(base + offset)));
-    if (free.every(Boolean)) return base;
-  }
-  throw new Error('no block of free ports was found');
-}
-
-async function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
-  });
 }

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { freePortBlock } from '../../../base/testing/free_ports.ts';
 import { testKeys, testRegion } from '../../cluster/test_config.ts';
 import type { Endpoint } from './endpoint.ts';
 
@@ -31,7 +31,7 @@ export class Registry {
 
   static async start(endpoint: Endpoint, bucket: string): Promise<Registry> {
     const directory = await mkdtemp(join(tmpdir(), 's3d-registry-'));
-    const port = await freePort();
+    const port = await freePortBlock();
     const keys = endpoint.keys ?? testKeys;
     const config = join(directory, 'config.yml');
     await writeFile(
@@ -144,14 +144,4 @@ async function answers(url: string): Promise<boolean> {
     ({ ok }) => ok,
     () => false,
   );
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = server.address();
-  server.close();
-  await once(server, 'close');
-  if (address === null || typeof address === 'string') throw new Error('no port');
-  return address.port;
 }
