@@ -14,6 +14,7 @@ import type { GlobalState } from '../global_state.ts';
 import { readContent } from './read/content_reader.ts';
 import { bufferPool } from '../../base/buffer_pool.ts';
 import type { ContentIndex } from './content_index.ts';
+import { ReadAheadMemory } from './read/read_ahead.ts';
 import { writeContent } from './write/write_content.ts';
 import { WriteMemory } from './write/write_memory.ts';
 import { Epochs } from './epochs.ts';
@@ -54,6 +55,8 @@ export interface DistributedDataStoreOptions {
   readonly timing?: Partial<Timing>;
   /** Memory for shards of running writes that are not durable yet (default 512 MiB). */
   readonly writeMemoryBytes?: number;
+  /** Memory for content that running reads have fetched ahead (default 256 MiB). */
+  readonly readAheadBytes?: number;
   /** Returns the version of the member set that `nodes` is based on. */
   readonly membersVersion?: () => number;
   /** Reads the members row and updates `nodes` and `membersVersion`. */
@@ -83,6 +86,7 @@ export class DistributedDataStore implements DataStore {
     readonly removals: SlowNodes;
   };
   readonly #writeMemory: WriteMemory;
+  readonly #readAhead: ReadAheadMemory;
   readonly #reporter: RepairReporter;
   /** Running deletions of shards that writes left behind. */
   readonly #cleanUps = new Set<Promise<void>>();
@@ -104,6 +108,7 @@ export class DistributedDataStore implements DataStore {
       removals: new SlowNodes(clock),
     };
     this.#writeMemory = new WriteMemory(options.writeMemoryBytes);
+    this.#readAhead = new ReadAheadMemory(options.readAheadBytes);
     this.#reporter = new RepairReporter(options);
     this.#epochs = Epochs.open({ ...options, ...options.epochs });
   }
@@ -174,6 +179,7 @@ export class DistributedDataStore implements DataStore {
       timing: this.#timing,
       hedgeDelay: this.#hedgeDelay,
       slowNodes: this.#slowNodes.reads,
+      memory: this.#readAhead,
       signal: options.signal,
       onFaulty: (indexes) => {
         this.#reporter.report(content, indexes);

@@ -12,6 +12,8 @@ export interface ShardNode {
    * (default false).
    */
   readonly emptying?: boolean;
+  /** Whether the node runs in this process (default false). */
+  readonly isLocal?: boolean;
   /** The node's shards, in this process or behind the network transport. */
   readonly storage: ShardStorage;
   state(): NodeState;

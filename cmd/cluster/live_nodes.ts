@@ -89,7 +89,12 @@ export class LiveNodes {
     const own = this.#own.get(id);
     if (own !== undefined) {
       const { store } = own;
-      return { ...shown, storage: store, state: () => (store.failure === undefined ? 'up' : 'down') };
+      return {
+        ...shown,
+        isLocal: true,
+        storage: store,
+        state: () => (store.failure === undefined ? 'up' : 'down'),
+      };
     }
     const { peer, storage } = this.#connections.get(id) ?? this.#dial(member);
     return { ...shown, storage, state: () => peer.state };

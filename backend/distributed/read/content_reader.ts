@@ -8,12 +8,11 @@ import type { ContentLayout } from '../locator.ts';
 import type { ShardNode, Timing } from '../ports.ts';
 import type { SlowNodes } from '../slow_nodes.ts';
 import type { HedgeDelay } from './hedge_delay.ts';
-import { stripeBytes, stripePart } from '../stripes.ts';
-import type { StripePart } from '../stripes.ts';
+import { blockWindow, fullWindow, type ReadAheadMemory, type WindowPlan } from './read_ahead.ts';
 import { WindowReader } from './window_reader.ts';
 
-/** Amount of content that is fetched at once. A bigger stripe is fetched as a whole. */
-const windowBytes = 4 * 1024 * 1024;
+/** A client that takes less than this, after a grace time, gains nothing from reading ahead. */
+const slowClient = { bytesPerMs: 1000, graceMs: 1000 };
 /** Pause before stripes are requested again because too few nodes answered. */
 const retryPauseMs = 250;
 
@@ -28,6 +27,7 @@ interface ContentReaderOptions {
   readonly timing: Timing;
   readonly hedgeDelay: HedgeDelay;
   readonly slowNodes: SlowNodes;
+  readonly memory: ReadAheadMemory;
   readonly signal?: AbortSignal | undefined;
   /** Called with the indexes of shards that were missing or damaged. */
   readonly onFaulty: (indexes: readonly number[]) => void;
@@ -35,13 +35,13 @@ interface ContentReaderOptions {
 
 /**
  * Reads a range of content. Resolves when its first stripe is available. The rest is read in windows of neighbouring
- * stripes; the next window is fetched ahead.
+ * stripes; the next window is fetched ahead. For a slow client, or if memory is short, a window is a single block.
  */
 export async function readContent(options: ContentReaderOptions): Promise<AsyncIterable<Uint8Array>> {
   const reader = new ContentReader(options);
   try {
-    const first = await reader.first();
-    return new OwnedStream(reader.rest(first), async () => {
+    await reader.begin();
+    return new OwnedStream(reader.chunks(), async () => {
       reader.close();
     });
   } catch (error) {
@@ -50,39 +50,53 @@ export async function readContent(options: ContentReaderOptions): Promise<AsyncI
   }
 }
 
+/** A piece of the range that is being fetched or consumed. */
+interface OpenWindow {
+  readonly plan: WindowPlan;
+  readonly reservedBytes: number;
+  reader: WindowReader;
+}
+
 class ContentReader {
   readonly #options: ContentReaderOptions;
-  readonly #plan: WindowPlan;
-  /** Open windows (groups of stripes) by number: the one that is being consumed, and the next one. */
-  readonly #open = new Map<number, WindowReader>();
+  /** The window that is being consumed, and perhaps the next one. */
+  readonly #open: OpenWindow[] = [];
+  /** Number of bytes of the range for which a window was opened. */
+  #plannedBytes = 0;
+  /** Time spent waiting for the client to take chunks. */
+  #clientMs = 0;
   readonly #onAbort = (): void => {
     this.close();
   };
 
   constructor(options: ContentReaderOptions) {
     this.#options = options;
-    this.#plan = new WindowPlan(options.content, options.range);
     options.signal?.throwIfAborted();
     options.signal?.addEventListener('abort', this.#onAbort);
   }
 
-  /** Returns the bytes of the first stripe that lie in the range. */
-  async first(): Promise<readonly Uint8Array[]> {
-    return this.#take(0, 0);
+  /** Resolves when the first stripe has arrived. */
+  async begin(): Promise<void> {
+    const window = this.#current();
+    if (window !== undefined) await this.#take(window, 0);
   }
 
-  async *rest(first: readonly Uint8Array[]): AsyncGenerator<Uint8Array, void, undefined> {
+  async *chunks(): AsyncGenerator<Uint8Array, void, undefined> {
+    const { clock, signal } = this.#options;
     try {
-      for (let number = 0; number < this.#plan.count; number += 1) {
-        const length = this.#plan.length(number);
+      for (let window = this.#current(); window !== undefined; window = this.#current()) {
+        const { length } = window.plan.parts;
         for (let part = 0; part < length; part += 1) {
           // Fetch the next window while the second half of this one is sent to the client.
-          if (part >= Math.floor(length / 2) && number + 1 < this.#plan.count) this.#window(number + 1);
-          const pieces = number === 0 && part === 0 ? first : await this.#take(number, part);
+          if (part === Math.floor(length / 2)) this.#openFull();
+          const pieces = await this.#take(window, part);
+          const offeredMs = clock.monotonicMs();
           yield* pieces;
-          this.#options.signal?.throwIfAborted();
+          this.#clientMs += clock.monotonicMs() - offeredMs;
+          signal?.throwIfAborted();
         }
-        this.#finish(number);
+        this.#open.shift();
+        this.#finish(window);
       }
     } finally {
       this.close();
@@ -93,99 +107,82 @@ class ContentReader {
   close(): void {
     this.#options.signal?.removeEventListener('abort', this.#onAbort);
     // A completed read has nothing open. Return early, because creating an error with its stack is slow.
-    if (this.#open.size === 0) return;
+    if (this.#open.length === 0) return;
     const { signal } = this.#options;
     const reason: unknown = signal?.aborted === true ? signal.reason : undefined;
     const error = reason instanceof Error ? reason : new Error('the read was aborted');
-    for (const number of [...this.#open.keys()]) {
-      this.#open.get(number)?.close(error);
-      this.#finish(number);
+    for (const window of this.#open.splice(0)) {
+      window.reader.close(error);
+      this.#finish(window);
     }
   }
 
+  /** Returns the window to consume, which it opens if necessary; undefined at the end of the range. */
+  #current(): OpenWindow | undefined {
+    // An abort closes the windows, which must not look like the end of the range.
+    this.#options.signal?.throwIfAborted();
+    if (this.#open.length === 0) this.#openFull();
+    const rest = this.#rest();
+    if (this.#open.length === 0 && rest.lengthBytes > 0) {
+      this.#openWindow(blockWindow(this.#options.content, rest), 0);
+    }
+    return this.#open[0];
+  }
+
+  /** Opens the next window with several stripes, if the client is quick and there is memory for it. */
+  #openFull(): void {
+    const rest = this.#rest();
+    const isSlow = this.#clientMs > slowClient.graceMs + this.#plannedBytes / slowClient.bytesPerMs;
+    if (rest.lengthBytes === 0 || isSlow) return;
+    const plan = fullWindow(this.#options.content, rest);
+    if (this.#options.memory.reserve(plan.lengthBytes)) this.#openWindow(plan, plan.lengthBytes);
+  }
+
+  #rest(): ContentRange {
+    const { offset, lengthBytes } = this.#options.range;
+    return { offset: offset + this.#plannedBytes, lengthBytes: lengthBytes - this.#plannedBytes };
+  }
+
+  #openWindow(plan: WindowPlan, reservedBytes: number): void {
+    this.#open.push({ plan, reservedBytes, reader: this.#fetch(plan) });
+    this.#plannedBytes += plan.lengthBytes;
+  }
+
+  #fetch({ parts }: WindowPlan): WindowReader {
+    const { content, codec, clock, timing, hedgeDelay, slowNodes, nodes } = this.#options;
+    return new WindowReader({ content, codec, nodes: nodes(), parts, clock, timing, hedgeDelay, slowNodes });
+  }
+
   /**
-   * Returns the requested bytes of one stripe. If too few nodes answer, its window (group of stripes) is requested
-   * again for some time. Without this, one short connection loss would abort the whole download when M nodes are
-   * already down.
+   * Returns the requested bytes of one stripe. If too few nodes answer, its window is requested again for some time.
+   * Without this, one short connection loss would abort the whole download when M nodes are already down.
    */
-  async #take(number: number, part: number): Promise<readonly Uint8Array[]> {
+  async #take(window: OpenWindow, part: number): Promise<readonly Uint8Array[]> {
     const { clock, timing, signal } = this.#options;
     const giveUpMs = clock.monotonicMs() + timing.unavailableMs;
     for (;;) {
       try {
-        const pieces = await this.#window(number).take(part);
+        const pieces = await window.reader.take(part);
         signal?.throwIfAborted();
         return pieces;
       } catch (error) {
         signal?.throwIfAborted();
         if (!(error instanceof UnavailableError) || clock.monotonicMs() >= giveUpMs) throw error;
-        this.#finish(number);
+        this.#reportFaults(window);
         await sleep(retryPauseMs, { clock, ...given({ signal }) });
+        signal?.throwIfAborted();
+        window.reader = this.#fetch(window.plan);
       }
     }
   }
 
-  #window(number: number): WindowReader {
-    let window = this.#open.get(number);
-    if (window === undefined) {
-      const { content, codec, clock, timing, hedgeDelay, slowNodes, nodes } = this.#options;
-      const parts = this.#plan.parts(number);
-      window = new WindowReader({
-        content,
-        codec,
-        nodes: nodes(),
-        parts,
-        clock,
-        timing,
-        hedgeDelay,
-        slowNodes,
-      });
-      this.#open.set(number, window);
-    }
-    return window;
+  #finish(window: OpenWindow): void {
+    this.#options.memory.release(window.reservedBytes);
+    this.#reportFaults(window);
   }
 
-  #finish(number: number): void {
-    const faulty = this.#open.get(number)?.faulty() ?? [];
-    this.#open.delete(number);
+  #reportFaults({ reader }: OpenWindow): void {
+    const faulty = reader.faulty();
     if (faulty.length > 0) this.#options.onFaulty(faulty);
-  }
-}
-
-/**
- * Groups the stripes of a range into windows that are fetched together. Each window is computed only when it is needed.
- */
-class WindowPlan {
-  readonly count: number;
-  readonly #content: ContentLayout;
-  readonly #range: ContentRange;
-  readonly #first: number;
-  readonly #stripes: number;
-  readonly #perWindow: number;
-
-  constructor(content: ContentLayout, range: ContentRange) {
-    this.#content = content;
-    this.#range = range;
-    const perStripe = stripeBytes(content);
-    this.#first = Math.floor(range.offset / perStripe);
-    this.#stripes = Math.floor((range.offset + range.lengthBytes - 1) / perStripe) - this.#first + 1;
-    this.#perWindow = Math.max(1, Math.floor(windowBytes / perStripe));
-    // Few remaining stripes are added to the last window, because they are not worth separate requests.
-    const small = Math.floor(this.#perWindow / 3);
-    this.count = Math.max(1, Math.ceil((this.#stripes - small) / this.#perWindow));
-  }
-
-  /** Returns the number of stripes in a window. */
-  length(number: number): number {
-    return number < this.count - 1 ? this.#perWindow : this.#stripes - number * this.#perWindow;
-  }
-
-  /** Returns the part of each stripe in a window that lies in the range. */
-  parts(number: number): StripePart[] {
-    const { offset, lengthBytes } = this.#range;
-    const start = this.#first + number * this.#perWindow;
-    return Array.from({ length: this.length(number) }, (_, i) =>
-      stripePart(this.#content, { stripe: start + i, offset, lengthBytes }),
-    );
   }
 }

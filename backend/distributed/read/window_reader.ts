@@ -78,7 +78,7 @@ export class WindowReader {
     this.#begin();
   }
 
-  /** Returns the requested content bytes of one stripe, in order. They can be taken only once. */
+  /** Returns the requested content bytes of one stripe, in order. */
   async take(part: number): Promise<Pieces> {
     const { done } = this.#part(part);
     const pieces = await done.promise;
@@ -101,13 +101,32 @@ export class WindowReader {
   }
 
   #begin(): void {
+    const replaced = this.#replacedByLocalParity();
     for (const shard of this.#shards.slice(0, this.#options.content.data)) {
+      if (shard === replaced) continue;
       if (shard.node?.state() !== 'up' || this.#options.slowNodes.avoid(shard.node.id)) continue;
       const needed = this.#parts.filter((part) => needs(part, shard.index));
       this.#start(shard, needed);
     }
     this.#evaluate();
     this.#scheduleCheck();
+  }
+
+  /**
+   * Returns a data shard of another process that isn't worth requesting, because this process has a parity shard and
+   * decoding costs less than the network. This holds only for whole stripes, which need K blocks anyway.
+   */
+  #replacedByLocalParity(): Shard | undefined {
+    const { content, slowNodes } = this.#options;
+    const isQuick = ({ node }: Shard): boolean => node?.state() === 'up' && !slowNodes.isSlow(node.id);
+    const data = this.#shards.slice(0, content.data);
+    const remote = data.findLast((shard) => !isLocal(shard));
+    const isWorthwhile =
+      remote !== undefined &&
+      this.#shards.slice(content.data).some((shard) => isLocal(shard) && isQuick(shard)) &&
+      data.every(isQuick) &&
+      this.#parts.every((part) => part.firstBlock === 0 && part.lastBlock === content.data - 1);
+    return isWorthwhile ? remote : undefined;
   }
 
   /** Requests the shard's bytes for `parts`, which must belong to neighbouring stripes. */
@@ -234,7 +253,7 @@ export class WindowReader {
 
   /**
    * Returns the shards that may have data for this part and were not asked for it. Those on healthy and quick nodes come
-   * first.
+   * first, and among them those of this process.
    */
   #candidates(part: Part): Shard[] {
     const rank = { up: 0, suspect: 1, down: 2 } as const;
@@ -248,7 +267,9 @@ export class WindowReader {
     const rankOf = ({ node }: Shard): number =>
       node === undefined
         ? rank.down
-        : rank[node.state()] + (this.#options.slowNodes.isSlow(node.id) ? 0.5 : 0);
+        : rank[node.state()] +
+          (this.#options.slowNodes.isSlow(node.id) ? 0.5 : 0) -
+          (node.isLocal === true ? 0.25 : 0);
     // The state of a node may change while they are sorted, so each is asked once.
     const ranks = new Map(free.map((shard) => [shard, rankOf(shard)]));
     return free.sort((a, b) => (ranks.get(a) ?? 0) - (ranks.get(b) ?? 0) || a.index - b.index);
@@ -374,6 +395,10 @@ export class WindowReader {
     assert(part !== undefined, `the window has no part ${number}`);
     return part;
   }
+}
+
+function isLocal(shard: Shard): boolean {
+  return shard.node?.isLocal === true;
 }
 
 function needs(part: StripePart, block: number): boolean {

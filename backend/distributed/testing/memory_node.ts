@@ -36,6 +36,7 @@ export class MemoryNode implements ShardNode, ShardStorage {
   readonly storage: ShardStorage = this;
   weight = 1;
   emptying = false;
+  isLocal = false;
   readonly shards = new Map<string, StoredShard>();
   lineage: LineageMark | undefined;
   current: NodeState = 'up';
