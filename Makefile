@@ -14,6 +14,7 @@ MINUTES ?= 10
 SECONDS ?= 2
 MODE ?=
 TRANSPORT ?= auto
+SLOW ?= 0
 ONLY ?=
 INSTALLED := node_modules/.package-lock.json
 
@@ -21,7 +22,7 @@ INSTALLED := node_modules/.package-lock.json
 .PHONY: help run cluster test check e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
 .PHONY: sim-driver sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
 .PHONY: bench bench-faults bench-garbage bench-idle bench-keys bench-memory bench-million bench-peers bench-policy
-.PHONY: bench-s3db bench-storage bench-strangers
+.PHONY: bench-s3db bench-soak bench-storage bench-strangers
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 14
@@ -133,6 +134,9 @@ bench-million: $(WASM) ## background jobs beside a million objects: CPU time whi
 
 bench-idle: $(WASM) ## what each process of a cluster costs that nobody uses: CPU time and memory. TRANSPORT=http2 changes the driver
 	TRANSPORT=$(TRANSPORT) node tests/bench/idle.ts
+
+bench-soak: $(WASM) ## memory of one process under a steady mixed load: MINUTES=30, and SLOW=1024 for slow clients beside it
+	node tests/bench/soak.ts --minutes $(MINUTES) --slow $(SLOW)
 
 bench-memory: $(WASM) ## peak memory of each process while 1 GiB and 5 GiB objects go in and out
 	node tests/bench/memory.ts

@@ -8,6 +8,7 @@ const figures = (value: number): Figures => ({
   getSmall: value,
   head: value,
   list: value,
+  besideUploads: value,
   memory: value,
   cpuPerMiB: value,
   cpuPerSmall: value,

@@ -11,6 +11,7 @@ const figures = {
   getSmall: 'GET 4 KiB, 1/s',
   head: 'HEAD, 1/s',
   list: 'LIST, keys/s',
+  besideUploads: 'GET p99 beside PUTs, ms',
   memory: 'peak memory, MiB',
   cpuPerMiB: 'CPU ms per MiB',
   cpuPerSmall: 'CPU ms per small request',

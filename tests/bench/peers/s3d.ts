@@ -10,14 +10,15 @@ const top = `gateways = ${process.env['GATEWAYS'] ?? 1}`;
 /** As in the configs of `make run`, `make cluster` and `s3d init`. */
 const objects = '[objects]\ninline = "4KiB"';
 
-/** Starts s3d as `make run` or `make cluster` does, with an empty store. */
-export function startS3d(mode: Mode): Promise<RunningStore> {
-  return mode === 'one' ? startOneProcess() : startCluster(mode);
+/** Starts s3d as `make run` or `make cluster` does, with an empty store. `tables` are added to its config. */
+export function startS3d(mode: Mode, tables = ''): Promise<RunningStore> {
+  const extra = `${objects}\n${tables}`;
+  return mode === 'one' ? startOneProcess(extra) : startCluster(mode, extra);
 }
 
-async function startOneProcess(): Promise<RunningStore> {
+async function startOneProcess(extra: string): Promise<RunningStore> {
   // The database runs in the same process. It is in the config only to get a free port.
-  const config = await writeTestConfig({ nodes: 5, databases: 1, top, extra: objects });
+  const config = await writeTestConfig({ nodes: 5, databases: 1, top, extra });
   try {
     const server = await ServerProcess.start({
       name: 's3d',
@@ -39,12 +40,12 @@ async function startOneProcess(): Promise<RunningStore> {
   }
 }
 
-async function startCluster(driver: 'http3' | 'http2'): Promise<RunningStore> {
+async function startCluster(driver: 'http3' | 'http2', extra: string): Promise<RunningStore> {
   const config = await writeTestConfig({
     nodes: 5,
     databases: 3,
     top,
-    extra: `${objects}\n[transport]\ndriver = "${driver}"`,
+    extra: `${extra}\n[transport]\ndriver = "${driver}"`,
   });
   try {
     const cluster = await Cluster.start(config.file);
