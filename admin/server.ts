@@ -2,6 +2,7 @@ import { createServer as createHttp } from 'node:http';
 import { createServer as createHttps } from 'node:https';
 import { getRequestListener } from '@hono/node-server';
 import { limitCalls, limitConnections } from '../base/connection_limits.ts';
+import { answerHalfClosed } from '../base/half_closed.ts';
 import { tlsProtocols, type TlsIdentity } from '../s3/server.ts';
 import { createAdminApp } from './app.ts';
 import type { AdminOptions } from './options.ts';
@@ -38,6 +39,7 @@ export async function serveAdmin(
       ? undefined
       : createHttps({ ...limits, ...identity, minVersion: 'TLSv1.2', ALPNProtocols: tlsProtocols }, handler);
   const server = secure ?? createHttp(limits, handler);
+  answerHalfClosed(server);
   limitConnections(server, {
     max: maxConnections,
     onRefused: () =>

@@ -1,4 +1,5 @@
 import { limitCalls, limitConnections } from '../base/connection_limits.ts';
+import { answerHalfClosed } from '../base/half_closed.ts';
 import type { Logger } from '../base/logger.ts';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
@@ -140,6 +141,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
           },
           onRequest,
         );
+  answerHalfClosed(server);
   limitConnections(server, {
     max: limits.maxConnections,
     onRefused: () =>

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
@@ -59,7 +60,7 @@ describe('reading ahead', () => {
     const abort = new AbortController();
     const stream = await store.read(locator, { range: { offset: 0, lengthBytes: 9 }, signal: abort.signal });
     abort.abort(new Error('gone'));
-    await expect(Array.fromAsync(stream)).rejects.toThrow('gone');
+    await expect(buffer(stream)).rejects.toThrow('gone');
   });
 });
 

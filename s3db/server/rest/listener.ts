@@ -2,6 +2,7 @@ import { getRequestListener } from '@hono/node-server';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { limitCalls, limitConnections } from '../../../base/connection_limits.ts';
+import { answerHalfClosed } from '../../../base/half_closed.ts';
 import { listenAny } from '../../../transport/listen_any.ts';
 import { databaseApp, type AppOptions } from './app.ts';
 
@@ -47,6 +48,7 @@ export async function listenRest(options: ListenerOptions): Promise<RestListener
     },
     limitCalls((incoming, outgoing) => void listener(incoming, outgoing)),
   );
+  answerHalfClosed(server);
   limitConnections(server, {
     max: maxConnections,
     onRefused: () =>
