@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Context, MiddlewareHandler } from 'hono';
+import { unmappedAddress } from '../base/client_network.ts';
 import { given } from '../base/given.ts';
 import type { Logger } from '../base/logger.ts';
 import { claimedKey } from './authenticate.ts';
@@ -52,7 +53,7 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
 
 /** Returns the address of the client: the other end of the connection. */
 export function clientOf(request: IncomingMessage): string | undefined {
-  return request.socket.remoteAddress;
+  return unmappedAddress(request.socket.remoteAddress);
 }
 
 /** Writes a request that was carried out, or failed for other reasons than its credentials, to the audit log. */

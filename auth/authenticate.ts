@@ -9,7 +9,7 @@ import {
 } from './signature_claim.ts';
 import { canonicalHeader, canonicalPath, canonicalQuery, queryParameters, wireBytes } from './canonical.ts';
 import type { Credential, CredentialStore } from './credentials.ts';
-import { AuthError, wrongSignature } from './errors.ts';
+import { AuthError, missingDate, wrongSignature } from './errors.ts';
 import { payloadCheck } from './payload_check.ts';
 import type { Authenticated, SignedRequest } from './request.ts';
 import {
@@ -21,7 +21,12 @@ import {
   signHex,
   signingKeyFor,
 } from './signature.ts';
-import { checkOlderPresigned, parseOlderPresigned } from './signature_v2.ts';
+import {
+  checkOlderPresigned,
+  checkOlderSignature,
+  parseOlderHeader,
+  parseOlderPresigned,
+} from './signature_v2.ts';
 import { formatBasicIso, formatIso, parseBasicIso, parseHttpDate } from './timestamp.ts';
 
 /** Maximum difference between the client's clock and ours, in either direction. */
@@ -44,10 +49,10 @@ export interface AuthenticateOptions {
    */
   readonly bodySha256?: string;
   /**
-   * Accepts presigned URLs of objects with signature version 2. `hostedBucket` is the bucket that the Host header names,
-   * if any. Absent: they are refused.
+   * Accepts signature version 2 in presigned URLs, and with `inHeader` also in the `Authorization` header. `hostedBucket`
+   * is the bucket that the Host header names, if any. Absent: that version is refused.
    */
-  readonly olderPresigned?: { readonly hostedBucket: string | undefined } | undefined;
+  readonly older?: { readonly hostedBucket: string | undefined; readonly inHeader?: boolean } | undefined;
 }
 
 /**
@@ -77,7 +82,11 @@ export async function authenticate(
     );
   }
   if (authorization !== undefined) {
-    return await authenticateHeader(request, parseAuthorizationHeader(authorization[0] ?? ''), options);
+    const older =
+      options.older?.inHeader === true ? await authenticateOlderHeader(request, options) : undefined;
+    return (
+      older ?? (await authenticateHeader(request, parseAuthorizationHeader(authorization[0] ?? ''), options))
+    );
   }
   if (queryVersion === 2) return authenticateOlderPresigned(request, options);
   if (queryVersion === 4)
@@ -97,17 +106,7 @@ async function authenticateHeader(
   checkSignedHeaders(request, claim);
   const contentSha256 = headerContentSha256(request, options);
   const credential = await findCredential(claim, options);
-  if (Math.abs(options.nowMs - timeMs) > maxSkewMs) {
-    throw new AuthError(
-      'RequestTimeTooSkewed',
-      'The difference between the request time and the current time is too large.',
-      {
-        RequestTime: timestamp,
-        ServerTime: formatIso(options.nowMs),
-        MaxAllowedSkewMilliseconds: String(maxSkewMs),
-      },
-    );
-  }
+  checkSkew(timeMs, options.nowMs);
   const signingKey = checkSignature(request, claim, { credential, timestamp, contentSha256 });
   const signing = { signingKey, timestamp, scope: scopeText(claim.scope), seedSignature: claim.signature };
   return {
@@ -135,12 +134,13 @@ async function authenticatePresigned(
     throw new AuthError('InvalidRequest', 'x-amz-content-sha256 differs between the query and the header.');
   }
   const declared = claim.contentSha256 ?? header;
+  const signedSha256 = claim.signedHeaders.includes('x-amz-content-sha256') ? declared : claim.contentSha256;
   const credential = await findCredential(claim, options);
   checkValidity(claim, { timeMs, nowMs: options.nowMs });
   checkSignature(request, claim, {
     credential,
     timestamp: claim.date,
-    contentSha256: declared ?? 'UNSIGNED-PAYLOAD',
+    contentSha256: signedSha256 ?? 'UNSIGNED-PAYLOAD',
   });
   return {
     kind: 'signed',
@@ -155,11 +155,11 @@ async function authenticateOlderPresigned(
   request: SignedRequest,
   options: AuthenticateOptions,
 ): Promise<Authenticated> {
-  const { olderPresigned, nowMs } = options;
-  if (olderPresigned === undefined) throw algorithmRefused('query');
+  const { older, nowMs } = options;
+  if (older === undefined) throw algorithmRefused('query');
   const claim = parseOlderPresigned(request);
   const credential = await findCredential(claim, options);
-  checkOlderPresigned(request, claim, { ...olderPresigned, credential, nowMs });
+  checkOlderPresigned(request, claim, { ...older, credential, nowMs });
   return {
     kind: 'signed',
     credential,
@@ -171,6 +171,21 @@ async function authenticateOlderPresigned(
       contentSha256: single(request.headers, 'x-amz-content-sha256'),
     }),
   };
+}
+
+/** Returns undefined unless the header has signature version 2. */
+async function authenticateOlderHeader(
+  request: SignedRequest,
+  options: AuthenticateOptions,
+): Promise<Authenticated | undefined> {
+  const claim = parseOlderHeader(request);
+  if (claim === undefined) return undefined;
+  const credential = await findCredential(claim, options);
+  checkSkew(claim.timeMs, options.nowMs);
+  checkOlderSignature(request, claim, { credential, hostedBucket: options.older?.hostedBucket });
+  const contentSha256 = single(request.headers, 'x-amz-content-sha256');
+  const payload = payloadCheck(request.headers, { contentSha256 });
+  return { kind: 'signed', credential, presigned: false, version: 2, signedAtMs: claim.timeMs, payload };
 }
 
 /** Returns the value of a header that must not be repeated. */
@@ -186,10 +201,22 @@ function requestTime(headers: SignedRequest['headers']): number {
   const amzDate = single(headers, 'x-amz-date');
   const text = amzDate ?? single(headers, 'date') ?? '';
   const timeMs = parseBasicIso(text) ?? (amzDate === undefined ? parseHttpDate(text) : undefined);
-  if (timeMs === undefined) {
-    throw new AuthError('AccessDenied', 'AWS authentication requires a valid Date or x-amz-date header');
-  }
+  if (timeMs === undefined) throw missingDate();
   return timeMs;
+}
+
+function checkSkew(timeMs: number, nowMs: number): void {
+  if (Math.abs(nowMs - timeMs) > maxSkewMs) {
+    throw new AuthError(
+      'RequestTimeTooSkewed',
+      'The difference between the request time and the current time is too large.',
+      {
+        RequestTime: formatBasicIso(timeMs),
+        ServerTime: formatIso(nowMs),
+        MaxAllowedSkewMilliseconds: String(maxSkewMs),
+      },
+    );
+  }
 }
 
 function checkScope(claim: SignatureClaim, timestamp: string, options: AuthenticateOptions): void {
@@ -211,6 +238,8 @@ function checkScope(claim: SignatureClaim, timestamp: string, options: Authentic
 /** Checks that every `x-amz-*` header in the request is signed, because each of them changes what the request means. */
 function checkSignedHeaders(request: SignedRequest, claim: SignatureClaim): void {
   const signed = new Set(claim.signedHeaders);
+  // The holder of a presigned URL may add the hash of the body. It can only get the request refused.
+  if (claim.form === 'query') signed.add('x-amz-content-sha256');
   const unsigned: string[] = [];
   for (const name of request.headers.keys()) {
     if (name.startsWith('x-amz-') && !signed.has(name)) unsigned.push(name);
@@ -294,7 +323,25 @@ function checkSignature(
   ].join('\n');
   const signingKey = signingKeyFor(signed.credential, claim.scope);
   if (!equalInConstantTime(signHex(signingKey, stringToSign), claim.signature)) {
-    throw wrongSignature({ ...accessKeyDetail(claim.accessKeyId), StringToSign: stringToSign });
+    throw wrongSignature({
+      ...accessKeyDetail(claim.accessKeyId),
+      StringToSign: stringToSign,
+      CanonicalRequest: shownRequest(lines, claim),
+    });
   }
   return signingKey;
+}
+
+/** Headers that an error may repeat. Others can hold keys, or secrets that a browser or a proxy has added. */
+const shownHeader =
+  /^(?:host|date|range|expect|expires|cache-control|transfer-encoding|user-agent|(?:accept|content-|if-|amz-sdk-).*|x-amz-(?!security-token$|.*-key$).*)$/;
+
+/** Returns the canonical request for an error, so that a developer can find the line that differs from the client's. */
+function shownRequest(lines: readonly string[], { signedHeaders }: SignatureClaim): string {
+  const firstHeaderLine = 3;
+  const shown = lines.map((line, i) => {
+    const name = signedHeaders[i - firstHeaderLine];
+    return name === undefined || shownHeader.test(name) ? line : `${name}:REDACTED`;
+  });
+  return shown.join('\n');
 }

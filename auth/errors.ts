@@ -36,6 +36,10 @@ export function wrongSignature(details: Readonly<Record<string, string>> = {}): 
   );
 }
 
+export function missingDate(): AuthError {
+  return new AuthError('AccessDenied', 'AWS authentication requires a valid Date or x-amz-date header');
+}
+
 /** A policy or CORS configuration whose evaluation takes too many steps for this request. Clients get a 503. */
 export class StepsExceededError extends Error {
   override readonly name = 'StepsExceededError';

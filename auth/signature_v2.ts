@@ -1,10 +1,10 @@
 import { createHmac } from 'node:crypto';
 import { canonicalHeader, queryParameters, wireBytes } from './canonical.ts';
 import type { Credential } from './credentials.ts';
-import { AuthError, wrongSignature } from './errors.ts';
+import { AuthError, missingDate, wrongSignature } from './errors.ts';
 import type { SignedRequest } from './request.ts';
 import { equalInConstantTime } from './signature.ts';
-import { formatIso } from './timestamp.ts';
+import { formatIso, parseHttpDate } from './timestamp.ts';
 
 /**
  * AWS Signature Version 2, with which boto3 and aws-cli presign URLs of objects by default in the regions that once
@@ -13,11 +13,31 @@ import { formatIso } from './timestamp.ts';
 
 /**
  * Query parameters that this version signs. Others could be changed by whoever has a URL, so these must be all that select
- * an operation on an object.
+ * an operation. The parameters of listings aren't among them.
  */
 const signedParameters: ReadonlySet<string> = new Set([
   ...['acl', 'attributes', 'legal-hold', 'partNumber', 'restore', 'retention', 'select', 'select-type'],
   ...['tagging', 'torrent', 'uploadId', 'uploads', 'versionId'],
+  ...[
+    'accelerate',
+    'analytics',
+    'cors',
+    'delete',
+    'encryption',
+    'intelligent-tiering',
+    'inventory',
+    'lifecycle',
+  ],
+  ...['location', 'logging', 'metrics', 'notification', 'object-lock', 'ownershipControls', 'policy'],
+  ...[
+    'policyStatus',
+    'publicAccessBlock',
+    'replication',
+    'requestPayment',
+    'versioning',
+    'versions',
+    'website',
+  ],
   ...['cache-control', 'content-disposition', 'content-encoding', 'content-language', 'content-type'].map(
     (name) => `response-${name}`,
   ),
@@ -71,10 +91,11 @@ export function checkOlderPresigned(
   const { expires, signature } = claim;
   if (!/^\d{1,12}$/.test(expires))
     throw new AuthError('AccessDenied', 'Invalid date (should be seconds since epoch)');
-  const text = textToSign(request, expires, options.hostedBucket);
-  if (!equalInConstantTime(signOlder(options.credential, text), signature)) {
-    throw wrongSignature({ StringToSign: text });
-  }
+  checkOlderSignature(
+    { ...request, headers: withQueryHeaders(request) },
+    { signature, dateLine: expires },
+    options,
+  );
   const expiresMs = Number(expires) * 1000;
   if (options.nowMs > expiresMs) {
     throw new AuthError('AccessDenied', 'Request has expired', {
@@ -89,27 +110,67 @@ export function signOlder(credential: Credential, text: string): string {
   return createHmac('sha1', credential.secretAccessKey).update(wireBytes(text)).digest('base64');
 }
 
-function textToSign(request: SignedRequest, expires: string, hostedBucket: string | undefined): string {
-  const parameters = queryParameters(request.rawQuery);
-  // Clients put headers into the query of a presigned URL. A header that is sent as well replaces it.
+/** Signature of an `Authorization` header, not yet verified. */
+interface OlderHeaderClaim extends Pick<OlderClaim, 'accessKeyId' | 'signature'> {
+  readonly timeMs: number;
+  /** Fourth line of the signed text. It is empty if `x-amz-date`, which is signed as a header, gives the time. */
+  readonly dateLine: string;
+}
+
+/**
+ * Parses an `Authorization` header. Returns undefined unless it has the form of this version, `AWS KEY:SIGNATURE`.
+ * @throws AuthError AccessDenied if the request has no valid time
+ */
+export function parseOlderHeader({ headers }: SignedRequest): OlderHeaderClaim | undefined {
+  const valueOf = (name: string): string | undefined => headers.get(name)?.join().trim();
+  const [, accessKeyId, signature] = /^AWS ([^\s:]{1,256}):(\S+)$/.exec(valueOf('authorization') ?? '') ?? [];
+  if (accessKeyId === undefined || signature === undefined) return undefined;
+  const amzDate = valueOf('x-amz-date');
+  const dateLine = amzDate === undefined ? (valueOf('date') ?? '') : '';
+  const timeMs = parseHttpDate(amzDate ?? dateLine);
+  if (timeMs === undefined || timeMs < 0) throw missingDate();
+  return { accessKeyId, signature, timeMs, dateLine };
+}
+
+/** @throws AuthError SignatureDoesNotMatch */
+export function checkOlderSignature(
+  request: SignedRequest,
+  { signature, dateLine }: Pick<OlderHeaderClaim, 'signature' | 'dateLine'>,
+  options: { readonly credential: Credential; readonly hostedBucket: string | undefined },
+): void {
+  const { credential, hostedBucket } = options;
+  const path = hostedBucket === undefined ? request.rawPath : `/${hostedBucket}${request.rawPath}`;
+  // botocore signs the path of a bucket with a slash at its end, which it doesn't send.
+  const paths = /^\/[^/]+$/.test(path) ? [path, `${path}/`] : [path];
+  const texts = paths.map((signedPath) => textToSign(request, dateLine, signedPath));
+  if (!texts.some((text) => equalInConstantTime(signOlder(credential, text), signature))) {
+    throw wrongSignature({ StringToSign: texts[0] ?? '' });
+  }
+}
+
+/** Clients put headers into the query of a presigned URL. A header that is sent as well replaces it. */
+function withQueryHeaders(request: SignedRequest): SignedRequest['headers'] {
   const headers = new Map<string, readonly string[]>();
-  for (const { name, value } of parameters) {
+  for (const { name, value } of queryParameters(request.rawQuery)) {
     const header = name.toLowerCase();
     if (isSignedHeader(header)) headers.set(header, [...(headers.get(header) ?? []), value]);
   }
-  for (const [name, values] of request.headers) if (isSignedHeader(name)) headers.set(name, values);
+  return new Map([...headers, ...request.headers]);
+}
+
+function textToSign(request: SignedRequest, dateLine: string, path: string): string {
+  const { headers } = request;
   const valueOf = (name: string): string => (headers.get(name) ?? []).join(',').trim();
   const amz = [...headers].filter(([name]) => name.startsWith('x-amz-')).sort(([a], [b]) => (a < b ? -1 : 1));
-  const signed = parameters
+  const signed = queryParameters(request.rawQuery)
     .filter(({ name }) => signsParameter(name))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map(({ name, value }) => (value === '' ? name : `${name}=${value}`));
-  const path = hostedBucket === undefined ? request.rawPath : `/${hostedBucket}${request.rawPath}`;
   return [
     request.method,
     valueOf('content-md5'),
     valueOf('content-type'),
-    expires,
+    dateLine,
     ...amz.map(([name, values]) => canonicalHeader(name, values)),
     signed.length === 0 ? path : `${path}?${signed.join('&')}`,
   ].join('\n');

@@ -17,6 +17,7 @@ export type BackendErrorCode =
   | 'InvalidBucketName'
   | 'InvalidBucketState'
   | 'InvalidPart'
+  | 'InvalidPartNumber'
   | 'InvalidPartOrder'
   | 'InvalidRange'
   | 'InvalidRequest'

@@ -204,6 +204,7 @@ type Rule = readonly [words: string, holds: (value: unknown) => boolean];
 const text: Rule = ['a text that is not empty', (value) => typeof value === 'string' && value !== ''];
 const callback: Rule = ['a function', (value) => typeof value === 'function'];
 const flag: Rule = ['true or false', (value) => typeof value === 'boolean'];
+const secret: Rule = ['32 bytes or more', (value) => value instanceof Uint8Array && value.length >= 32];
 const list: Rule = ['an array', Array.isArray];
 const object: Rule = ['an object', isRecord];
 const duration: Rule = [
@@ -248,7 +249,11 @@ function checkFilesystemOptions(options: unknown): void {
   if (given['encryption'] === undefined) return;
   const encryption = check.object(given['encryption'], 'encryption');
   check.required(encryption, { atRest: flag }, 'encryption');
-  check.optional(encryption, { readKeyring: callback, onRefused: callback }, 'encryption');
+  check.optional(
+    encryption,
+    { readKeyring: callback, onRefused: callback, clusterSecret: secret },
+    'encryption',
+  );
   if (encryption['atRest'] === true && encryption['readKeyring'] === undefined) {
     throw new UsageError(
       'openFilesystemBackend: encryption.readKeyring is missing, and with encryption.atRest true it must give the ' +

@@ -26,12 +26,16 @@ export interface S3AppOptions {
   readonly accounts: AccountDirectory;
   /** Region that requests must be signed for. */
   readonly region: string;
-  /** Whether presigned URLs and forms may have signature version 2. Default: true. */
-  readonly olderSignatures?: boolean;
+  /** Where signature version 2 is accepted. Default: `presigned`. */
+  readonly olderSignatures?: Services['olderSignatures'];
+  /** Whether the content type of an object that is sent without one is guessed. Default: false. */
+  readonly detectsContentType?: boolean;
   /** Domain for virtual-hosted-style requests (`bucket.domain`). Unset: only path-style requests. */
   readonly domain?: string | undefined;
   /** Domain for websites: `bucket.websiteDomain` serves a bucket that has a website configuration. */
   readonly websiteDomain?: string | undefined;
+  /** Host names, in lower case, that each serve the bucket of the same name as a website. */
+  readonly websiteHosts?: ReadonlySet<string> | undefined;
   /** Returns the current time in milliseconds since 1970. */
   readonly clock: () => number;
   readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
@@ -68,7 +72,9 @@ export function createS3App(options: S3AppOptions): S3App {
     policies: accessPolicies(),
     cors: new CorsRules(),
     region: options.region,
-    olderSignatures: options.olderSignatures ?? true,
+    olderSignatures: options.olderSignatures ?? 'presigned',
+    detectsContentType: options.detectsContentType ?? false,
+    hostId: randomBytes(24).toString('base64'),
     domain: options.domain,
     clock: options.clock,
     logger: options.logger,
@@ -79,11 +85,11 @@ export function createS3App(options: S3AppOptions): S3App {
     notifications: options.notifications ?? new Map<string, string>(),
     checksums: once(() => Checksums.load()),
   };
-  const answerer = new Answerer({ services, hostId: randomBytes(24).toString('base64') });
+  const answerer = new Answerer(services);
   // Object keys may contain any characters, so Hono's path matching isn't used: every request takes the same route.
   const app = new Hono<S3Env>({ getPath: () => '/' });
   app.use(beginExchange({ services, requestId: options.requestId }));
-  app.use(findResource({ domain: options.domain, websiteDomain: options.websiteDomain }));
+  app.use(findResource(options));
   app.use(crossOrigin(services));
   app.use(authentication(services));
   app.use(inFlightLimit({ max: services.limits.maxInFlight }));
@@ -122,7 +128,7 @@ function callOf(exchange: Exchange, services: Services): Call {
     requestId: exchange.requestId,
     method: exchange.method,
     scheme: exchange.scheme,
-    tlsVersion: exchange.tlsVersion,
+    tls: exchange.tls,
     remoteAddress: exchange.remoteAddress,
     headers: exchange.headers,
     query,

@@ -219,7 +219,9 @@ export async function readingObject<T extends object>(
     await endBody(answer);
   } catch (error) {
     const missing = isMissing(error);
-    if (missing && seen !== undefined && !mayList(seen)) throw accessDenied();
+    // A website tells visitors that a page is missing if they could have read it.
+    const isWebsite = call.operation === 'WebsiteGetObject';
+    if (missing && !isWebsite && seen !== undefined && !mayList(seen)) throw accessDenied();
     if (missing || denied === undefined) throw error;
   }
   throw denied;

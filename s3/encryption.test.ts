@@ -1,10 +1,10 @@
 import type { Backend } from '../backend/backend.ts';
 import { quietLogger } from '../base/testing/quiet_logger.ts';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { Keyring } from '../backend/encryption/keyring.ts';
 import type { Engine } from '../backend/engine/engine.ts';
 import { openFilesystemBackend } from '../backend/filesystem/filesystem_backend.ts';
@@ -282,7 +282,7 @@ describe('SSE-C', () => {
     expect((await open({ customerKeysOverHttp: true })).status).toBe(200);
   });
 
-  it('asks each part and the completion of an upload for its key', async () => {
+  it('asks each part for its key, and the completion of an upload with a checksum', async () => {
     const all = await upload('m', { begin: mine, part: mine, complete: mine });
     for (const answer of [all.begun, all.part, all.completed]) expect(told(answer)).toEqual(toldOfMine);
     expect(await (await get('m', mine)).text()).toBe('part');
@@ -293,10 +293,14 @@ describe('SSE-C', () => {
         '400 InvalidRequest',
       );
     }
-    for (const complete of [{}, keyHeaders(other)]) {
-      const { completed } = await upload('n', { begin: mine, part: mine, complete });
-      expect(await refusal(completed)).toBe('400 InvalidRequest');
-    }
+    const wrong = await upload('n', { begin: mine, part: mine, complete: keyHeaders(other) });
+    expect(await refusal(wrong.completed)).toBe('400 InvalidRequest');
+    const begin = { ...mine, 'x-amz-checksum-algorithm': 'CRC64NVME' };
+    const summed = await upload('n', { begin, part: mine, complete: {} });
+    expect(await refusal(summed.completed)).toBe('400 InvalidRequest');
+    const keyless = await upload('keyless', { begin: mine, part: mine, complete: {} });
+    expect(keyless.completed.status).toBe(200);
+    expect(await keyless.completed.text()).not.toContain('Checksum');
     const uninvited = await upload('n', { begin: {}, part: mine, complete: {} });
     expect(await refusal(uninvited.part)).toBe('400 InvalidRequest');
     expect((await get('n')).status).toBe(404);
@@ -531,4 +535,31 @@ describe("a bucket's encryption", () => {
   ])('is refused where it makes no sense: %j', async (inner, expected) => {
     expect(await refusal(await set(configuration(inner)))).toBe(expected);
   });
+});
+
+it('encryption at rest is shown as SSE-S3, except for a served directory', async () => {
+  const pathname = join(directory, 'served');
+  await mkdir(pathname);
+  const atRest = await openFilesystemBackend({
+    basePath: join(directory, 'at-rest'),
+    region,
+    logger: quietLogger,
+    encryption: { readKeyring: async () => Keyring.parse('1a'.repeat(32), 'test'), atRest: true },
+    buckets: [
+      { name: 'usual', owner: aliceOwner, public: false },
+      { name: 'served', owner: aliceOwner, public: false, pathname },
+    ],
+  });
+  onTestFinished(() => atRest.close());
+  const { send } = createHarness({ backend: atRest });
+  const shown = async (name: string) => [
+    textOf(await (await send({ target: `/${name}?encryption` })).text(), 'SSEAlgorithm'),
+    told(await send({ method: 'PUT', target: `/${name}/k`, body: 'x' }))[sse],
+    told(await send({ method: 'HEAD', target: `/${name}/k` }))[sse],
+    told(await send({ method: 'POST', target: `/${name}/k?uploads` }))[sse],
+  ];
+  expect(new Set(await shown('usual'))).toEqual(new Set(['AES256']));
+  expect(new Set(await shown('served'))).toEqual(new Set([undefined]));
+  const kms = await send({ method: 'PUT', target: '/usual/k', body: 'x', headers: { [sse]: 'aws:kms' } });
+  expect(told(kms)).toEqual({ [sse]: 'aws:kms', [`${sse}-aws-kms-key-id`]: 'alias/aws/s3' });
 });

@@ -25,6 +25,7 @@ export function wireCode(code: S3ErrorCode): string {
 interface ErrorContext {
   readonly resource: string;
   readonly requestId: string;
+  readonly hostId?: string;
 }
 
 /** Returns the `<Error>` element. */
@@ -39,6 +40,7 @@ export function errorElement(refusal: Refusal, context: ErrorContext): string {
     ...details,
     element('Resource', context.resource),
     element('RequestId', context.requestId),
+    element('HostId', context.hostId ?? ''),
   );
 }
 

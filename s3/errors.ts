@@ -25,6 +25,7 @@ type HttpErrorCode =
   | 'MetadataTooLarge'
   | 'MissingContentLength'
   | 'NoSuchBucketPolicy'
+  | 'NoSuchConfiguration'
   | 'NoSuchCORSConfiguration'
   | 'InvalidRetentionPeriod'
   | 'InvalidTag'
@@ -157,6 +158,7 @@ export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = {
       'One or more of the specified parts could not be found. The part may not have been uploaded, or the ' +
       "specified entity tag may not match the part's entity tag.",
   },
+  InvalidPartNumber: { status: 416, message: 'The requested partnumber is not satisfiable' },
   InvalidPartOrder: {
     status: 400,
     message: 'The list of parts was not in ascending order. Parts must be ordered by part number.',
@@ -218,6 +220,7 @@ export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = {
   MissingSecurityHeader: { status: 400, message: 'Your request was missing a required header' },
   NoSuchBucket: { status: 404, message: 'The specified bucket does not exist' },
   NoSuchBucketPolicy: { status: 404, message: 'The bucket policy does not exist' },
+  NoSuchConfiguration: { status: 404, message: 'The specified configuration does not exist.' },
   NoSuchCORSConfiguration: { status: 404, message: 'The CORS configuration does not exist' },
   NoSuchKey: { status: 404, message: 'The specified key does not exist.' },
   NoSuchLifecycleConfiguration: {

@@ -23,8 +23,12 @@ export interface Services {
   readonly policies: Policies;
   readonly cors: CorsRules;
   readonly region: string;
-  /** Whether presigned URLs and forms may have signature version 2. */
-  readonly olderSignatures: boolean;
+  /** Value of `x-amz-id-2`: identifies the process that answers. */
+  readonly hostId: string;
+  /** Where signature version 2 is accepted: nowhere, in forms and presigned URLs of objects, or everywhere. */
+  readonly olderSignatures: 'off' | 'presigned' | 'all';
+  /** Whether an object that is sent without a content type gets one by its first bytes or its key. */
+  readonly detectsContentType: boolean;
   /** Domain for virtual-hosted-style requests (`bucket.domain`). Undefined or empty: only path-style requests. */
   readonly domain?: string | undefined;
   /** Returns the current time in milliseconds since 1970. */
@@ -41,6 +45,13 @@ export interface Services {
   readonly notifications: ReadonlyMap<string, string>;
   /** Loads the checksum implementations at the first call. */
   readonly checksums: () => Promise<Checksums>;
+}
+
+export interface TlsSession {
+  /** Version of the protocol, such as `1.3`. */
+  readonly version: string;
+  /** OpenSSL's name of the cipher suite. */
+  readonly cipher: string;
 }
 
 export type Caller =
@@ -67,8 +78,8 @@ export interface Call {
   readonly method: string;
   /** `https` if the connection to this server uses TLS, else `http`. */
   readonly scheme: string;
-  /** Returns the TLS version of the connection, such as `1.3`; undefined without TLS. */
-  readonly tlsVersion: () => string | undefined;
+  /** Undefined without TLS. */
+  readonly tls: TlsSession | undefined;
   /** Address of the client; undefined if the app is called in process. */
   readonly remoteAddress: string | undefined;
   readonly headers: RequestHeaders;
@@ -115,7 +126,7 @@ export interface Exchange {
   readonly method: string;
   readonly target: RawTarget;
   readonly scheme: string;
-  readonly tlsVersion: () => string | undefined;
+  readonly tls: TlsSession | undefined;
   readonly remoteAddress: string | undefined;
   headers: RequestHeaders;
   readonly body: ClientBody;

@@ -54,6 +54,7 @@ async function* keepAlive<T>(
     text = errorElement(refusalOf(error), {
       resource: `/${call.bucket}/${call.key}`,
       requestId: call.requestId,
+      hostId: call.services.hostId,
     });
   }
   yield Buffer.from(text);

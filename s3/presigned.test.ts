@@ -1,4 +1,4 @@
-import { createHmac } from 'node:crypto';
+import { createHash, createHmac } from 'node:crypto';
 import aws4 from 'aws4';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { authenticate } from '../auth/authenticate.ts';
@@ -6,7 +6,15 @@ import { signsParameter } from '../auth/signature_v2.ts';
 import { staticCredentials } from '../auth/static_credentials.ts';
 import type { PutObjectRequest } from '../backend/backend.ts';
 import { routes } from './routes.ts';
-import { alice, aliceOwner, openHarness, type Harness, region, textOf } from './testing/harness.ts';
+import {
+  alice,
+  aliceOwner,
+  openHarness,
+  type Harness,
+  region,
+  textOf,
+  createHarness,
+} from './testing/harness.ts';
 
 const documentedSecret = 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY';
 let s3: Harness;
@@ -154,8 +162,8 @@ describe('URLs that are presigned with signature version 2', () => {
       service: 's3',
       nowMs: 1175139600_000,
     };
-    const olderPresigned = { hostedBucket: 'johnsmith' };
-    expect(await authenticate(request, { ...options, olderPresigned })).toMatchObject({
+    const older = { hostedBucket: 'johnsmith' };
+    expect(await authenticate(request, { ...options, older })).toMatchObject({
       kind: 'signed',
       version: 2,
     });
@@ -179,13 +187,13 @@ describe('URLs that are presigned with signature version 2', () => {
     expect(await (await send(presignOlder('/b/k', { expires: 1 }))).text()).toContain('Request has expired');
     // A listing's prefix isn't signed by this version.
     expect((await send(presignOlder('/b'))).status).toBe(400);
-    s3 = await openHarness({ olderSignatures: false });
+    s3 = await openHarness({ olderSignatures: 'off' });
     expect((await send(target)).status).toBe(400);
   });
 
-  it('sign every parameter that selects an operation on an object', () => {
-    const selecting = routes.filter(({ level }) => level === 'object').flatMap(({ query }) => query);
-    expect(selecting.filter((name) => !signsParameter(name))).toEqual([]);
+  it('sign every parameter that selects an operation, except for kinds of listings', () => {
+    const selecting = routes.flatMap(({ query }) => query);
+    expect(new Set(selecting.filter((name) => !signsParameter(name)))).toEqual(new Set(['id', 'list-type']));
   });
 });
 
@@ -195,4 +203,51 @@ describe('headers in the query of a presigned URL', () => {
     expect((await send(target, { method: 'PUT', body: 'x' })).status).toBe(200);
     expect((await send(target, { method: 'PUT', body: 'x' })).status).toBe(412);
   });
+});
+
+describe('a hash of the body that a presigned URL does not sign', () => {
+  it('is accepted and verified', async () => {
+    const target = presign({ method: 'PUT', path: '/b/k' });
+    const put = async (hash: string, body: string) =>
+      (await send(target, { method: 'PUT', body, headers: { 'x-amz-content-sha256': hash } })).status;
+    const hash = createHash('sha256').update('x').digest('hex');
+    expect([await put('UNSIGNED-PAYLOAD', 'x'), await put(hash, 'x'), await put(hash, 'y')]).toEqual([
+      200, 200, 400,
+    ]);
+  });
+});
+
+describe('signature version 2 in a header', () => {
+  async function codeOf(target: string, signed = target, date = new Date().toUTCString()) {
+    const signature = createHmac('sha1', alice.secretAccessKey)
+      .update(`GET\n\n\n${date}\n${signed}`)
+      .digest('base64');
+    const answer = await send(target, {
+      headers: { date, authorization: `AWS ${alice.accessKeyId}:${signature}` },
+    });
+    return textOf(await answer.text(), 'Code') ?? answer.status;
+  }
+
+  it('is accepted only if the config says so, for its resource and its time', async () => {
+    expect(await codeOf('/b/k')).toBe('InvalidRequest');
+    s3 = createHarness({ backend: s3.backend, olderSignatures: 'all' });
+    expect([await codeOf('/b?acl'), await codeOf('/b?prefix=a', '/b/')]).toEqual([200, 200]);
+    expect(await codeOf('/b?acl', '/b')).toBe('SignatureDoesNotMatch');
+    expect(await codeOf('/b/k', '/b/k/')).toBe('SignatureDoesNotMatch');
+    expect(await codeOf('/b', '/b', new Date(1e12).toUTCString())).toBe('RequestTimeTooSkewed');
+    expect(await codeOf('/b', '/b', 'today')).toBe('AccessDenied');
+  });
+});
+
+it('a wrong signature is answered with the request as the server read it, without secrets', async () => {
+  const headers = {
+    cookie: 'hidden',
+    'x-amz-server-side-encryption-customer-key': 'hidden',
+    'x-amz-meta-a': '1',
+  };
+  const answer = await s3.send({ target: '/b/k', headers, as: { ...alice, secretAccessKey: 'wrong' } });
+  const xml = await answer.text();
+  expect(textOf(xml, 'CanonicalRequest')).toMatch(/^GET.*host:s3\.test.*x-amz-meta-a:1/s);
+  expect(textOf(xml, 'HostId')).toBe(answer.headers.get('x-amz-id-2'));
+  expect(xml).not.toContain('hidden');
 });

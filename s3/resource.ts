@@ -32,11 +32,14 @@ export function parseResource(
     readonly host: string | undefined;
     readonly domain?: string | undefined;
     readonly websiteDomain?: string | undefined;
+    readonly websiteHosts?: ReadonlySet<string> | undefined;
   },
 ): Resource {
-  const site = virtualHostBucket(options.host, options.websiteDomain);
+  const host = (options.host ?? '').replace(/:\d+$/, '').toLowerCase();
+  const site =
+    options.websiteHosts?.has(host) === true ? host : virtualHostBucket(host, options.websiteDomain);
   if (site !== undefined) return { ...resourceOf(site, rawPath.slice(1)), website: true };
-  const hosted = virtualHostBucket(options.host, options.domain);
+  const hosted = virtualHostBucket(host, options.domain);
   if (hosted !== undefined) return { ...resourceOf(hosted, rawPath.slice(1)), hosted: true };
   const at = rawPath.indexOf('/', 1);
   const rawBucket = at < 0 ? rawPath.slice(1) : rawPath.slice(1, at);
@@ -75,10 +78,9 @@ export function checkKey(key: string): void {
   }
 }
 
-/** Returns the bucket in a Host header such as `bucket.domain`, or undefined if there is none. */
-function virtualHostBucket(host: string | undefined, domain: string | undefined): string | undefined {
-  if (domain === undefined || domain === '' || host === undefined) return undefined;
-  const name = host.replace(/:\d+$/, '').toLowerCase();
+/** Returns the bucket in a host name such as `bucket.domain`, or undefined if there is none. */
+function virtualHostBucket(name: string, domain: string | undefined): string | undefined {
+  if (domain === undefined || domain === '') return undefined;
   const suffix = `.${domain.toLowerCase()}`;
   return name.length > suffix.length && name.endsWith(suffix) ? name.slice(0, -suffix.length) : undefined;
 }

@@ -6,6 +6,7 @@ import type { Query } from './http/query.ts';
 import type { Operation } from './operation.ts';
 import { abortMultipartUpload } from './operations/uploads/abort_multipart_upload.ts';
 import {
+  configurationLists,
   getBucketAccelerate,
   getBucketReplication,
 } from './operations/bucket_settings/unsupported_settings.ts';
@@ -123,6 +124,10 @@ export const routes: readonly Route[] = [
   configuration('policyStatus', getBucketPolicyStatus),
   configuration('accelerate', getBucketAccelerate),
   configuration('replication', getBucketReplication),
+  ...configurationLists.flatMap(({ subresource, get, list }) => [
+    route('GET', 'bucket', get, { query: [subresource, 'id'] }),
+    configuration(subresource, list),
+  ]),
   route('GET', 'bucket', listObjectsV2, {
     query: ['list-type'],
     optional: [...listing, 'max-keys', 'continuation-token', 'start-after', 'fetch-owner'],

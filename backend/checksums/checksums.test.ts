@@ -103,3 +103,20 @@ describe('Checksums', () => {
     expect(isChecksumTypeAllowed('SHA256', 'FULL_OBJECT')).toBe(false);
   });
 });
+
+// The values are those of the reference implementation in C.
+it.each([
+  ['XXHASH64', '4cf75ee72cd8f4cc'],
+  ['XXHASH3', '42c23aeead96750d'],
+  ['XXHASH128', '54182c58bbb1337c42c23aeead96750d'],
+] as const)('%s of a stream is not disturbed by other streams', (algorithm, expected) => {
+  const bytes = Uint8Array.from({ length: 100_000 }, (_, i) => i % 251);
+  const summer = checksums.create(algorithm);
+  for (let at = 0; at < bytes.length; at += 33_333) {
+    summer.update(bytes.subarray(at, at + 33_333));
+    expect(hexOf(algorithm, bytes)).toBe(expected);
+  }
+  const digest = summer.digest();
+  hexOf(algorithm, CHECK);
+  expect(Buffer.from(digest).toString('hex')).toBe(expected);
+});

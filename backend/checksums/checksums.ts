@@ -4,6 +4,7 @@ import type { ChecksumAlgorithm, ChecksumType } from '../backend.ts';
 import { CrcCombiner, CRC32, CRC32C, CRC64NVME, type CrcPolynomial } from './crc_combine.ts';
 import { Crc64Nvme } from './crc64nvme.ts';
 import { Md5Pool, type Md5 } from './md5_pool.ts';
+import { loadXxHashers, RunningXxHash, type XxHashers } from './xxhash.ts';
 
 /** Running computation of a checksum. Pass the data in order, then call `digest` once. */
 export interface Checksummer {
@@ -22,7 +23,12 @@ export const CHECKSUM_BYTES: Readonly<Record<ChecksumAlgorithm, number>> = {
   SHA1: 20,
   SHA256: 32,
   SHA512: 64,
+  XXHASH64: 8,
+  XXHASH3: 8,
+  XXHASH128: 16,
 };
+
+export const checksumAlgorithms = Object.keys(CHECKSUM_BYTES) as readonly ChecksumAlgorithm[];
 
 const POLYNOMIALS: Readonly<Partial<Record<ChecksumAlgorithm, CrcPolynomial>>> = { CRC32, CRC32C, CRC64NVME };
 
@@ -30,14 +36,16 @@ const POLYNOMIALS: Readonly<Partial<Record<ChecksumAlgorithm, CrcPolynomial>>> =
 export class Checksums {
   readonly #crc64: Crc64Nvme;
   readonly #md5: Md5Pool;
+  readonly #xxHashers: XxHashers;
 
-  private constructor(crc64: Crc64Nvme, md5: Md5Pool) {
+  private constructor(crc64: Crc64Nvme, md5: Md5Pool, xxHashers: XxHashers) {
     this.#crc64 = crc64;
     this.#md5 = md5;
+    this.#xxHashers = xxHashers;
   }
 
   static async load(): Promise<Checksums> {
-    return new Checksums(await Crc64Nvme.load(), await Md5Pool.load());
+    return new Checksums(await Crc64Nvme.load(), await Md5Pool.load(), await loadXxHashers());
   }
 
   /** Begins an MD5. End it with `digest` or `close`, because the memory for fast ones is limited. */
@@ -53,6 +61,10 @@ export class Checksums {
         return new RunningCrc32(algorithm, crc32c);
       case 'CRC64NVME':
         return new RunningCrc64(this.#crc64);
+      case 'XXHASH64':
+      case 'XXHASH3':
+      case 'XXHASH128':
+        return new RunningXxHash(algorithm, this.#xxHashers);
       default:
         return new RunningHash(algorithm);
     }

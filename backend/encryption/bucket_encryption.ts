@@ -7,7 +7,7 @@ import { CorruptRecordError } from '../../base/cbor_record.ts';
  * no encryption.
  */
 export type BucketEncryption =
-  | { readonly type: 'AES256' }
+  | { readonly type: 'AES256'; readonly bucketKey?: boolean }
   | { readonly type: 'aws:kms'; readonly keyId?: string; readonly bucketKey?: boolean };
 
 export function encodeBucketEncryption(encryption: BucketEncryption): string {
@@ -26,7 +26,7 @@ export function parseBucketEncryption(text: string): BucketEncryption {
   if (typeof value !== 'object' || value === null)
     throw new CorruptRecordError("a bucket's encryption setting is not an object");
   const { type, keyId, bucketKey } = value as Readonly<Record<string, unknown>>;
-  if (type === 'AES256') return { type };
+  if (type === 'AES256') return bucketKey === true ? { type, bucketKey } : { type };
   if (
     type !== 'aws:kms' ||
     !(keyId === undefined || typeof keyId === 'string') ||

@@ -34,6 +34,8 @@ export class Keyring {
   readonly #keys: ReadonlyMap<string, readonly RingKey[]>;
   /** Setting `kms` of the keys that have one, by key ID: whether clients may name the key for SSE-KMS. */
   readonly #kms: ReadonlyMap<string, boolean>;
+  /** Key from the cluster secret. Beside configured keys it only decrypts, and clients can never name it. */
+  readonly #builtIn: RingKey | undefined;
 
   private constructor(
     source: string,
@@ -42,6 +44,7 @@ export class Keyring {
       readonly active: RingKey;
       readonly kmsDefault: RingKey | undefined;
       readonly kms: ReadonlyMap<string, boolean>;
+      readonly builtIn?: RingKey;
     },
   ) {
     this.source = source;
@@ -49,6 +52,23 @@ export class Keyring {
     this.active = chosen.active;
     this.kmsDefault = chosen.kmsDefault;
     this.#kms = chosen.kms;
+    this.#builtIn = chosen.builtIn;
+  }
+
+  /** Returns the keyring of a store without configured keys. */
+  static ofBuiltIn(builtIn: RingKey): Keyring {
+    return new Keyring('this gateway, which has no key file', new Map(), {
+      active: builtIn,
+      kmsDefault: undefined,
+      kms: new Map(),
+      builtIn,
+    });
+  }
+
+  /** Returns a keyring that also decrypts what was stored before keys were configured. */
+  withBuiltIn(builtIn: RingKey): Keyring {
+    const { active, kmsDefault } = this;
+    return new Keyring(this.source, this.#keys, { active, kmsDefault, kms: this.#kms, builtIn });
   }
 
   /**
@@ -100,7 +120,7 @@ export class Keyring {
    * @throws KeyNotFoundError; its message tells whether the key is missing or a different key has the same ID
    */
   find(name: KeyName): RingKey {
-    const keys = this.#keys.get(name.id) ?? [];
+    const keys = this.#withId(name.id);
     const found = keys.find((key) => Buffer.compare(key.fingerprint, name.fingerprint) === 0);
     if (found !== undefined) return found;
     const shown = `'${name.id}' (fingerprint ${hex(name.fingerprint)})`;
@@ -118,9 +138,11 @@ export class Keyring {
   }
 
   has(name: KeyName): boolean {
-    return (
-      this.#keys.get(name.id)?.some((key) => Buffer.compare(key.fingerprint, name.fingerprint) === 0) === true
-    );
+    return this.#withId(name.id).some((key) => Buffer.compare(key.fingerprint, name.fingerprint) === 0);
+  }
+
+  #withId(id: string): readonly RingKey[] {
+    return id === this.#builtIn?.id ? [this.#builtIn] : (this.#keys.get(id) ?? []);
   }
 
   /** Returns whether new content may be encrypted with the key. */

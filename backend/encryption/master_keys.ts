@@ -1,6 +1,7 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Condition } from '../../s3db/database.ts';
 import type { GlobalState } from '../global_state.ts';
+import { builtInKeyId, wrongClusterSecret } from './built_in_key.ts';
 import { KeyringError, KeyRetiredError } from './errors.ts';
 import {
   isSameKey,
@@ -219,6 +220,7 @@ function missingKeys(ring: Keyring, records: KeyRecords): KeyringError[] {
   return records.needed
     .filter((key) => !ring.has(key))
     .map((key) => {
+      if (key.id === builtInKeyId) return wrongClusterSecret();
       const fingerprint = Buffer.from(key.fingerprint).toString('hex');
       const otherId = ring.idOf(key.fingerprint);
       if (otherId !== undefined) {

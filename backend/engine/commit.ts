@@ -4,9 +4,10 @@ import { BackendError } from '../errors.ts';
 import type { EngineContext } from './context.ts';
 import type { ChangeRows, ObjectChange } from '../object_changes.ts';
 
-const maxAttempts = 16;
+/** Enough for a writer to get its turn at a key that several gateways write all the time. */
+const maxAttempts = 64;
 const firstPauseMs = 2;
-const longestPauseMs = 250;
+const longestPauseMs = 100;
 
 /** Batch of conditions and operations that makes a change, and the result to return when the batch was applied. */
 export interface Proposal<Result> {

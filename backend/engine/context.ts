@@ -16,7 +16,7 @@ import type { SettingTextCache } from './rows/setting_text_cache.ts';
 
 /** Configuration of encryption and compression. */
 export interface ProtectionContext {
-  /** Master keys. Undefined if no keys are configured. */
+  /** Master keys. Undefined if there are neither configured keys nor a built-in one. */
   readonly keys: MasterKeys | undefined;
   /**
    * Check that the configured keys, or their absence, match what the store uses. Nothing is written before it has
@@ -25,6 +25,8 @@ export interface ProtectionContext {
   readonly start: StartCheck;
   /** Whether objects are also encrypted if nobody asked for it. */
   readonly atRest: boolean;
+  /** Buckets whose objects are plain files. */
+  readonly plainBuckets: ReadonlySet<string>;
   /** Compression level of zstd. Undefined: no compression. */
   readonly compressionLevel: number | undefined;
 }
@@ -51,7 +53,7 @@ export interface EngineContext {
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<void>;
   /** Tells the garbage worker that there may be new garbage. */
   readonly wakeGarbage: () => void;
-  /** Storage classes that new objects can use besides STANDARD. */
+  /** Storage classes that new objects can use besides S3's usual ones. */
   readonly storageClasses: ReadonlySet<string>;
   readonly observers: readonly ChangeObserver[];
 }

@@ -65,7 +65,7 @@ describe('a mutation', () => {
     expect((await get(engine, where)).toString()).toBe('x');
   });
 
-  it('gives up after 16 times, and keeps no content', async () => {
+  it('gives up after one attempt alone and 64 in a queue, and keeps no content', async () => {
     const where = { bucket: await newBucket(engine), key: 'k' };
     let batches = 0;
     fixture.state.onBatch = () => {
@@ -73,7 +73,7 @@ describe('a mutation', () => {
       return Promise.reject(new ConditionFailedError(0));
     };
     await refusal(put(engine, where, 'x'), 'SlowDown');
-    expect(batches).toBe(16);
+    expect(batches).toBe(65);
     expect(fixture.data.live.size).toBe(0);
   });
 

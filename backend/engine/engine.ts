@@ -5,10 +5,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type * as api from '../backend.ts';
 import { Checksums } from '../checksums/checksums.ts';
 import type { DataStore } from '../data_store.ts';
-import type { Keyring } from '../encryption/keyring.ts';
 import type { KeyUse } from '../encryption/key_register.ts';
-import { MasterKeys } from '../encryption/master_keys.ts';
-import { checkNoKeysNeeded } from '../encryption/no_keys.ts';
+import { type KeySources, openKeys } from '../encryption/open_keys.ts';
 import { StartCheck } from '../encryption/start_check.ts';
 import { Vault } from '../frames/vault.ts';
 import type { GlobalState } from '../global_state.ts';
@@ -101,7 +99,7 @@ export interface EngineOptions {
   readonly runsBackgroundJobs?: boolean;
   /** Settings for the execution of lifecycle rules. */
   readonly lifecycle?: LifecycleOptions;
-  /** Storage classes that new objects can use besides STANDARD. */
+  /** Storage classes that new objects can use besides S3's usual ones. */
   readonly storageClasses?: readonly string[];
   /**
    * Functions that create observers. An observer is called for every change of an object, and the rows that it returns
@@ -120,9 +118,7 @@ export interface EngineWorker {
   close(): Promise<void>;
 }
 
-export interface EncryptionOptions {
-  /** Reads the keyring. Called again for each reload. Absent: no keys are configured. */
-  readonly readKeyring?: () => Promise<Keyring>;
+export interface EncryptionOptions extends KeySources {
   /** Whether objects are also encrypted if nobody asked for it. */
   readonly atRest: boolean;
   /**
@@ -193,7 +189,8 @@ export async function openEngineAndContext(
   for (const bucket of options.buckets ?? []) await ensureBucket(context, bucket);
   // Only the filesystem backend has buckets in its configuration. A cluster may have too many to read them at each start.
   if (options.type === 'filesystem') await endPublicAccess(context, options.buckets ?? []);
-  const { keys } = context.protection;
+  // Only configured keys are rotated to, reloaded and reported.
+  const keys = options.encryption?.readKeyring === undefined ? undefined : context.protection.keys;
   const delayMs =
     options.encryption?.rotationDelayMs ?? (options.type === 'filesystem' ? 0 : defaultRotationDelayMs);
   const rotation = keys === undefined ? undefined : new KeyRotation(context, keys, { delayMs });
@@ -212,21 +209,18 @@ async function openContext(
   const sleep: EngineContext['sleep'] = async (ms, signal) =>
     delay(ms, undefined, signal === undefined ? {} : { signal });
   const { encryption, state, logger } = options;
-  const read = encryption?.readKeyring;
-  const registerPorts = { state, logger, randomBytes: random };
-  const keys = read === undefined ? undefined : await MasterKeys.open({ ...registerPorts, read });
+  const { keys, verify } = await openKeys(encryption ?? {}, { state, logger, randomBytes: random });
   const context: EngineContext = {
     state: options.state,
     data: options.data,
     vault: new Vault({ data: options.data, ring: () => keys?.ring, randomBytes: random }),
     protection: {
       keys,
-      start: new StartCheck({
-        verify: () => (keys === undefined ? checkNoKeysNeeded(registerPorts) : keys.verify()),
-        logger,
-        sleep,
-      }),
-      atRest: encryption?.atRest === true,
+      start: new StartCheck({ verify, logger, sleep }),
+      atRest: encryption?.readKeyring !== undefined && encryption.atRest,
+      plainBuckets: new Set(
+        options.buckets?.filter(({ pathname }) => pathname !== undefined).map(({ name }) => name),
+      ),
       compressionLevel: options.compressionLevel,
     },
     checksums: await Checksums.load(),
@@ -391,14 +385,15 @@ class ObjectEngine implements Engine {
   }
 
   async reloadKeys(): Promise<void> {
+    if (this.#rotation === undefined) return;
     await this.#context.protection.keys?.reload();
-    this.#rotation?.wake();
+    this.#rotation.wake();
   }
 
   async encryptionStatus(): Promise<EncryptionStatus | undefined> {
     const { keys } = this.#context.protection;
-    if (keys === undefined) return undefined;
-    const [needed, rotation] = await Promise.all([keys.needed(), this.#rotation?.progress()]);
+    if (keys === undefined || this.#rotation === undefined) return undefined;
+    const [needed, rotation] = await Promise.all([keys.needed(), this.#rotation.progress()]);
     return {
       active: keys.ring.active.id,
       needed: needed.map(({ id, fingerprint, use }) => ({

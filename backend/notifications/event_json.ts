@@ -2,27 +2,33 @@ import { given } from '../../base/given.ts';
 import type { ObjectChange } from '../object_changes.ts';
 import type { NotificationRule } from './configuration.ts';
 
+/** Principal and address of changes that no request caused. Parsers of events accept this name in place of an address. */
+const lifecycleOrigin = 's3.amazonaws.com';
+
 /**
  * Returns the message for a destination in S3's format.
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
  */
 export function eventJson(
   change: ObjectChange,
-  context: { readonly rule: NotificationRule; readonly region: string },
+  context: { readonly rule: NotificationRule; readonly region: string; readonly source?: string | undefined },
 ): string {
   const { bucket, key, made, origin, versionId } = change;
   const deletion = made === undefined;
   return JSON.stringify({
+    // Receivers that were written for MinIO read these two.
+    EventName: `s3:${change.event}`,
+    Key: `${bucket.name}/${key}`,
     Records: [
       {
         eventVersion: '2.1',
-        eventSource: 's3d:s3',
+        eventSource: context.source ?? 'aws:s3',
         awsRegion: context.region,
         eventTime: new Date(change.atMs).toISOString(),
         eventName: change.event,
-        userIdentity: { principalId: origin === undefined ? 's3d' : `AWS:${origin.principalId}` },
-        requestParameters: { sourceIPAddress: origin?.sourceAddress ?? '' },
-        responseElements: { 'x-amz-request-id': origin?.requestId ?? '' },
+        userIdentity: { principalId: origin === undefined ? lifecycleOrigin : `AWS:${origin.principalId}` },
+        requestParameters: { sourceIPAddress: origin?.sourceAddress ?? lifecycleOrigin },
+        responseElements: { 'x-amz-request-id': origin?.requestId ?? '', 'x-amz-id-2': origin?.hostId ?? '' },
         s3: {
           s3SchemaVersion: '1.0',
           configurationId: context.rule.id,

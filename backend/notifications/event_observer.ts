@@ -7,6 +7,8 @@ import { encodeQueued, queueKey } from './queue_rows.ts';
 
 interface EventObserverOptions {
   readonly region: string;
+  /** Value of `eventSource`. Default: `aws:s3`. */
+  readonly source?: string;
   /** Names of the configured destinations. */
   readonly destinations: ReadonlySet<string>;
   readonly randomBytes: (length: number) => Uint8Array;
@@ -37,7 +39,7 @@ export function eventObserver(options: EventObserverOptions): ChangeObserver {
         type: 'put',
         table: 'state',
         key: queueKey(destination.name, { atMs: change.atMs, unique: options.randomBytes(8) }),
-        value: encodeQueued(eventJson(change, { rule, region: options.region })),
+        value: encodeQueued(eventJson(change, { rule, region: options.region, source: options.source })),
       });
     }
     return { operations };

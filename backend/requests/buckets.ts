@@ -37,6 +37,8 @@ export type BucketSetting =
 /** Bucket with all its current settings. Settings that were never made or were deleted are absent. */
 export interface Bucket extends BucketInfo {
   readonly settings: ReadonlyMap<BucketSetting, string>;
+  /** Set by `headBucket` if new objects get SSE-S3 even if nobody asks for it. */
+  readonly isEncryptedAtRest?: boolean;
 }
 
 /** Object that a request reads or replaces, with the fields on which access decisions can depend. */
@@ -113,6 +115,8 @@ export type DecideOwnership = (bucket: Bucket) => ObjectOwnership;
 /** Origin of a request, as included in events. */
 export interface RequestOrigin {
   readonly requestId: string;
+  /** ID of the process that answers the request. */
+  readonly hostId?: string;
   /** Account of the caller, or `Anonymous`. */
   readonly principalId: string;
   readonly sourceAddress: string;

@@ -28,7 +28,17 @@ export interface ObjectMetadata {
   readonly user: Readonly<Record<string, string>>;
 }
 
-export type ChecksumAlgorithm = 'CRC32' | 'CRC32C' | 'CRC64NVME' | 'MD5' | 'SHA1' | 'SHA256' | 'SHA512';
+export type ChecksumAlgorithm =
+  | 'CRC32'
+  | 'CRC32C'
+  | 'CRC64NVME'
+  | 'MD5'
+  | 'SHA1'
+  | 'SHA256'
+  | 'SHA512'
+  | 'XXHASH64'
+  | 'XXHASH3'
+  | 'XXHASH128';
 export type ChecksumType = 'FULL_OBJECT' | 'COMPOSITE';
 
 export interface Checksum {
@@ -82,6 +92,8 @@ export interface Preconditions {
 
 export interface PutObjectRequest extends BucketRequest {
   readonly key: string;
+  /** Whether a browser's form sends the object. Its event has another name. Default: false. */
+  readonly isForm?: boolean;
   /** Writer of the object. They own it unless `ownership` decides otherwise. */
   readonly owner: Owner;
   readonly ownership?: DecideOwnership;

@@ -88,7 +88,7 @@ export const configSchema = z.strictObject({
   gateways: z.int().min(1).max(64).default(1),
   tls: z.boolean().default(true),
   /** Where the older signature version is accepted besides version 4. */
-  signature_v2: z.enum(['off', 'presigned']).default('presigned'),
+  signature_v2: z.enum(['off', 'presigned', 'all']).default('presigned'),
   domain,
   logging: z
     .strictObject({
@@ -97,7 +97,7 @@ export const configSchema = z.strictObject({
         .default(300_000),
     })
     .prefault({}),
-  website: z.strictObject({ domain }).prefault({}),
+  website: z.strictObject({ domain, hosts: z.array(domain.unwrap().min(1)).default([]) }).prefault({}),
   base_path: name.default('data/'),
   rs: z
     .strictObject({ data: z.int().min(1).max(255), parity: z.int().min(0).max(255) })
@@ -119,7 +119,9 @@ export const configSchema = z.strictObject({
         .refine((code) => code.data + code.parity <= 256, 'expected data + parity of at most 256'),
     )
     .default([]),
-  objects: z.strictObject({ inline: smallSize.default(0) }).prefault({}),
+  objects: z
+    .strictObject({ inline: smallSize.default(0), detect_content_type: z.boolean().default(false) })
+    .prefault({}),
   admin: z
     .strictObject({
       metrics_token_file: z.string().default(''),
@@ -165,6 +167,7 @@ export const configSchema = z.strictObject({
     .strictObject({
       queue_limit: z.int().min(1).max(1_000_000).default(100_000),
       retention: duration.default(86_400_000),
+      source: z.enum(['aws:s3', 's3d:s3']).default('aws:s3'),
     })
     .prefault({}),
   db: z

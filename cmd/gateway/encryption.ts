@@ -15,6 +15,7 @@ export function protectionOptions(context: ProcessContext): Protection {
   return {
     encryption: {
       ...(source === undefined ? {} : { readKeyring: () => readKeyring(source) }),
+      clusterSecret: context.identity.secret,
       atRest: config.encryption.at_rest,
       onRefused: (error) => context.fatal(namingKeys(config, error)),
     },

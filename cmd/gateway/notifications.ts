@@ -24,6 +24,7 @@ export function notificationParts(
       () =>
         eventObserver({
           region: config.region,
+          source: config.events.source,
           destinations: new Set(config.notifications.map(({ name }) => name)),
           randomBytes,
           logger: options.logger,

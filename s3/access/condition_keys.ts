@@ -97,7 +97,7 @@ export function newObjectFacts({ headers }: Call): Record<string, string> {
 const single: ReadonlyMap<string, Read> = new Map<string, Read>([
   ['aws:sourceip', (call) => call.remoteAddress],
   ['aws:securetransport', (call) => String(call.scheme === 'https')],
-  ['s3:tlsversion', (call) => call.tlsVersion()],
+  ['s3:tlsversion', (call) => call.tls?.version],
   ['aws:referer', header('referer')],
   ['aws:useragent', header('user-agent')],
   ['aws:currenttime', (call) => new Date(call.services.clock()).toISOString()],

@@ -1,6 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { BackendError } from '../../backend/errors.ts';
+import { quietLogger } from '../../base/testing/quiet_logger.ts';
+import { TestAuthority } from '../../transport/testing/certificates.ts';
+import type { Exchange } from '../exchange.ts';
+import { serveS3 } from '../server.ts';
+import { RawClient, rawHead } from '../testing/raw_client.ts';
 import { AccessLog, type AccessLogOptions } from './access_log.ts';
 import { openRecordedBackend } from '../testing/recorded_backend.ts';
 import { alice, aliceOwner, bob, createHarness, type Harness, region, textOf } from '../testing/harness.ts';
@@ -23,7 +28,7 @@ async function open(options: Partial<AccessLogOptions> = {}): Promise<void> {
     intervalMs: 3_600_000,
     ...options,
   });
-  s3 = createHarness({ backend, accessLog: log });
+  s3 = createHarness({ backend, accessLog: log, websiteDomain: 'web.test' });
   for (const name of ['source', 'logs', 'other']) await s3.backend.addBucket(name, { owner: aliceOwner });
   await s3.backend.addBucket('bobs', { owner: { id: bob.accountId, displayName: 'bob' } });
 }
@@ -148,7 +153,7 @@ describe('the logging of a bucket', () => {
     expect(entry?.[0]).toMatch(/^log\/2026-02-06-00-00-38-[0-9A-F]{16}$/);
     expect(await linesAbout('REST.PUT.OBJECT')).toEqual([
       expect.stringMatching(
-        /^111111111111 source \[06\/Feb\/2026:00:00:38 \+0000\] - 111111111111 \S+ REST\.PUT\.OBJECT a%20b "PUT \/source\/a%20b HTTP\/1\.1" 200 - - 5 \d+ - "-" "a %22b%22%E2%80%A8é" - \S+ SigV4 - AuthHeader s3\.test - - -$/,
+        /^111111111111 source \[06\/Feb\/2026:00:00:\d\d \+0000\] - 111111111111 \S+ REST\.PUT\.OBJECT a%20b "PUT \/source\/a%20b HTTP\/1\.1" 200 - - 5 \d+ - "-" "a %22b%22%E2%80%A8é" - \S+ SigV4 - AuthHeader s3\.test - - - -$/,
       ),
     ]);
     const get = (await lines()).find((line) => line.includes('missing')) ?? '';
@@ -173,7 +178,7 @@ describe('the logging of a bucket', () => {
     await s3.send({ target: '/source', as: bob });
     await s3.send({ target: '/source' });
     await log.close();
-    expect((await linesAbout('REST.GET.BUCKET')).map((line) => line.split(' ').at(-1))).toEqual(['Yes', '-']);
+    expect((await linesAbout('REST.GET.BUCKET')).map((line) => line.split(' ').at(-2))).toEqual(['Yes', '-']);
   });
 
   it('tells the source of a copy that it was read, and each key of a long deletion', async () => {
@@ -278,3 +283,38 @@ describe('the logging of a bucket', () => {
 async function sha256(text: string): Promise<string> {
   return Buffer.from(await crypto.subtle.digest('SHA-256', Buffer.from(text))).toString('base64');
 }
+
+describe('a record of an access log', () => {
+  it('has the name that S3 gives the operation', async () => {
+    await configure('source', 'logs');
+    for (const name of ['policy', 'logging', 'ownershipControls', 'object-lock']) {
+      await s3.send({ target: `/source?${name}` });
+    }
+    await s3.send({ method: 'HEAD', target: '/', host: 'source.web.test', as: null });
+    await log.close();
+    expect((await lines()).map((line) => line.split(' ')[7])).toEqual([
+      'REST.GET.BUCKETPOLICY',
+      'REST.GET.LOGGING_STATUS',
+      'REST.GET.OWNERSHIP_CONTROLS',
+      'REST.GET.OBJECT_LOCK_CONFIGURATION',
+      'WEBSITE.HEAD.OBJECT',
+    ]);
+  });
+
+  it('has the time at which the request arrived, its IPv4 address and its TLS session', async () => {
+    await configure('source', 'logs');
+    const accessLog = { note: (exchange: Exchange) => log.note(exchange, 30_000) };
+    const { app } = createHarness({ backend: s3.backend, accessLog });
+    const { cert, key } = new TestAuthority().issue('localhost');
+    const tls = { cert: String(cert), key: String(key) };
+    const server = await serveS3({ app, host: '::ffff:127.0.0.1', port: 0, tls, logger: quietLogger });
+    const client = await RawClient.open(server.port);
+    client.send(rawHead({ target: '/source', headers: { connection: 'close' } }));
+    await client.untilClosed();
+    await server.close(0);
+    await log.close();
+    const [line] = await lines();
+    expect(line).toContain('[06/Feb/2026:00:00:08 +0000] 127.0.0.1 ');
+    expect(line).toMatch(/ SigV4 TLS_\w+ AuthHeader \S+ TLSv1\.3 - - -$/);
+  });
+});

@@ -80,7 +80,7 @@ export class AccessLog {
    * Skips buckets without logging. Never waits.
    */
   note(exchange: Exchange, durationMs: number): void {
-    const answered = { atMs: this.#options.clock(), durationMs };
+    const answered = { atMs: this.#options.clock() - Math.floor(durationMs), durationMs };
     const source = sourceRecord(exchange, answered);
     if (source !== undefined) this.#add(source.bucket, () => [source.record]);
     const { bucket } = exchange.access;

@@ -16,6 +16,8 @@ export interface LoggingTarget {
    * keys contain only the time of delivery.
    */
   readonly partitionedBy?: PartitionDateSource;
+  /** Whether the owner named no format for the keys. */
+  readonly isDefaultFormat?: boolean;
 }
 
 /** Maximum length of the prefix. The text after it needs the rest of the 1,024 bytes that a key can have. */
@@ -39,8 +41,8 @@ export function readLoggingStatus(xml: Uint8Array): LoggingTarget | undefined {
     throw new S3Error('InvalidArgument', 'The target prefix is too long.', { ArgumentName: 'TargetPrefix' });
   }
   const format = one(enabled, 'TargetObjectKeyFormat');
-  const partitionedBy = format === undefined ? undefined : readFormat(format);
-  return { bucket, prefix, ...given({ partitionedBy }) };
+  if (format === undefined) return { bucket, prefix, isDefaultFormat: true };
+  return { bucket, prefix, ...given({ partitionedBy: readFormat(format) }) };
 }
 
 function readFormat(format: XmlElement): PartitionDateSource | undefined {
@@ -63,7 +65,7 @@ export function loggingOf(setting: string): LoggingTarget {
 }
 
 export function loggingXml(setting: string): string {
-  const { bucket, prefix, partitionedBy } = loggingOf(setting);
+  const { bucket, prefix, partitionedBy, isDefaultFormat } = loggingOf(setting);
   const format =
     partitionedBy === undefined
       ? parent('SimplePrefix')
@@ -74,7 +76,7 @@ export function loggingXml(setting: string): string {
       'LoggingEnabled',
       element('TargetBucket', bucket),
       element('TargetPrefix', prefix),
-      parent('TargetObjectKeyFormat', format),
+      isDefaultFormat === true ? '' : parent('TargetObjectKeyFormat', format),
     ),
   );
 }

@@ -8,7 +8,7 @@ import type { AccessRecord } from './record.ts';
 /**
  * Returns the access log records of a request for its bucket: one for the request itself, and one for each key of a
  * DeleteObjects.
- * @param answered.atMs time of the answer in milliseconds since 1970.
+ * @param answered.atMs time at which the request arrived, in milliseconds since 1970.
  */
 export function recordsOf(
   exchange: Exchange,
@@ -84,6 +84,7 @@ function commonFields(exchange: Exchange, bucket: Bucket, answered: { readonly a
     authentication:
       signed === undefined || signed.authType === 'POST' ? undefined : authentications[signed.authType],
     host: headers.get('host'),
+    tls: exchange.tls,
     aclRequired: exchange.access.aclRequired === true,
   };
 }
@@ -151,7 +152,6 @@ const names: Readonly<Record<string, string>> = {
   GetObjectTagging: 'REST.GET.OBJECT_TAGGING',
   PutObjectTagging: 'REST.PUT.OBJECT_TAGGING',
   DeleteObjectTagging: 'REST.DELETE.OBJECT_TAGGING',
-  WebsiteGetObject: 'WEBSITE.GET.OBJECT',
 };
 
 function operationOf(exchange: Exchange): string {
@@ -159,39 +159,37 @@ function operationOf(exchange: Exchange): string {
   const named = operation === undefined ? undefined : names[operation];
   if (named !== undefined) return named;
   if (method === 'OPTIONS') return 'REST.OPTIONS.PREFLIGHT';
+  if (resource?.website === true) {
+    return method === 'GET' || method === 'HEAD' ? `WEBSITE.${method}.OBJECT` : 'WEBSITE.INVALIDOPERATION';
+  }
   const level = resource?.level === 'object' || operation === 'PostObject' ? 'OBJECT' : 'BUCKET';
   return `REST.${method}.${subresourceOf(query) ?? level}`;
 }
 
-/** Sub-resources that appear in operation names. */
-const subresources: ReadonlySet<string> = new Set([
-  'accelerate',
-  'acl',
-  'attributes',
-  'cors',
-  'encryption',
-  'legal-hold',
-  'lifecycle',
-  'location',
-  'logging',
-  'notification',
-  'object-lock',
-  'ownershipControls',
-  'policy',
-  'policyStatus',
-  'publicAccessBlock',
-  'replication',
-  'requestPayment',
-  'restore',
-  'retention',
-  'tagging',
-  'versioning',
-  'website',
+/** Names that sub-resources have in operation names. */
+const subresources: ReadonlyMap<string, string> = new Map([
+  ...[
+    ...[
+      'accelerate',
+      'acl',
+      'analytics',
+      'cors',
+      'encryption',
+      'intelligent-tiering',
+      'inventory',
+      'legal-hold',
+    ],
+    ...['lifecycle', 'location', 'metrics', 'notification', 'ownershipControls', 'policyStatus'],
+    ...['publicAccessBlock', 'replication', 'requestPayment', 'restore', 'retention', 'tagging'],
+    ...['versioning', 'website'],
+  ].map((name) => [name, name.replace(/-|(?=[A-Z])/g, '_').toUpperCase()] as const),
+  ['attributes', 'OBJECT_ATTRIBUTES'],
+  ['logging', 'LOGGING_STATUS'],
+  ['object-lock', 'OBJECT_LOCK_CONFIGURATION'],
+  ['policy', 'BUCKETPOLICY'],
 ]);
 
 function subresourceOf(query: Query | undefined): string | undefined {
-  for (const [name] of query?.entries() ?? []) {
-    if (subresources.has(name)) return name.toUpperCase().replaceAll('-', '_');
-  }
+  for (const [name] of query?.entries() ?? []) if (subresources.has(name)) return subresources.get(name);
   return undefined;
 }

@@ -1,8 +1,10 @@
+import type { TlsSession } from '../exchange.ts';
+
 /** Fields of one line in an access log. Undefined is written as `-`. */
 export interface AccessRecord {
   readonly ownerId: string;
   readonly bucket: string;
-  /** Time of the answer in milliseconds since 1970. */
+  /** Time at which the request arrived, in milliseconds since 1970. */
   readonly atMs: number;
   readonly remoteAddress: string | undefined;
   /** Canonical ID of an account, or ARN of a user. */
@@ -25,6 +27,7 @@ export interface AccessRecord {
   readonly signature: 'SigV2' | 'SigV4' | undefined;
   readonly authentication: 'AuthHeader' | 'QueryString' | undefined;
   readonly host: string | undefined;
+  readonly tls: TlsSession | undefined;
   /** Whether only an ACL allowed the request. */
   readonly aclRequired: boolean;
 }
@@ -55,12 +58,14 @@ export function recordLine(record: AccessRecord): string {
     word(record.versionId),
     word(record.hostId),
     word(record.signature),
-    '-',
+    word(record.tls?.cipher),
     word(record.authentication),
     word(record.host),
-    '-',
+    record.tls === undefined ? '-' : `TLSv${record.tls.version}`,
     '-',
     record.aclRequired ? 'Yes' : '-',
+    // The source region. S3 knows it only for clients in its own network.
+    '-',
   ];
   return `${fields.join(' ')}\n`;
 }

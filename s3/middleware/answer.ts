@@ -11,21 +11,12 @@ import { makeSendable } from '../request/header_text.ts';
 
 const maxCauses = 4;
 
-/** Options of the `Answerer`. */
-interface AnswerOptions {
-  readonly services: Services;
-  /** Value of `x-amz-id-2`: identifies the process that answered. */
-  readonly hostId: string;
-}
-
 /** Sends replies to the client and turns errors into replies. */
 export class Answerer {
   readonly #services: Services;
-  readonly #hostId: string;
 
-  constructor(options: AnswerOptions) {
-    this.#services = options.services;
-    this.#hostId = options.hostId;
+  constructor(services: Services) {
+    this.#services = services;
   }
 
   /**
@@ -39,7 +30,7 @@ export class Answerer {
     Object.assign(reply.headers, exchange.answerHeaders);
     makeSendable(reply.headers);
     reply.headers['x-amz-request-id'] = exchange.requestId;
-    reply.headers['x-amz-id-2'] = this.#hostId;
+    reply.headers['x-amz-id-2'] = this.#services.hostId;
     reply.headers['server'] = 's3d';
     const { incoming, outgoing } = c.env;
     if (incoming === undefined || outgoing === undefined) return this.#respond(exchange, reply);
@@ -75,6 +66,7 @@ export class Answerer {
     const reply = errorReply(refusal, {
       resource: resourceText(exchange),
       requestId: exchange.requestId,
+      hostId: this.#services.hostId,
       head: exchange.method === 'HEAD',
     });
     if (reply.status >= 500 && refusal.cause instanceof Error) exchange.failure = reasonOf(refusal.cause);

@@ -1,18 +1,12 @@
 import { createMiddleware } from 'hono/factory';
-import { authenticate } from '../../auth/authenticate.ts';
-import { currentCredentials, type CredentialStore } from '../../auth/credentials.ts';
+import { authenticate, type AuthenticateOptions } from '../../auth/authenticate.ts';
+import { currentCredentials } from '../../auth/credentials.ts';
 import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
-import type { Exchange, S3Env } from '../exchange.ts';
+import type { Exchange, S3Env, Services } from '../exchange.ts';
 import type { Query } from '../http/query.ts';
 
-interface AuthenticationOptions {
-  readonly credentials: CredentialStore;
-  readonly region: string;
-  readonly clock: () => number;
-  /** Whether presigned URLs of objects may have signature version 2. */
-  readonly olderSignatures: boolean;
-}
+type AuthenticationOptions = Pick<Services, 'credentials' | 'region' | 'clock' | 'olderSignatures'>;
 
 /** Identifies the caller. Permissions are checked later, when the bucket is known. */
 export function authentication(options: AuthenticationOptions): ReturnType<typeof createMiddleware<S3Env>> {
@@ -38,7 +32,7 @@ export function authentication(options: AuthenticationOptions): ReturnType<typeo
         region: options.region,
         anyRegion: asksForRegion(exchange),
         service: 's3',
-        olderPresigned: options.olderSignatures ? olderPresigned(exchange) : undefined,
+        older: olderOptions(exchange, options.olderSignatures),
       },
     );
     exchange.payload = authenticated.payload;
@@ -59,6 +53,11 @@ export function authentication(options: AuthenticationOptions): ReturnType<typeo
       };
       if (presigned && exchange.query !== undefined) {
         exchange.headers = exchange.headers.withDefaults(hoistedHeaders(exchange.query, version));
+        // A hash that the signer didn't choose is verified, but doesn't meet the conditions of a policy.
+        const hash = 'x-amz-content-sha256';
+        if (exchange.query.get('X-Amz-SignedHeaders')?.split(';').includes(hash) === false) {
+          exchange.headers = exchange.headers.without([hash]);
+        }
       }
     }
     await next();
@@ -66,12 +65,18 @@ export function authentication(options: AuthenticationOptions): ReturnType<typeo
 }
 
 /**
- * Returns the options for URLs with signature version 2, or undefined if the request isn't about an object. This version
- * doesn't sign the parameters of listings, so whoever has the URL of one could change its prefix.
+ * Returns the options for signature version 2, or undefined if the request may not have it. `presigned` allows it only for
+ * objects: this version doesn't sign the parameters of listings, so whoever has the URL of one could change its prefix.
  */
-function olderPresigned({ resource }: Exchange): { readonly hostedBucket: string | undefined } | undefined {
-  if (resource?.level !== 'object') return undefined;
-  return { hostedBucket: resource.hosted === true ? resource.bucket : undefined };
+function olderOptions(
+  { resource }: Exchange,
+  accepted: Services['olderSignatures'],
+): AuthenticateOptions['older'] {
+  if (accepted === 'off' || (accepted === 'presigned' && resource?.level !== 'object')) return undefined;
+  return {
+    hostedBucket: resource?.hosted === true ? resource.bucket : undefined,
+    inHeader: accepted === 'all',
+  };
 }
 
 /** Sub-resources that say who has access. */

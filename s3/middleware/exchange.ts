@@ -2,7 +2,8 @@ import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { randomBytes } from 'node:crypto';
 import { createMiddleware } from 'hono/factory';
-import type { Exchange, S3Env, Services } from '../exchange.ts';
+import { unmappedAddress } from '../../base/client_network.ts';
+import type { Exchange, S3Env, Services, TlsSession } from '../exchange.ts';
 import { IncomingClientBody, WebClientBody } from '../http/client_body.ts';
 import { RequestHeaders } from '../http/headers.ts';
 import { splitTarget } from '../http/target.ts';
@@ -42,7 +43,7 @@ export function beginExchange(options: ExchangeOptions): ReturnType<typeof creat
         target: splitTarget(c.env.target ?? url),
         remoteAddress: undefined,
         scheme: url.startsWith('https:') ? 'https' : 'http',
-        tlsVersion: () => undefined,
+        tls: undefined,
         headers: RequestHeaders.fromWeb(c.req.raw.headers),
         body: new WebClientBody(c.req.raw),
         signal: c.req.raw.signal,
@@ -56,9 +57,9 @@ export function beginExchange(options: ExchangeOptions): ReturnType<typeof creat
         ...common,
         method: incoming.method ?? 'GET',
         target: splitTarget(c.env.target ?? incoming.url ?? '/'),
-        remoteAddress: incoming.socket.remoteAddress,
+        remoteAddress: unmappedAddress(incoming.socket.remoteAddress),
         scheme: 'encrypted' in incoming.socket ? 'https' : 'http',
-        tlsVersion: () => tlsVersionOf(incoming.socket),
+        tls: tlsSessionOf(incoming.socket),
         headers: RequestHeaders.fromRaw(incoming.rawHeaders),
         body: new IncomingClientBody(
           { incoming, outgoing },
@@ -74,8 +75,15 @@ export function beginExchange(options: ExchangeOptions): ReturnType<typeof creat
   });
 }
 
-function tlsVersionOf(socket: Socket): string | undefined {
-  return socket instanceof TLSSocket ? socket.getProtocol()?.replace('TLSv', '') : undefined;
+const tlsSessions = new WeakMap<Socket, TlsSession>();
+
+/** Asks OpenSSL once for each connection, and while it is open: afterwards there is no answer. */
+function tlsSessionOf(socket: Socket): TlsSession | undefined {
+  if (socket instanceof TLSSocket && !tlsSessions.has(socket)) {
+    const version = socket.getProtocol()?.replace('TLSv', '');
+    if (version !== undefined) tlsSessions.set(socket, { version, cipher: socket.getCipher().name });
+  }
+  return tlsSessions.get(socket);
 }
 
 /** Returns a generator of ids: 16 hexadecimal characters each. Random bytes are fetched for many ids at a time. */

@@ -8,6 +8,7 @@ interface ResourceOptions {
   readonly domain?: string | undefined;
   /** Domain for requests to buckets as websites (`bucket.websiteDomain`). */
   readonly websiteDomain?: string | undefined;
+  readonly websiteHosts?: ReadonlySet<string> | undefined;
 }
 
 /** Determines the resource of a request (service, bucket or object) and parses the query. */
@@ -18,6 +19,7 @@ export function findResource(options: ResourceOptions): ReturnType<typeof create
       host: exchange.headers.get('host'),
       domain: options.domain,
       websiteDomain: options.websiteDomain,
+      websiteHosts: options.websiteHosts,
     });
     exchange.query = exchange.resource.website === true ? Query.empty : Query.parse(exchange.target.rawQuery);
     await next();

@@ -79,7 +79,7 @@ describe('bucket versioning', () => {
     const missing = await send('HEAD', '/bkt/k');
     expect([missing.status, missing.headers.get('x-amz-delete-marker')]).toEqual([404, 'true']);
     const never = await send('HEAD', '/bkt/never');
-    expect([never.status, never.headers.get('x-amz-delete-marker')]).toEqual([404, 'false']);
+    expect([never.status, never.headers.get('x-amz-delete-marker')]).toEqual([404, null]);
     const unreadable = await send('GET', `/bkt/k?versionId=${marker}`);
     expect([unreadable.status, unreadable.code]).toEqual([405, 'MethodNotAllowed']);
     expect(unreadable.headers.get('allow')).toBe('DELETE');

@@ -1,18 +1,8 @@
 import type { Checksum, ChecksumAlgorithm, ChecksumType } from '../../backend/backend.ts';
-import { CHECKSUM_BYTES } from '../../backend/checksums/checksums.ts';
+import { CHECKSUM_BYTES, checksumAlgorithms } from '../../backend/checksums/checksums.ts';
 import { S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import { element } from '../xml/write.ts';
-
-export const checksumAlgorithms: readonly ChecksumAlgorithm[] = [
-  'CRC32',
-  'CRC32C',
-  'CRC64NVME',
-  'MD5',
-  'SHA1',
-  'SHA256',
-  'SHA512',
-];
 
 /** Returns the algorithm's header name, such as `x-amz-checksum-crc32`. */
 export function checksumHeader(algorithm: ChecksumAlgorithm): string {

@@ -1,9 +1,14 @@
-import { fileTypeFromBuffer } from 'file-type';
 import { typeOfName } from '../../base/file_type.ts';
+import type { Call } from '../exchange.ts';
 import { defaultContentType } from './metadata.ts';
 
+/** Returns the content type of an object that was sent without one, and whose content isn't at hand. */
+export function fallbackType({ services, key }: Call): string {
+  return services.detectsContentType ? typeOfKey(key) : defaultContentType;
+}
+
 /** Returns the content type for the key's file extension, or S3's default. */
-export function typeOfKey(key: string): string {
+function typeOfKey(key: string): string {
   return typeOfName(key) ?? defaultContentType;
 }
 
@@ -19,6 +24,7 @@ export async function sniffContentType(
   stream: AsyncIterable<Uint8Array>,
   key: string,
 ): Promise<{ readonly contentType: string; readonly stream: AsyncIterable<Uint8Array> }> {
+  const { fileTypeFromBuffer } = await import('file-type');
   const iterator = stream[Symbol.asyncIterator]();
   const held: Uint8Array[] = [];
   let heldBytes = 0;

@@ -5,6 +5,7 @@ import type { Call } from '../exchange.ts';
 export function originOf(call: Call): RequestOrigin {
   return {
     requestId: call.requestId,
+    hostId: call.services.hostId,
     principalId: call.caller.kind === 'signed' ? call.caller.owner.id : 'Anonymous',
     sourceAddress: call.remoteAddress ?? '',
   };

@@ -3,6 +3,7 @@ import { S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import { decodeForm } from '../http/percent.ts';
 import { readDocument } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 
 /** Limits from https://docs.aws.amazon.com/AmazonS3/latest/userguide/tagging-managing.html */
@@ -20,6 +21,14 @@ const header = 'x-amz-tagging';
 export function readTagging(xml: Uint8Array, options: { readonly maxTags: number }): Tags {
   const [set, ...others] = readDocument(xml, 'Tagging').all('TagSet');
   if (set === undefined || others.length > 0) throw new S3Error('MalformedXML');
+  return readTagSet(set, options);
+}
+
+/**
+ * Parses the `<Tag>` children of an element.
+ * @throws S3Error MalformedXML, InvalidTag
+ */
+export function readTagSet(set: XmlElement, options: { readonly maxTags: number }): Tags {
   const tags = set.all('Tag').map((tag): [string, string] => {
     return [tag.requiredText('Key'), tag.requiredText('Value')];
   });

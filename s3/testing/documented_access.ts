@@ -385,6 +385,18 @@ export const documentedAccess: readonly DocumentedAccess[] = [
     request: get('?replication'),
     onBucket: 'GetReplicationConfiguration',
   },
+  ...Object.entries({
+    Analytics: '?analytics',
+    IntelligentTiering: '?intelligent-tiering',
+    Inventory: '?inventory',
+    Metrics: '?metrics',
+  }).flatMap(([kind, query]) => {
+    const onBucket = `Get${kind}Configuration`;
+    return [
+      { operation: `ListBucket${kind}Configurations`, request: get(query), onBucket },
+      { operation: `GetBucket${kind}Configuration`, request: get(`${query}&id=1`), onBucket },
+    ];
+  }),
   { operation: 'GetBucketVersioning', request: get('?versioning'), onBucket: 'GetBucketVersioning' },
   {
     operation: 'PutBucketVersioning',
@@ -463,6 +475,7 @@ export const documentedAccess: readonly DocumentedAccess[] = [
     request: () => ({
       method: 'PUT',
       target: '-new',
+      body: '<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags></CreateBucketConfiguration>',
       headers: {
         'x-amz-acl': 'public-read',
         'x-amz-object-ownership': 'ObjectWriter',
@@ -470,6 +483,6 @@ export const documentedAccess: readonly DocumentedAccess[] = [
       },
     }),
     ownPolicy:
-      'CreateBucket PutBucketAcl PutBucketOwnershipControls PutBucketObjectLockConfiguration PutBucketVersioning',
+      'CreateBucket PutBucketAcl PutBucketOwnershipControls PutBucketObjectLockConfiguration PutBucketVersioning PutBucketTagging',
   },
 ];

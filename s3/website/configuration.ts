@@ -24,6 +24,8 @@ export interface RoutingRule {
   readonly replaceKeyWith?: string;
   /** Redirect status from 301 to 308. */
   readonly status: number;
+  /** Whether the owner named no status. */
+  readonly isDefaultStatus?: boolean;
 }
 
 const maxRules = 50;
@@ -84,6 +86,7 @@ function readRule(rule: XmlElement): RoutingRule {
     throw new S3Error('InvalidRequest', 'You can only define ReplaceKeyPrefix or ReplaceKey but not both.');
   }
   const hostName = redirect.text('HostName');
+  const status = statusOf(redirect.text('HttpRedirectCode'), /^30[1-8]$/);
   return {
     ...given({
       keyPrefix,
@@ -93,7 +96,7 @@ function readRule(rule: XmlElement): RoutingRule {
       replaceKeyPrefixWith,
       replaceKeyWith,
     }),
-    status: statusOf(redirect.text('HttpRedirectCode'), /^30[1-8]$/) ?? 301,
+    ...(status === undefined ? { status: 301, isDefaultStatus: true } : { status }),
   };
 }
 
@@ -165,7 +168,7 @@ function ruleXml(rule: RoutingRule): string {
       element('HostName', rule.hostName),
       element('ReplaceKeyPrefixWith', rule.replaceKeyPrefixWith),
       element('ReplaceKeyWith', rule.replaceKeyWith),
-      element('HttpRedirectCode', rule.status),
+      element('HttpRedirectCode', rule.isDefaultStatus === true ? undefined : rule.status),
     ),
   );
 }

@@ -2,7 +2,6 @@ import { encodeForListing } from '../http/percent.ts';
 import type { RoutingRule, WebsiteConfiguration } from './configuration.ts';
 
 interface WebsiteRequest {
-  readonly scheme: string;
   readonly host: string;
   readonly key: string;
 }
@@ -20,8 +19,7 @@ export interface Redirect {
 export function redirectBefore(website: WebsiteConfiguration, request: WebsiteRequest): Redirect | undefined {
   const { redirectAll } = website;
   if (redirectAll !== undefined) {
-    const scheme = redirectAll.protocol ?? request.scheme;
-    return { status: 301, location: `${scheme}://${redirectAll.hostName}/${encodeForListing(request.key)}` };
+    return { status: 301, location: locationOf(encodeForListing(request.key), redirectAll, request.host) };
   }
   const rule = website.rules.find((each) => each.errorStatus === undefined && hasPrefix(each, request.key));
   return rule === undefined ? undefined : redirectBy(rule, request);
@@ -46,14 +44,29 @@ function hasPrefix(rule: RoutingRule, key: string): boolean {
 }
 
 function redirectBy(rule: RoutingRule, request: WebsiteRequest): Redirect {
-  let { key } = request;
-  if (rule.replaceKeyWith !== undefined) key = rule.replaceKeyWith;
-  else if (rule.replaceKeyPrefixWith !== undefined) {
-    key = rule.replaceKeyPrefixWith + key.slice((rule.keyPrefix ?? '').length);
+  const { replaceKeyWith, replaceKeyPrefixWith, keyPrefix = '' } = rule;
+  let path = encodeForListing(request.key);
+  if (replaceKeyWith !== undefined) path = ownersText(replaceKeyWith);
+  else if (replaceKeyPrefixWith !== undefined) {
+    path = ownersText(replaceKeyPrefixWith) + encodeForListing(request.key.slice(keyPrefix.length));
   }
-  const scheme = rule.protocol ?? request.scheme;
-  return {
-    status: rule.status,
-    location: `${scheme}://${rule.hostName ?? request.host}/${encodeForListing(key)}`,
-  };
+  return { status: rule.status, location: locationOf(path, rule, request.host) };
+}
+
+/** Encodes only what can't be in a URL. The owner's text may begin a query or a fragment, such as `#!/`. */
+function ownersText(text: string): string {
+  return text.toWellFormed().replace(/[^\x21-\x7e]+|["<>\\]/g, encodeURIComponent);
+}
+
+/** Returns the redirect from the name of a directory to its index. */
+export function redirectToDirectory({ key, host }: WebsiteRequest): Redirect {
+  return { status: 302, location: locationOf(`${encodeForListing(key)}/`, {}, host) };
+}
+
+/** Leaves out scheme and host unless the owner chose them. Behind a proxy, only the browser knows those that it used. */
+function locationOf(path: string, to: Pick<RoutingRule, 'protocol' | 'hostName'>, host: string): string {
+  if (to.protocol !== undefined) return `${to.protocol}://${to.hostName ?? host}/${path}`;
+  if (to.hostName !== undefined) return `//${to.hostName}/${path}`;
+  // After a second slash, browsers would take the visitor's text for another host.
+  return `/${path.replace(/^\//, '%2F')}`;
 }

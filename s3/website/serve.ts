@@ -5,14 +5,13 @@ import { errorTable, isRefusal, refusalOf, S3Error, type Refusal } from '../erro
 import type { Call } from '../exchange.ts';
 import { headerValue } from '../request/header_text.ts';
 import { answeredBytes, objectHeaders } from '../request/object_headers.ts';
-import { encodeForListing } from '../http/percent.ts';
 import { Query } from '../http/query.ts';
 import type { Reply } from '../http/reply.ts';
 import type { Operation } from '../operation.ts';
 import { readObject } from '../request/read_request.ts';
 import { escapeXml } from '../xml/write.ts';
 import { websiteOf, type WebsiteConfiguration } from './configuration.ts';
-import { redirectAfter, redirectBefore, type Redirect } from './redirects.ts';
+import { redirectAfter, redirectBefore, redirectToDirectory, type Redirect } from './redirects.ts';
 
 /**
  * Serves a bucket as a website for browsers. Requests are anonymous, so only public objects can be read.
@@ -40,7 +39,9 @@ export const serveWebsite: Operation = {
 async function configurationOf(call: Call): Promise<WebsiteConfiguration> {
   const bucket = await call.services.backend.headBucket({
     bucket: call.bucket,
-    authorize: () => undefined,
+    authorize: (found) => {
+      call.access.bucket = found;
+    },
     signal: call.signal,
   });
   const setting = bucket.settings.get('website');
@@ -48,8 +49,8 @@ async function configurationOf(call: Call): Promise<WebsiteConfiguration> {
   return websiteOf(setting);
 }
 
-function placeOf(call: Call): { scheme: string; host: string; key: string } {
-  return { scheme: call.scheme, host: call.headers.get('host') ?? '', key: call.key };
+function placeOf(call: Call): { host: string; key: string } {
+  return { host: call.headers.get('host') ?? '', key: call.key };
 }
 
 /** Returns the object or, for a key that looks like a directory, its index document. */
@@ -64,10 +65,7 @@ async function page(call: Call, website: WebsiteConfiguration): Promise<Reply> {
       error instanceof BackendError && (error.code === 'NoSuchKey' || error.code === 'AccessDenied');
     const hidden = error instanceof S3Error && error.code === 'AccessDenied';
     if ((missing || hidden) && (await isThere(call, `${key}/${index}`))) {
-      return redirectReply({
-        status: 302,
-        location: `${call.scheme}://${placeOf(call).host}/${encodeForListing(key)}/`,
-      });
+      return redirectReply(redirectToDirectory(placeOf(call)));
     }
     throw error;
   }
@@ -160,6 +158,7 @@ function errorPage(call: Call, refusal: Refusal): Reply {
     ['Code', wireCode(refusal.code)],
     ['Message', refusal.message === '' ? message : refusal.message],
     ['RequestId', call.requestId],
+    ['HostId', call.services.hostId],
   ].map(([name = '', value = '']) => `<li>${name}: ${escapeXml(value)}</li>`);
   const title = `${status} ${escapeXml(wireCode(refusal.code))}`;
   const headers = { 'content-type': 'text/html; charset=utf-8' };

@@ -3,7 +3,7 @@ import { aliceOwner, bob, openHarness, type Harness, textOf } from '../testing/h
 
 let s3: Harness;
 beforeEach(async () => {
-  s3 = await openHarness({ websiteDomain: 'web.test' });
+  s3 = await openHarness({ websiteDomain: 'web.test', websiteHosts: new Set(['www.example.test']) });
   await s3.backend.addBucket('site', { owner: aliceOwner, public: true });
   await s3.backend.addBucket('private', { owner: aliceOwner });
   await put('index.html', '<p>home</p>');
@@ -87,7 +87,7 @@ describe('a website', () => {
     expect(await browse('/')).toEqual([200, '<p>home</p>']);
     expect(await browse('/?utm=1&acl&uploads')).toEqual([200, '<p>home</p>']);
     expect(await browse('/docs/')).toEqual([200, 'docs']);
-    expect(await browse('/docs')).toEqual([302, 'https://site.web.test:8443/docs/']);
+    expect(await browse('/docs')).toEqual([302, '/docs/']);
     expect(await browse('/a%20b.html')).toEqual([200, 'spaced']);
     expect(await browse('/index.html', { headers: { range: 'bytes=3-6' } })).toEqual([206, 'home']);
     expect(await browse('/', { method: 'HEAD' })).toEqual([200, '']);
@@ -116,6 +116,45 @@ describe('a website', () => {
     expect((await browse('/missing'))[1]).toContain('404 NoSuchKey');
   });
 
+  it('says that a page is missing if the visitor could have read it', async () => {
+    await configure(index, 'private');
+    const Statement = {
+      Effect: 'Allow',
+      Principal: '*',
+      Action: 's3:GetObject',
+      Resource: 'arn:aws:s3:::private/open/*',
+    };
+    await s3.send({ method: 'PUT', target: '/private?policy', body: JSON.stringify({ Statement }) });
+    expect((await browse('/open/missing', { bucket: 'private' }))[0]).toBe(404);
+    expect((await browse('/closed/missing', { bucket: 'private' }))[0]).toBe(403);
+    expect((await s3.send({ target: '/private/open/missing', as: null })).status).toBe(403);
+  });
+
+  it('is served under the name of its bucket, if the config has that name', async () => {
+    const answers = [];
+    for (const host of ['www.example.test', 's3.test']) {
+      await s3.backend.addBucket(host, { owner: aliceOwner, public: true });
+      await s3.send({ method: 'PUT', target: `/${host}/site/error.html`, body: 'its own' });
+      await configure(index, host);
+      answers.push(
+        await (await s3.send({ target: '/site/error.html', host: `${host}:443`, as: null })).text(),
+      );
+    }
+    expect(answers).toEqual(['its own', 'sorry']);
+  });
+
+  it.each([
+    ['#!/', '/a%3Fb', '/#!/a%3Fb'],
+    ['find?key=', '/a', '/find?key=a'],
+    ['', '//evil.test', '/%2Fevil.test'],
+    ['', '/%5Cevil.test', '/%5Cevil.test'],
+  ])('with the new prefix "%s" redirects %s within its host', async (prefix, target, location) => {
+    await configure(
+      index + rules(`<Redirect><ReplaceKeyPrefixWith>${prefix}</ReplaceKeyPrefixWith></Redirect>`),
+    );
+    expect(await browse(target)).toEqual([301, location]);
+  });
+
   it('redirects by rules, by objects and altogether', async () => {
     const condition = (text: string): string => `<Condition>${text}</Condition>`;
     await configure(
@@ -129,10 +168,7 @@ describe('a website', () => {
             '<Redirect><Protocol>http</Protocol><HostName>other.test</HostName><ReplaceKeyWith>lost</ReplaceKeyWith><HttpRedirectCode>307</HttpRedirectCode></Redirect>',
         ),
     );
-    expect(await browse('/old/x y'.replace(' ', '%20'))).toEqual([
-      301,
-      'https://site.web.test:8443/docs/x%20y',
-    ]);
+    expect(await browse('/old/x y'.replace(' ', '%20'))).toEqual([301, '/docs/x%20y']);
     expect(await browse('/gone/for/ever')).toEqual([307, 'http://other.test/lost']);
     expect((await browse('/missing'))[0]).toBe(404);
     await put('moved', '', { 'x-amz-website-redirect-location': 'https://elsewhere.test/' });
@@ -143,6 +179,6 @@ describe('a website', () => {
     const wrong = await put('wrong', '', { 'x-amz-website-redirect-location': 'javascript:alert(1)' });
     expect(textOf(await wrong.text(), 'Code')).toBe('InvalidRedirectLocation');
     await configure('<RedirectAllRequestsTo><HostName>new.test</HostName></RedirectAllRequestsTo>');
-    expect(await browse('/a/b')).toEqual([301, 'https://new.test/a/b']);
+    expect(await browse('/a/b')).toEqual([301, '//new.test/a/b']);
   });
 });

@@ -131,6 +131,7 @@ async function startStore(
     nodes: distributed ? 5 : 0,
     databases: distributed ? 3 : 0,
     region,
+    top: 'signature_v2 = "all"',
     extra: `[[auth]]
 access_key_id = "${tenantKeys.accessKeyId}"
 secret_access_key = "${tenantKeys.secretAccessKey}"
@@ -139,6 +140,8 @@ name = "tenant"
 email = "tenant@example.com"
 [encryption]
 key_file = "../encryption.keys"
+# The suite expects that new buckets have no default encryption.
+at_rest = false
 
 [logging]
 interval = "5s"
@@ -172,7 +175,7 @@ debug_day = "${lifecycleDayS}s"
   };
 }
 
-/** Returns a file with encryption keys. The first one is used for encryption at rest. */
+/** Returns a file with encryption keys. The first one is used for SSE-S3. */
 function keyFile(): string {
   const tables = kmsKeys.map(
     (id) => `[[keys]]\nid = "${id}"\nkey = "${randomBytes(32).toString('hex')}"\nkms = true\n`,

@@ -11,6 +11,7 @@ import type {
 } from '../../backend.ts';
 import type { Condition } from '../../../s3db/database.ts';
 import { changeSettings } from '../bucket_settings.ts';
+import { isEncryptedAtRest } from '../content/protection.ts';
 import { checkBucketName } from './bucket_names.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
@@ -31,6 +32,8 @@ export interface ConfiguredBucket {
   readonly name: string;
   readonly owner: Owner;
   readonly public: boolean;
+  /** Directory whose plain files the bucket serves, if any. */
+  readonly pathname?: string;
 }
 
 export async function createBucket(
@@ -173,7 +176,8 @@ function newBucket(
 
 export async function headBucket(context: EngineContext, request: BucketRequest): Promise<Bucket> {
   const { row } = await readBucket(context, request);
-  return { ...infoOf(row), settings: row.settings };
+  const bucket = { ...infoOf(row), settings: row.settings };
+  return isEncryptedAtRest(context, row.name) ? { ...bucket, isEncryptedAtRest: true } : bucket;
 }
 
 /**

@@ -18,6 +18,8 @@ import { refuse } from '../context.ts';
 
 const saltBytes = 16;
 const etagKeyBytes = 32;
+/** S3's name of the KMS key for clients that name none. Here it stands for the active key, and follows its rotation. */
+const managedKeyId = 'alias/aws/s3';
 
 /** Compression and encryption of new content. */
 export interface Protection {
@@ -41,7 +43,7 @@ interface PartPlace {
 /**
  * Returns the compression and encryption of a new object. It is encrypted as the client asked, else by the bucket's
  * setting, else at rest if that is configured.
- * @throws BackendError NotImplemented when no keys are configured, KMS.NotFoundException, InvalidArgument;
+ * @throws BackendError NotImplemented when no keys are configured, KMS.NotFoundException;
  *   KeyRetiredError; KeyringError when the configured keys don't match the store
  */
 export async function protectionOf(
@@ -53,9 +55,23 @@ export async function protectionOf(
   },
 ): Promise<Protection> {
   await context.protection.start.passed();
-  const sse = sseFor(context, object.asked ?? bucketEncryption(object.bucket));
+  const sse = sseFor(context, object.asked ?? defaultEncryption(context, object.bucket));
   const customerKey = object.asked?.type === 'customer' ? object.asked.key : undefined;
   return protect(context, { sse, customerKey, metadata: object.metadata });
+}
+
+/** Returns the encryption of new objects for which the client asks for none. */
+export function defaultEncryption(
+  context: EngineContext,
+  bucket: LoadedBucket,
+): EncryptionRequest | undefined {
+  return (
+    bucketEncryption(bucket) ?? (isEncryptedAtRest(context, bucket.name) ? { type: 'AES256' } : undefined)
+  );
+}
+
+export function isEncryptedAtRest({ protection }: EngineContext, bucket: string): boolean {
+  return protection.atRest && !protection.plainBuckets.has(bucket);
 }
 
 /**
@@ -129,6 +145,7 @@ export async function protectUpload(
   const sse = sseFor(context, asked);
   if (sse?.type !== 'aws:kms') return { sse, conditions: [] };
   const keys = keysOf(context);
+  if (isManaged(keys.ring, sse.keyId)) return { sse, conditions: [] };
   const condition = await keys.inUse(kmsKey(keys.ring, sse.keyId), { use: 'kms', fresh: round > 0 });
   return { sse, conditions: [condition] };
 }
@@ -144,11 +161,11 @@ function sseFor(context: EngineContext, asked: EncryptionRequest | undefined): S
       return { type: 'customer', check: checkOfCustomerKey(asked.key, context.randomBytes(saltBytes)) };
     case 'aws:kms': {
       const keys = keysOf(context);
-      const key = kmsKey(keys.ring, asked.keyId);
-      if (!keys.mayBeNamed(key.id)) refuseKey(asked.keyId ?? key.id);
+      const keyId = asked.keyId ?? keys.ring.kmsDefault?.id ?? managedKeyId;
+      if (!isManaged(keys.ring, keyId) && !keys.mayBeNamed(kmsKey(keys.ring, keyId).id)) refuseKey(keyId);
       return {
         type: 'aws:kms',
-        keyId: asked.keyId ?? key.id,
+        keyId,
         context: canonicalContext(asked.context ?? {}),
         bucketKey: asked.bucketKey === true,
       };
@@ -176,8 +193,12 @@ function wrapUnder(
     }
     case 'AES256':
       return { key: keysOf(context).ring.active };
-    case 'aws:kms':
-      return { key: kmsKey(keysOf(context).ring, sse.keyId), context: sse.context };
+    case 'aws:kms': {
+      const { ring } = keysOf(context);
+      return isManaged(ring, sse.keyId)
+        ? { key: ring.active }
+        : { key: kmsKey(ring, sse.keyId), context: sse.context };
+    }
     case 'customer':
       if (customerKey === undefined)
         throw new Error("the client's key is required for content that is encrypted with it");
@@ -194,16 +215,12 @@ function keysOf(context: EngineContext): MasterKeys {
   );
 }
 
+function isManaged(ring: Keyring, keyId: string): boolean {
+  return keyId === managedKeyId && ring.current(keyId) === undefined;
+}
+
 /** Finds a master key for SSE-KMS by its ID or by an ARN that ends with the ID. */
-function kmsKey(ring: Keyring, keyId: string | undefined): RingKey {
-  if (keyId === undefined) {
-    return (
-      ring.kmsDefault ??
-      refuse('InvalidArgument', 'Server Side Encryption with AWS KMS managed key requires a key id.', {
-        ArgumentName: 'x-amz-server-side-encryption-aws-kms-key-id',
-      })
-    );
-  }
+function kmsKey(ring: Keyring, keyId: string): RingKey {
   const short = /^arn:aws:kms:[^:]*:[^:]*:(?:key|alias)\/(.+)$/.exec(keyId)?.[1];
   return ring.current(keyId) ?? (short === undefined ? undefined : ring.current(short)) ?? refuseKey(keyId);
 }

@@ -32,7 +32,7 @@ export function rangeBytes(range: ByteRange): number {
 
 /**
  * Returns the range of the part with this number.
- * @throws BackendError InvalidPart when there is no such part
+ * @throws BackendError InvalidPartNumber when there is no such part
  */
 export function resolvePart(content: ContentRow, partNumber: number): ByteRange {
   let start = 0;
@@ -40,7 +40,7 @@ export function resolvePart(content: ContentRow, partNumber: number): ByteRange 
     if (part.partNumber === partNumber) return { start, end: start + part.sizeBytes - 1 };
     start += part.sizeBytes;
   }
-  return refuse('InvalidPart', 'The requested partnumber is not satisfiable', {
+  return refuse('InvalidPartNumber', 'The requested partnumber is not satisfiable', {
     PartNumberRequested: String(partNumber),
     ActualPartCount: String(content.parts?.length ?? 1),
   });

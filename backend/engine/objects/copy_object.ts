@@ -17,7 +17,7 @@ import { checkKey } from '../object_keys.ts';
 import { checkLockAsked } from '../versions/object_lock.ts';
 import { checkSourcePreconditions, checkWritePreconditions } from './preconditions.ts';
 import { protectionOf } from '../content/protection.ts';
-import { commitContent, ownershipOf } from './put_object.ts';
+import { commitContent, ownershipOf } from './commit_content.ts';
 import { storageClassOf } from './storage_classes.ts';
 import { readTarget } from '../versions/targets.ts';
 

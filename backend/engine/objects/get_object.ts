@@ -67,7 +67,7 @@ export async function openObject(
   }
 }
 
-/** @throws BackendError NoSuchKey, NoSuchVersion, PreconditionFailed, NotModified, InvalidRange, InvalidPart */
+/** @throws BackendError NoSuchKey, NoSuchVersion, PreconditionFailed, NotModified, InvalidRange, InvalidPartNumber */
 export async function findObject(
   context: EngineContext,
   request: HeadObjectRequest,

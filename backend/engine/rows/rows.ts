@@ -12,6 +12,7 @@ import type {
   SystemMetadata,
   Tags,
 } from '../../backend.ts';
+import { checksumAlgorithms } from '../../checksums/checksums.ts';
 import { sseOf, type SseRow } from '../../encryption/sse_row.ts';
 import { sealedOf, sealedRecord, type SealedRow } from '../../frames/sealed_row.ts';
 import { CorruptRecordError, decodeRecord, encodeRecord, RecordFields } from '../../../base/cbor_record.ts';
@@ -433,18 +434,9 @@ function checksumOf(fields: RecordFields): Checksum | undefined {
 
 function algorithmOf(fields: RecordFields): ChecksumAlgorithm {
   const name = fields.text('algorithm');
-  switch (name) {
-    case 'CRC32':
-    case 'CRC32C':
-    case 'CRC64NVME':
-    case 'MD5':
-    case 'SHA1':
-    case 'SHA256':
-    case 'SHA512':
-      return name;
-    default:
-      throw new CorruptRecordError(`no checksum algorithm is called ${name}`);
-  }
+  const algorithm = checksumAlgorithms.find((known) => known === name);
+  if (algorithm === undefined) throw new CorruptRecordError(`no checksum algorithm is called ${name}`);
+  return algorithm;
 }
 
 function typeOf(fields: RecordFields): ChecksumType {

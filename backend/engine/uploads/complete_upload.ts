@@ -20,7 +20,6 @@ import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { endUpload, existingUpload, findUpload, refuseUpload } from './find_upload.ts';
 
 const minPartBytes = 5 * 1024 ** 2;
-const maxObjectBytes = 5 * 1024 ** 4;
 
 /**
  * Creates an object from the parts, in one batch that requires the upload and every listed part to be unchanged. A
@@ -35,7 +34,9 @@ export async function completeMultipartUpload(
   const contentId = contentIdOf(request.bucket, request.key, mintId(context));
   const written = await commit(context, () => propose(context, request, contentId));
   context.wakeGarbage();
-  return written;
+  if (written.encryption?.type !== 'customer' || request.customerKey !== undefined) return written;
+  const { checksum: _, ...withoutChecksum } = written;
+  return withoutChecksum;
 }
 
 async function propose(
@@ -48,7 +49,10 @@ async function propose(
     if (before === undefined || !answersSame(before, request)) refuseUpload(request);
     return { conditions: [], operations: [], result: writtenOf(before) };
   }
-  checkUploadKey(upload.row.sse, request.customerKey);
+  // As in S3, the client's key is needed only if the answer has a checksum, which tells something about the content.
+  const isKeyless =
+    request.customerKey === undefined && !upload.row.checksumChosen && request.checksum === undefined;
+  if (!isKeyless) checkUploadKey(upload.row.sse, request.customerKey);
   const [target, parts] = await Promise.all([
     readTarget(context, {
       ...request,
@@ -180,11 +184,6 @@ export function assemble(
 ): AssembledObject {
   const { request, parts } = upload;
   const sizeBytes = parts.reduce((sum, { row }) => sum + row.sizeBytes, 0);
-  if (sizeBytes > maxObjectBytes) {
-    refuse('EntityTooLarge', 'Your proposed upload exceeds the maximum allowed object size.', {
-      MaxSizeAllowed: String(maxObjectBytes),
-    });
-  }
   if (request.sizeBytes !== undefined && request.sizeBytes !== sizeBytes) {
     refuse(
       'InvalidRequest',

@@ -7,10 +7,9 @@ import { refuse } from '../context.ts';
 import { mintId, uploadIdText } from '../ids.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkLockAsked } from '../versions/object_lock.ts';
-import { ownershipOf } from '../objects/put_object.ts';
+import { ownershipOf } from '../objects/commit_content.ts';
 import { encryptionOf, type SseRow } from '../../encryption/sse_row.ts';
-import { bucketEncryption } from '../../encryption/bucket_encryption.ts';
-import { protectUpload } from '../content/protection.ts';
+import { defaultEncryption, protectUpload } from '../content/protection.ts';
 import { uploadKey } from '../rows/row_keys.ts';
 import { encodeUpload } from '../rows/rows.ts';
 import { storedAt } from '../store_time.ts';
@@ -31,7 +30,7 @@ export async function createMultipartUpload(
     const bucket = await readBucket(context, request);
     const { owner, acl } = ownershipOf(request, bucket.row);
     checkLockAsked(context, request.lock, bucket.row);
-    const asked = request.encryption ?? bucketEncryption(bucket.row);
+    const asked = request.encryption ?? defaultEncryption(context, bucket.row);
     const { sse: encryption, conditions } = await protectUpload(context, asked, round);
     const newest = headOf(await readHead(context, request, Promise.resolve(bucket.row)));
     const value = encodeUpload({

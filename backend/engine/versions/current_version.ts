@@ -45,6 +45,12 @@ export interface VersionChange {
   readonly growth: Growth;
 }
 
+/** A change that adds the newest version of a key. */
+interface NewHead extends VersionChange {
+  /** Row that is the key's head afterwards. */
+  readonly head: VersionRow;
+}
+
 /** Returns the version ID as a field for the response. Empty if versioning isn't enabled. */
 export function shownVersionId(row: VersionRow): { readonly versionId?: string } {
   return row.versionId === NULL_VERSION ? {} : { versionId: row.versionId };
@@ -55,7 +61,7 @@ export async function replaceCurrent(
   context: EngineContext,
   target: Target,
   version: NewVersion,
-): Promise<VersionChange> {
+): Promise<NewHead> {
   const { checksum, tags } = version;
   const change = await putOnTop(context, target, (mtimeMs) => {
     // Use the later of both clocks, so that a gateway whose clock is behind doesn't create retentions that are already
@@ -114,7 +120,7 @@ async function putOnTop(
   versionAt: (
     mtimeMs: number,
   ) => Omit<VersionRow, 'bucketId' | 'versionId' | 'mtimeMs' | 'storedMs' | 'nullMtimeMs'>,
-): Promise<VersionChange> {
+): Promise<NewHead> {
   const newest = headOf(target)?.row;
   const nowMs = Math.floor(context.clock());
   const mtimeMs = newest === undefined ? nowMs : Math.max(nowMs, newest.mtimeMs + 1);
@@ -130,8 +136,10 @@ async function putOnTop(
   };
   const key = versionKey(bucket, { key: target.key, mtimeMs });
   const objects = row.deleteMarker === true ? 0 : 1;
+  const head = enabled ? withNullOf(row, newest) : row;
   return {
     row,
+    head,
     growth: {
       bytes: row.sizeBytes + replaced.growth.bytes,
       versions: objects + replaced.growth.versions,
@@ -139,7 +147,7 @@ async function putOnTop(
     conditions: [...unchanged(target), ...replaced.conditions],
     operations: [
       ...replaced.operations,
-      ...putHead(target, enabled ? withNullOf(row, newest) : row),
+      ...putHead(target, head),
       { type: 'put', table: 'versions', key, value: encodeVersion(row) },
     ],
   };

@@ -31,8 +31,7 @@ export function currentOf(target: Target): ReadRow<VersionRow> {
   if (current !== undefined) return current;
   return refuse('NoSuchKey', 'The specified key does not exist.', {
     Key: target.key,
-    deleteMarker: String(marker !== undefined),
-    ...(marker === undefined ? {} : { versionId: marker.row.versionId }),
+    ...(marker === undefined ? {} : { deleteMarker: 'true', versionId: marker.row.versionId }),
   });
 }
 

@@ -36,7 +36,7 @@ function readConfiguration(xml: Uint8Array): BucketEncryption {
         ...given({ keyId: keyId === '' ? undefined : keyId, bucketKey }),
       };
     case 'AES256':
-      if (keyId === undefined || keyId === '') return { type: 'AES256' };
+      if (keyId === undefined || keyId === '') return { type: 'AES256', ...given({ bucketKey }) };
       throw invalidArgument(
         'KMSMasterKeyID',
         keyId,
@@ -68,7 +68,7 @@ export function bucketEncryptionXml(text: string): string {
         element('SSEAlgorithm', encryption.type),
         element('KMSMasterKeyID', kms?.keyId),
       ),
-      element('BucketKeyEnabled', kms?.bucketKey === true),
+      element('BucketKeyEnabled', encryption.bucketKey === true),
     ),
   );
 }

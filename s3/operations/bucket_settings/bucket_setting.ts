@@ -43,16 +43,21 @@ export interface DocumentSetting extends ReplacedSetting {
   readonly write: (text: string) => string;
   /** Answer if the setting is missing: an error code, or a function that returns the document's root element. */
   readonly absent: S3ErrorCode | (() => string);
+  /** Returns the text that applies to a bucket without the setting, if any does. */
+  readonly implied?: (bucket: Bucket) => string | undefined;
+  /** Headers of the answer with the document. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** Returns the operation that reads a setting. */
-export function getSetting({ setting, get: [name, action], write, absent }: DocumentSetting): Operation {
+export function getSetting({ setting, get, write, absent, implied, headers }: DocumentSetting): Operation {
+  const [name, action] = get;
   return {
     name,
     async handle(call) {
       const bucket = await call.services.backend.headBucket(bucketRequest(call, action));
-      const text = bucket.settings.get(setting);
-      if (text !== undefined) return xmlReply(write(text));
+      const text = bucket.settings.get(setting) ?? implied?.(bucket);
+      if (text !== undefined) return xmlReply(write(text), { headers: { ...headers } });
       if (typeof absent === 'string') throw new S3Error(absent, '', { BucketName: call.bucket });
       return xmlReply(absent());
     },

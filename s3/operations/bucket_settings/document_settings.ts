@@ -1,3 +1,4 @@
+import { encodeBucketEncryption } from '../../../backend/encryption/bucket_encryption.ts';
 import { corsConfigurationXml, readCorsConfiguration } from '../../cors/configuration.ts';
 import { loggingXml } from '../../access_log/configuration.ts';
 import { S3Error } from '../../errors.ts';
@@ -40,6 +41,8 @@ export const documentSettings: readonly DocumentSetting[] = [
     delete: ['DeleteBucketEncryption', 's3:PutEncryptionConfiguration'],
     read: readBucketEncryption,
     write: bucketEncryptionXml,
+    implied: (bucket) =>
+      bucket.isEncryptedAtRest === true ? encodeBucketEncryption({ type: 'AES256' }) : undefined,
     absent: 'ServerSideEncryptionConfigurationNotFoundError',
   },
   {
@@ -52,6 +55,8 @@ export const documentSettings: readonly DocumentSetting[] = [
     maxBytes: 1024 * 1024,
     read: readLifecycleConfiguration,
     write: lifecycleConfigurationXml,
+    // Terraform waits until it reads back this default of S3.
+    headers: { 'x-amz-transition-default-minimum-object-size': 'all_storage_classes_128K' },
     absent: 'NoSuchLifecycleConfiguration',
   },
   {

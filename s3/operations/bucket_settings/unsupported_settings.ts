@@ -3,7 +3,7 @@ import { S3Error, type S3ErrorCode } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
-import { root } from '../../xml/write.ts';
+import { element, root } from '../../xml/write.ts';
 import { bucketRequest } from '../../request/bucket_request.ts';
 
 /**
@@ -46,3 +46,22 @@ export const getBucketReplication = unset(
   's3:GetReplicationConfiguration',
   'ReplicationConfigurationNotFoundError',
 );
+
+/** Configurations of which a bucket can have several, each with an ID. No bucket has any here. */
+export const configurationLists = [
+  { subresource: 'analytics', kind: 'Analytics', result: 'ListBucketAnalyticsConfigurationResult' },
+  {
+    subresource: 'intelligent-tiering',
+    kind: 'IntelligentTiering',
+    result: 'ListBucketIntelligentTieringConfigurationsOutput',
+  },
+  { subresource: 'inventory', kind: 'Inventory', result: 'ListInventoryConfigurationsResult' },
+  { subresource: 'metrics', kind: 'Metrics', result: 'ListMetricsConfigurationsResult' },
+].map(({ subresource, kind, result }) => {
+  const action = `s3:Get${kind}Configuration`;
+  return {
+    subresource,
+    get: unset(`GetBucket${kind}Configuration`, action, 'NoSuchConfiguration'),
+    list: empty(`ListBucket${kind}Configurations`, action, root(result, element('IsTruncated', false))),
+  };
+});

@@ -10,16 +10,18 @@ import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { headerAcl, namesGrantees } from '../../access/acl_request.ts';
 import { invalidArgument } from '../../request/parameters.ts';
+import { maxBucketTags, readTagSet } from '../../request/tags.ts';
 import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
+import type { XmlElement } from '../../xml/read.ts';
 import { grantsOf } from '../bucket_settings/bucket_acl.ts';
 import { checkAclGoesWith } from '../bucket_settings/ownership_controls.ts';
 
 const maxXmlBytes = 64 * 1024;
 
 /** Supported elements of `<CreateBucketConfiguration>`. */
-const knownElements: ReadonlySet<string> = new Set(['LocationConstraint']);
+const knownElements: ReadonlySet<string> = new Set(['LocationConstraint', 'Tags']);
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateBucket.html */
 export const createBucket: Operation = {
@@ -27,8 +29,13 @@ export const createBucket: Operation = {
   async handle(call) {
     refuseUnsupportedFeatures(call.headers);
     const owner = requireGrant(call, 's3:CreateBucket', call.bucket);
-    await checkLocation(call);
-    const settings = new Map([...(await accessSettings(call, owner)), ...lockSettings(call)]);
+    const configuration = await readConfiguration(call);
+    checkLocation(call, configuration);
+    const settings = new Map([
+      ...(await accessSettings(call, owner)),
+      ...lockSettings(call),
+      ...tagSettings(call, configuration),
+    ]);
     const { backend, region } = call.services;
     try {
       await backend.createBucket({ bucket: call.bucket, owner, region, settings });
@@ -87,18 +94,32 @@ function lockSettings(call: Call): ReadonlyMap<BucketSetting, string> {
   ]);
 }
 
-/**
- * Checks that the requested region is the region of this store. A missing region is accepted, because clients of
- * S3-compatible stores often leave it out.
- */
-async function checkLocation(call: Call): Promise<void> {
+/** @throws S3Error InvalidTag, AccessDenied */
+function tagSettings(call: Call, configuration: XmlElement | undefined): ReadonlyMap<BucketSetting, string> {
+  const [set] = configuration?.all('Tags') ?? [];
+  const tags = set === undefined ? [] : [...readTagSet(set, { maxTags: maxBucketTags })];
+  if (tags.length === 0) return new Map();
+  requireGrant(call, 's3:PutBucketTagging', call.bucket);
+  return new Map([['tagging', JSON.stringify(tags)]]);
+}
+
+/** Returns undefined if the request has no body. */
+async function readConfiguration(call: Call): Promise<XmlElement | undefined> {
   const bytes = await readXmlBody(call, { maxBytes: maxXmlBytes });
-  if (bytes.length === 0) return;
+  if (bytes.length === 0) return undefined;
   const configuration = readDocument(bytes, 'CreateBucketConfiguration');
   for (const name of configuration.names) {
     if (!knownElements.has(name)) throw new S3Error('NotImplemented', '', { Element: name });
   }
-  const asked = configuration.text('LocationConstraint')?.trim() ?? '';
+  return configuration;
+}
+
+/**
+ * Checks that the requested region is the region of this store. A missing region is accepted, because clients of
+ * S3-compatible stores often leave it out.
+ */
+function checkLocation(call: Call, configuration: XmlElement | undefined): void {
+  const asked = configuration?.text('LocationConstraint')?.trim() ?? '';
   const region = asked === 'EU' ? 'eu-west-1' : asked;
   if (region === '' || region === call.services.region) return;
   throw new S3Error(

@@ -8,7 +8,7 @@ import { expirationHeader, quoted } from '../../request/object_headers.ts';
 import { keepAliveXmlReply } from '../../keep_alive_reply.ts';
 import type { Operation } from '../../operation.ts';
 import { checksumElements, parseAlgorithm } from '../../request/checksums.ts';
-import { typeOfKey } from '../../request/content_type.ts';
+import { fallbackType } from '../../request/content_type.ts';
 import { copySource } from '../../request/copy_source.ts';
 import {
   encryptionHeaders,
@@ -151,7 +151,7 @@ export async function asCopyRefusal<T>(call: Call, copying: Promise<T>): Promise
 function newMetadata(call: Call): ObjectMetadata | undefined {
   if (checkDirective(call, 'x-amz-metadata-directive') !== 'REPLACE') return undefined;
   const metadata = readMetadata(call.headers);
-  const contentType = metadata.system.contentType ?? typeOfKey(call.key);
+  const contentType = metadata.system.contentType ?? fallbackType(call);
   return { ...metadata, system: { ...metadata.system, contentType } };
 }
 

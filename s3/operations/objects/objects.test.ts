@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { PutObjectRequest } from '../../../backend/backend.ts';
 import { BackendError } from '../../../backend/errors.ts';
-import { aliceOwner, openHarness, type Harness, textOf } from '../../testing/harness.ts';
+import { aliceOwner, openHarness, type Harness, textOf, createHarness } from '../../testing/harness.ts';
 
 let s3: Harness;
 
@@ -124,13 +124,13 @@ describe('PutObject', () => {
   );
 
   it('refuses checksums that it does not know, since the content would be stored unverified', async () => {
-    expect(await errorOf(await put('k', 'x', { 'x-amz-checksum-xxhash64': 'AAAAAAAAAAA=' }))).toBe(
+    expect(await errorOf(await put('k', 'x', { 'x-amz-checksum-blake3': 'AAAAAAAAAAA=' }))).toBe(
       '400 InvalidRequest',
     );
     const trailer = {
       'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER',
       'x-amz-decoded-content-length': '1',
-      'x-amz-trailer': 'x-amz-checksum-xxhash3',
+      'x-amz-trailer': 'x-amz-checksum-blake3',
     };
     expect(await errorOf(await put('k', awsChunked('x'), trailer))).toBe('400 InvalidRequest');
   });
@@ -223,7 +223,14 @@ describe('content types', () => {
     }
   });
 
-  it('are found from the first bytes, then the extension, then are the default of S3', async () => {
+  it('are not guessed by default', async () => {
+    await s3.send({ method: 'PUT', target: '/b/page.html', body: '<html>' });
+    const { headers } = await s3.send({ method: 'HEAD', target: '/b/page.html' });
+    expect(headers.get('content-type')).toBe('binary/octet-stream');
+  });
+
+  it('can be found from the first bytes, then the extension, then are the default of S3', async () => {
+    s3 = createHarness({ backend: s3.backend, detectsContentType: true });
     const png = Buffer.from('iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk', 'base64');
     const cases: readonly (readonly [string, string | Buffer, string])[] = [
       ['a.txt', png, 'image/png'],
@@ -602,7 +609,7 @@ describe('CopyObject', () => {
     expect((await copy({ 'x-amz-metadata-directive': 'REPLACE', 'x-amz-meta-b': '2' })).status).toBe(200);
     const { headers } = await s3.send({ method: 'HEAD', target: '/b/k.txt' });
     expect([headers.get('x-amz-meta-a'), headers.get('x-amz-meta-b')]).toEqual([null, '2']);
-    expect(headers.get('content-type')).toBe('text/plain');
+    expect(headers.get('content-type')).toBe('binary/octet-stream');
   });
 
   it('takes a new redirect of a website, and never the source’s', async () => {
@@ -726,4 +733,29 @@ it.each([
     '501 NotImplemented',
   );
   expect(await (await s3.send({ target: '/b/k' })).text()).toBe('kept');
+});
+
+describe('an object', () => {
+  it('keeps a storage class of S3 that the config does not name', async () => {
+    await put('k', 'x', { 'x-amz-storage-class': 'STANDARD_IA' });
+    const { headers } = await s3.send({ method: 'HEAD', target: '/b/k' });
+    expect(headers.get('x-amz-storage-class')).toBe('STANDARD_IA');
+  });
+
+  it('keeps an xxHash that is right', async () => {
+    const checksum = { 'x-amz-checksum-xxhash128': 'XHQBwOwi7u7q8GxkgLLNEQ==' };
+    expect(await errorOf(await put('k', 'y', checksum))).toBe('400 BadDigest');
+    await put('k', 'x', checksum);
+    const head = await s3.send({
+      method: 'HEAD',
+      target: '/b/k',
+      headers: { 'x-amz-checksum-mode': 'ENABLED' },
+    });
+    expect(Object.fromEntries(head.headers)).toMatchObject(checksum);
+  });
+
+  it('has no part after its last one', async () => {
+    await put('k', 'x');
+    expect(await errorOf(await s3.send({ target: '/b/k?partNumber=2' }))).toBe('416 InvalidPartNumber');
+  });
 });

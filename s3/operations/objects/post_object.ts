@@ -110,7 +110,8 @@ async function upload(call: Call, form: Form): Promise<Reply> {
     );
   }
   checkKey(key);
-  const { credentials, region, clock, olderSignatures } = call.services;
+  const { credentials, region, clock } = call.services;
+  const olderSignatures = call.services.olderSignatures !== 'off';
   const signed = await authenticateForm(form.fields, { credentials, region, olderSignatures });
   let range = { minBytes: 0, maxBytes: Infinity };
   let caller: Caller = { kind: 'anonymous' };

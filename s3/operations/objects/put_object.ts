@@ -14,7 +14,7 @@ import {
   refusedToTheAuthorized,
   transportOf,
 } from '../../request/encryption.ts';
-import { readMetadata } from '../../request/metadata.ts';
+import { defaultContentType, readMetadata } from '../../request/metadata.ts';
 import { objectMarks } from '../../request/object_marks.ts';
 import { objectBody } from '../../request/object_body.ts';
 import { originOf } from '../../request/origin.ts';
@@ -57,6 +57,7 @@ export async function storeObject(
     body,
     ...marks,
     origin: originOf(call),
+    isForm: call.operation === 'PostObject',
     renewCaller: () => renewCaller(call),
     signal: call.signal,
     ...given({ storageClass: call.headers.get('x-amz-storage-class'), preconditions, encryption }),
@@ -72,7 +73,7 @@ export async function storeObject(
 }
 
 /**
- * Guesses the content type if the client sent none. This reads from the body. So if the client waits for
+ * Sets the content type if the client sent none. Guessing it reads from the body. So if the client waits for
  * `100 Continue`, the caller's permission is checked first: a refusal must come before the client sends the body.
  */
 async function withContentType(
@@ -85,6 +86,11 @@ async function withContentType(
 ): Promise<{ readonly metadata: ObjectMetadata; readonly body: IncomingBody }> {
   const { metadata, body } = object;
   if (metadata.system.contentType !== undefined) return object;
+  const typed = (contentType: string): ObjectMetadata => ({
+    ...metadata,
+    system: { ...metadata.system, contentType },
+  });
+  if (!call.services.detectsContentType) return { metadata: typed(defaultContentType), body };
   if (call.headers.has('expect')) {
     await call.services.backend.headBucket({
       bucket: call.bucket,
@@ -93,8 +99,5 @@ async function withContentType(
     });
   }
   const { contentType, stream } = await sniffContentType(body.stream, call.key);
-  return {
-    metadata: { ...metadata, system: { ...metadata.system, contentType } },
-    body: { ...body, stream },
-  };
+  return { metadata: typed(contentType), body: { ...body, stream } };
 }

@@ -1,3 +1,4 @@
+import { checksumAlgorithms } from '../../../backend/checksums/checksums.ts';
 import { given } from '../../../base/given.ts';
 import type { CompleteUploadRequest } from '../../../backend/backend.ts';
 import { decodeAcl } from '../../access/acl.ts';
@@ -11,7 +12,6 @@ import { RequestHeaders } from '../../http/headers.ts';
 import type { Operation } from '../../operation.ts';
 import {
   checkedChecksum,
-  checksumAlgorithms,
   checksumElements,
   checksumHeader,
   parseChecksumType,

@@ -8,7 +8,7 @@ import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { isChecksumTypeAllowed } from '../../../backend/checksums/checksums.ts';
 import { parseAlgorithm, parseChecksumType } from '../../request/checksums.ts';
-import { typeOfKey } from '../../request/content_type.ts';
+import { fallbackType } from '../../request/content_type.ts';
 import {
   encryptionHeaders,
   encryptionRequest,
@@ -31,7 +31,7 @@ export const createMultipartUpload: Operation = {
       encryptionRequest(call.headers, transportOf(call)),
     );
     const metadata = readMetadata(call.headers);
-    const contentType = metadata.system.contentType ?? typeOfKey(call.key);
+    const contentType = metadata.system.contentType ?? fallbackType(call);
     const upload = await call.services.backend.createMultipartUpload({
       bucket: call.bucket,
       key: call.key,

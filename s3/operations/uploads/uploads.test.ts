@@ -64,7 +64,7 @@ describe('multipart uploads', () => {
     expect(textOf(xml, 'ChecksumType')).toBe('FULL_OBJECT');
     const object = await s3.send({ target: '/b/k.txt' });
     expect((await object.text()) === bodies.join('')).toBe(true);
-    expect(object.headers.get('content-type')).toBe('text/plain');
+    expect(object.headers.get('content-type')).toBe('binary/octet-stream');
     expect(object.headers.get('x-amz-meta-a')).toBe('1');
   });
 
@@ -154,7 +154,7 @@ describe('multipart uploads', () => {
     expect(response.headers.get('x-amz-checksum-algorithm')).toBe('CRC32');
     expect(response.headers.get('x-amz-checksum-type')).toBe('COMPOSITE');
     for (const headers of [
-      { 'x-amz-checksum-algorithm': 'XXHASH64' },
+      { 'x-amz-checksum-algorithm': 'BLAKE3' },
       { 'x-amz-checksum-type': 'COMPOSITE' },
       { 'x-amz-checksum-algorithm': 'CRC64NVME', 'x-amz-checksum-type': 'COMPOSITE' },
       { 'x-amz-checksum-algorithm': 'SHA1', 'x-amz-checksum-type': 'FULL_OBJECT' },

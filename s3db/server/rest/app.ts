@@ -2,6 +2,7 @@ import type { HttpBindings } from '@hono/node-server';
 import { Hono } from 'hono';
 import { AuthError } from '../../../auth/errors.ts';
 import { MalformedBytesError } from '../../../base/byte_codec.ts';
+import { unmappedAddress } from '../../../base/client_network.ts';
 import { decodeBatch, UnknownCommandError } from '../../wire/command.ts';
 import type { Batch, ScanRequest } from '../../database.ts';
 import { InvalidRequestError } from '../../errors.ts';
@@ -56,7 +57,7 @@ export function databaseApp(options: AppOptions): Hono<Bindings> {
       });
     } catch (error) {
       if (error instanceof AuthError) {
-        const client = incoming.socket.remoteAddress;
+        const client = unmappedAddress(incoming.socket.remoteAddress);
         const { method, path } = c.req;
         logger.warn({ audit: 'login', client, method, path, reason: error.message }, 'database login failed');
       }

@@ -75,7 +75,7 @@ export function multipartCases(backend: () => Backend): void {
         expect(read.partsCount).toBe(3);
         expect((await bytesOf(read)).equals(part)).toBe(true);
       }
-      await refusal(backend().getObject({ ...upload, partNumber: 4 }), 'InvalidPart');
+      await refusal(backend().getObject({ ...upload, partNumber: 4 }), 'InvalidPartNumber');
       const head = await backend().headObject({ ...upload, parts: { after: 1, max: 1 } });
       expect(head.parts).toMatchObject([{ partNumber: 2, sizeBytes: big2.length }]);
     });

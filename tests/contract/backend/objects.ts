@@ -166,7 +166,7 @@ export function objectCases(backend: () => Backend): void {
       const read = await backend().getObject({ ...where, partNumber: 1 });
       expect((await bytesOf(read)).toString()).toBe('whole');
       expect(read.partsCount).toBeUndefined();
-      await refusal(backend().getObject({ ...where, partNumber: 2 }), 'InvalidPart');
+      await refusal(backend().getObject({ ...where, partNumber: 2 }), 'InvalidPartNumber');
     });
 
     it('get CRC64NVME where the client brings no checksum', async () => {
