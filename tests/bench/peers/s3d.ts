@@ -40,7 +40,9 @@ async function startOneProcess(extra: string): Promise<RunningStore> {
   }
 }
 
-async function startCluster(driver: 'http3' | 'http2', extra: string): Promise<RunningStore> {
+async function startCluster(mode: 'http3' | 'http2', extra: string): Promise<RunningStore> {
+  // With the default, shards travel over HTTP/3 and metadata over HTTP/2.
+  const driver = mode === 'http3' ? 'auto' : mode;
   const config = await writeTestConfig({
     nodes: 5,
     databases: 3,
