@@ -7,7 +7,7 @@ import { claimedKey } from './authenticate.ts';
 import { LoginThrottle } from './login_throttle.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 
-/** What the audit log says about the client of a request. */
+/** Fields of the audit log that describe the client of a request. */
 interface Client {
   readonly accessKeyId: string | undefined;
   readonly client: string | undefined;

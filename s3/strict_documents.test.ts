@@ -128,7 +128,7 @@ describe('a document with an element that is not known', () => {
     const grant = (inner: string): string =>
       `<Owner><ID>${id}</ID></Owner><AccessControlList><Grant><Grantee><ID>${id}</ID></Grantee>${inner}</Grant></AccessControlList>`;
     const permission = '<Permission>FULL_CONTROL</Permission>';
-    // Of each document one that is right, and one with a mistake that had no effect but to lose a part of it.
+    // Each document has a correct example, and one with a mistake by which a part of it would be ignored.
     const documents = [
       [
         'versioning',

@@ -1,6 +1,6 @@
 import { answerCheckMs, downAfterMs, heartbeatMs, stalledAfterMs, suspectAfterMs } from './limits.ts';
 
-/** What heartbeats need of a lane. */
+/** The part of a lane that heartbeats use. */
 interface BeatingLane {
   /** Time of the last sign of life from the other side, by `performance.now()`. */
   readonly heardMs: number;

@@ -25,7 +25,7 @@ interface ThreadsContext {
   readonly fatal: (error: Error) => void;
 }
 
-/** What the gateway threads need from the gateway of the main thread. */
+/** Parts of the main thread's gateway that the other threads need. */
 interface MainGateway {
   readonly port: number;
   /** Host whose certificate all gateways of this process show. */

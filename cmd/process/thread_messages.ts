@@ -3,7 +3,7 @@ import type { StreamRequest } from '../../transport/drivers/threads.ts';
 import type { Config } from '../config/config.ts';
 import type { Flags } from '../config/flags.ts';
 
-/** What a gateway thread gets when it starts. */
+/** Arguments of a gateway thread. */
 export interface ThreadStart {
   readonly config: Config;
   readonly flags: Flags;

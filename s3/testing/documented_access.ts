@@ -18,7 +18,7 @@ export interface Prepared {
   readonly uploadId: string;
 }
 
-/** What AWS documents about the permissions of one operation. */
+/** The permissions that AWS documents for one operation. */
 export interface DocumentedAccess {
   readonly operation: string;
   readonly request: (names: Prepared) => DocumentedRequest;

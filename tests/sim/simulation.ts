@@ -282,7 +282,7 @@ export class Simulation {
 
   #start(seat: Seat): void {
     if (seat.life !== undefined || seat.returning !== undefined || seat.gone) return;
-    // What the replica did last may have become durable after the crash.
+    // The replica's last writes may have become durable after the crash.
     if (seat.outdated !== undefined && hasCaughtUp(seat, seat.outdated)) seat.outdated = undefined;
     if (seat.disk.destroyed && this.#parts.forgetsIdentity !== true && this.#parts.acceptsDamage !== true)
       return;

@@ -7,7 +7,7 @@
 // Squaring a polynomial over GF(2) doubles its exponents, so P also divides the same polynomial in x^8, whose exponents
 // count bytes. Any byte can therefore be cleared if it is XORed into the bytes 1371, 1437, 1512, 1695, 1721, 1741, 1985
 // and 2025 places after it: the CRC stays the same. All of these are so far away that whole vectors are cleared at once.
-// What is left in the last 2025 bytes goes through lookup tables, 16 bytes at a time ("slicing by 16").
+// The last 2025 bytes go through lookup tables, 16 bytes at a time ("slicing by 16").
 //
 // Linear memory: sixteen tables of 256 u64 from TABLES, the rest of a long input from REST, 2025 zero bytes before
 // WINDOW, then the input. The module is compiled twice, with and without SIMD.

@@ -43,7 +43,7 @@ export interface RebalanceRow {
   readonly ahead?: RebalanceAhead | undefined;
 }
 
-/** What the rebalancing has found in the page of content that it processes. */
+/** Findings of the rebalancing in the page of content that it processes. */
 export interface RebalanceAhead {
   readonly objects: number;
   readonly bytes: number;

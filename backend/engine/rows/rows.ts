@@ -154,7 +154,7 @@ export interface CompletedRow {
   readonly key: string;
   /** SHA-256 over the list of parts in the request. */
   readonly request: Uint8Array;
-  /** What access was decided by, so that a repeated request gets the same decision. */
+  /** The facts by which access was decided, so that a repeated request gets the same decision. */
   readonly upload?: ExistingUpload;
   readonly etag: string;
   readonly lastModifiedMs: number;

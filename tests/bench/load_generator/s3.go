@@ -15,7 +15,7 @@ import (
 
 const (
 	s3Bucket = "/bench"
-	// What S3 puts on a page of a listing at most.
+	// Maximum number of keys on a page of a listing.
 	s3PageKeys = 1000
 	// A server that is starting or overloaded answers 503, and clients try again.
 	s3RetryDelay    = 100 * time.Millisecond

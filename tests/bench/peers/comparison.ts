@@ -3,7 +3,7 @@ import { spreadOf } from '../spread.ts';
 /** How the stores run. S3D's processes talk to each other over HTTP/3 or HTTP/2. */
 export type Mode = 'one' | 'http3' | 'http2';
 
-/** What is measured in a turn, in the order of the table. */
+/** The figures of a turn, in the order of the table. */
 const figures = {
   putLarge: 'PUT 4 MiB, MiB/s',
   getLarge: 'GET 4 MiB, MiB/s',

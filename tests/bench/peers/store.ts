@@ -15,7 +15,7 @@ export interface RunningStore {
  * `../peers.ts`. */
 export interface Peer {
   readonly name: string;
-  /** What is missing if it isn't installed, and where it can be had. */
+  /** Message that says how to install it. */
   readonly missing: string;
   readonly targets: Targets;
   /**

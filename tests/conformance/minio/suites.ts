@@ -1,0 +1,117 @@
+/** How each of MinIO's suites is installed and started, and how its report is read. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { CaseOutcome } from '../outcomes.ts';
+
+export type Command = readonly [string, ...string[]];
+
+/** The commands run in the checkout. */
+export interface Suite {
+  readonly install: readonly Command[];
+  readonly command: Command;
+  /** Mocha's exit code counts failures. The other suites end with 0 unless they broke off. */
+  readonly exitsWithFailureCount?: true;
+  outcomes(outputFile: string): Promise<readonly CaseOutcome[]>;
+}
+
+/** minio-py has no setting to continue after a failure. It reports the case first and then raises `TestFailed`. */
+const pythonDriver = `
+import contextlib
+from tests.functional import tests
+call = tests._call_test
+def call_and_continue(*args, **kwargs):
+    with contextlib.suppress(tests.TestFailed):
+        call(*args, **kwargs)
+tests._call_test = call_and_continue
+tests.main()
+`;
+
+/** Returns the suite of an SDK, which keeps what it builds and reports in the empty `directory`. */
+export function suiteOf(sdk: string, directory: string): Suite | undefined {
+  switch (sdk) {
+    case 'go': {
+      const program = join(directory, 'functional_tests');
+      return {
+        install: [['go', 'build', '-o', program, 'functional_tests.go']],
+        command: [program],
+        outcomes: mintOutcomes,
+      };
+    }
+    case 'js': {
+      const report = join(directory, 'mocha.json');
+      return {
+        install: [['npm', 'install', '--no-save', '--ignore-scripts', '--no-audit', '--no-fund']],
+        command: [
+          process.execPath,
+          'node_modules/mocha/bin/mocha.js',
+          // The checkout's config would add the unit tests.
+          '--no-config',
+          // The suite is written for Babel, so Node must not load its TypeScript itself.
+          '--node-option=no-experimental-strip-types',
+          '--node-option=no-experimental-detect-module',
+          '--require=./babel-register.js',
+          '--exit',
+          '--reporter=json',
+          `--reporter-option=output=${report}`,
+          'tests/functional/functional-tests.js',
+        ],
+        exitsWithFailureCount: true,
+        outcomes: () => mochaOutcomes(report),
+      };
+    }
+    case 'py': {
+      const venv = join(directory, 'venv');
+      return {
+        install: [
+          ['python3', '-m', 'venv', venv],
+          [join(venv, 'bin/pip'), 'install', '--quiet', '--disable-pip-version-check', '.'],
+        ],
+        command: [join(venv, 'bin/python'), '-u', '-c', pythonDriver],
+        outcomes: mintOutcomes,
+      };
+    }
+    default:
+      return undefined;
+  }
+}
+
+interface MintRecord {
+  readonly name: string;
+  readonly status: 'PASS' | 'FAIL' | 'NA';
+  readonly alert?: string;
+  readonly message?: string;
+  readonly error?: string;
+}
+
+/**
+ * Reads the format of Mint, MinIO's test framework: a line of JSON for each result. A case can report many results,
+ * even a success after a failure, so each name counts once, with the first of its worst results.
+ */
+async function mintOutcomes(file: string): Promise<readonly CaseOutcome[]> {
+  const outcomes = { PASS: 'passed', FAIL: 'failed', NA: 'skipped' } as const;
+  const severity = { passed: 0, skipped: 1, failed: 2 };
+  const cases = new Map<string, CaseOutcome>();
+  const lines = (await readFile(file, 'utf8')).split('\n').filter((line) => line.startsWith('{'));
+  for (const line of lines) {
+    const record = JSON.parse(line) as MintRecord;
+    const name = record.name.replace(/^minio-\w+: ?/, '');
+    const outcome = outcomes[record.status];
+    const known = cases.get(name);
+    if (known !== undefined && severity[known.outcome] >= severity[outcome]) continue;
+    const reason = [record.alert, record.message, record.error].filter(Boolean).join(': ');
+    cases.set(name, { name, outcome, reason });
+  }
+  return [...cases.values()];
+}
+
+type MochaReport = Record<
+  'passes' | 'failures' | 'pending',
+  readonly { readonly fullTitle: string; readonly err: { readonly message?: string } }[]
+>;
+
+async function mochaOutcomes(file: string): Promise<readonly CaseOutcome[]> {
+  const report = JSON.parse(await readFile(file, 'utf8')) as MochaReport;
+  const listed = (list: keyof MochaReport, outcome: CaseOutcome['outcome']): CaseOutcome[] =>
+    report[list].map(({ fullTitle, err }) => ({ name: fullTitle, outcome, reason: err.message ?? '' }));
+  return [...listed('passes', 'passed'), ...listed('failures', 'failed'), ...listed('pending', 'skipped')];
+}
