@@ -61,7 +61,7 @@ async function writeConfig(distributed: boolean): Promise<TestConfig> {
     databases: distributed ? 1 : 0,
     region: 'us-east-1',
     top: 'signature_v2 = "all"',
-    extra: '[encryption]\nkey_file = "../encryption.keys"\nat_rest = false',
+    extra: '[encryption]\nkey_file = "../encryption.keys"',
   });
   const keys = `active = "suite"\n[[keys]]\nid = "suite"\nkey = "${randomBytes(32).toString('hex')}"\nkms = true\n`;
   await writeFile(join(config.directory, 'encryption.keys'), keys, { mode: 0o600 });
@@ -91,8 +91,7 @@ async function runSuite(suite: Suite, config: TestConfig): Promise<void> {
       },
     });
     await once(child, 'exit');
-    const finished = suite.exitsWithFailureCount === true ? child.exitCode !== null : child.exitCode === 0;
-    if (!finished) throw new Error(`the suite broke off; see ${outputFile}`);
+    if (child.exitCode !== 0) throw new Error(`the suite broke off; see ${outputFile}`);
   } finally {
     await output.close();
   }

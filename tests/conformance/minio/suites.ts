@@ -9,8 +9,6 @@ export type Command = readonly [string, ...string[]];
 export interface Suite {
   readonly install: readonly Command[];
   readonly command: Command;
-  /** Mocha's exit code counts failures. The other suites end with 0 unless they broke off. */
-  readonly exitsWithFailureCount?: true;
   outcomes(outputFile: string): Promise<readonly CaseOutcome[]>;
 }
 
@@ -24,6 +22,14 @@ def call_and_continue(*args, **kwargs):
         call(*args, **kwargs)
 tests._call_test = call_and_continue
 tests.main()
+`;
+
+/** The command line of the suite's Mocha does not load in Node 26, but its API does. */
+const mochaDriver = `
+const Mocha = require('mocha');
+new Mocha({ reporter: 'json', reporterOption: { output: process.argv[1] } })
+  .addFile('tests/functional/functional-tests.js')
+  .run(() => process.exit(0));
 `;
 
 /** Returns the suite of an SDK, which keeps what it builds and reports in the empty `directory`. */
@@ -43,19 +49,14 @@ export function suiteOf(sdk: string, directory: string): Suite | undefined {
         install: [['npm', 'install', '--no-save', '--ignore-scripts', '--no-audit', '--no-fund']],
         command: [
           process.execPath,
-          'node_modules/mocha/bin/mocha.js',
-          // The checkout's config would add the unit tests.
-          '--no-config',
-          // The suite is written for Babel, so Node must not load its TypeScript itself.
-          '--node-option=no-experimental-strip-types',
-          '--node-option=no-experimental-detect-module',
+          // The suite is written for Babel, so Node must not load it as a module itself.
+          '--no-experimental-strip-types',
+          '--no-experimental-detect-module',
           '--require=./babel-register.js',
-          '--exit',
-          '--reporter=json',
-          `--reporter-option=output=${report}`,
-          'tests/functional/functional-tests.js',
+          '--eval',
+          mochaDriver,
+          report,
         ],
-        exitsWithFailureCount: true,
         outcomes: () => mochaOutcomes(report),
       };
     }
