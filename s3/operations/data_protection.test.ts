@@ -277,7 +277,6 @@ describe('object lock', () => {
       const answers = [
         await send('DELETE', `/${bucket}/k`, { headers }),
         await send('DELETE', `/${bucket}/k?versionId=null`, { headers }),
-        await send('POST', `/${bucket}?delete`, { body, headers: { ...headers, ...digest } }),
       ];
       expect(answers.map(({ status, code }) => [status, code])).toEqual(
         answers.map(() => [400, 'InvalidArgument']),
@@ -285,6 +284,8 @@ describe('object lock', () => {
       expect((await send('GET', `/${bucket}/k`)).text).toBe('x');
       const asked = { headers: { 'x-amz-bypass-governance-retention': 'false' } };
       expect((await send('DELETE', `/${bucket}/k`, asked)).status).toBe(204);
+      const many = await send('POST', `/${bucket}?delete`, { body, headers: { ...headers, ...digest } });
+      expect(many.text).toContain('<Deleted>');
     }
   });
 

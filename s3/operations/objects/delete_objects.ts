@@ -13,7 +13,7 @@ import { checkKey } from '../../resource.ts';
 import { readDocument } from '../../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../../xml/read.ts';
 import { element, parent, root } from '../../xml/write.ts';
-import { bypass, checkingBypass } from './object_lock.ts';
+import { bypass } from './object_lock.ts';
 import { wireCode } from '../../error_reply.ts';
 
 /** Maximum size of the request's XML: enough for 1,000 keys of 1,024 bytes, some of them escaped. */
@@ -36,7 +36,7 @@ export const deleteObjects: Operation = {
     // of the bucket allows.
     await call.services.backend.headBucket({
       bucket: call.bucket,
-      authorize: checkingBypass(call, authorizeAnyPart(call, 's3:DeleteObject')),
+      authorize: authorizeAnyPart(call, 's3:DeleteObject'),
       signal: call.signal,
     });
     const request = readDocument(

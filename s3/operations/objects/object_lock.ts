@@ -86,7 +86,8 @@ export function bypass(call: Call, subject: AccessSubject = {}) {
 
 /**
  * Adds to the check of a delete that only buckets with object lock can bypass it. Otherwise a client that believes its
- * objects are locked wouldn't learn that they aren't.
+ * objects are locked wouldn't learn that they aren't. DeleteObjects doesn't check this, because programs that empty buckets
+ * send the header to all of them.
  */
 export function checkingBypass(call: Call, check: Authorize): Authorize {
   if (!asksForBypass(call.headers)) return check;
