@@ -121,7 +121,7 @@ bench-strangers: $(WASM) ## what requests without a signature cost at most, on e
 	node tests/bench/strangers.ts $(addprefix --seed ,$(SEED))
 
 bench-storage: $(WASM) ## erasure coding, log, shard store, transport, memory: each against its target
-	node tests/bench/storage.ts
+	node --external-memory-accounted-in-global-limit tests/bench/storage.ts # as in bin/s3d
 
 bench-faults: $(WASM) ## what failures cost: two nodes down, a wiped node filled, a sixth node
 	node tests/bench/faults.ts

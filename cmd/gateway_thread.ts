@@ -7,9 +7,7 @@ import { openIdentity } from './certificates/cluster_identity.ts';
 import { openDistributed } from './cluster/distributed.ts';
 import { openUsers } from './gateway/runtime_users.ts';
 import { serveClients } from './gateway/s3_listener.ts';
-import { collectYoungBuffers } from './process/buffer_collection.ts';
 import type { ProcessContext } from './process/context.ts';
-import { exposeGarbageCollector } from './process/garbage_collector.ts';
 import { openLogger } from './process/logger.ts';
 import { Reloads } from './process/reloads.ts';
 import { Shutdown } from './process/shutdown.ts';
@@ -29,7 +27,6 @@ const { config, flags, port, certificateHost, peers } = workerData as ThreadStar
 const logger = openLogger(flags.logLevel, { isShared: true });
 const shutdown = new Shutdown(logger);
 const reloads = new Reloads(logger);
-collectYoungBuffers(exposeGarbageCollector());
 const context: ProcessContext = {
   flags,
   config,

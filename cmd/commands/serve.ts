@@ -3,12 +3,10 @@ import { formatAddress } from '../../base/address.ts';
 import type { Logger } from '../../base/logger.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { Ballast } from '../process/ballast.ts';
-import { collectYoungBuffers } from '../process/buffer_collection.ts';
 import { configFlag, s3dCommandAnywhere } from '../config/command_line.ts';
 import type { Config } from '../config/config.ts';
 import { loadConfig } from '../config/load.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { exposeGarbageCollector } from '../process/garbage_collector.ts';
 import { configWarnings } from '../process/config_warnings.ts';
 import { refuseExampleKeys } from '../process/credentials.ts';
 import { requireMarks } from '../cluster/required_marks.ts';
@@ -56,9 +54,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   const ending = Promise.withResolvers<Error | NodeJS.Signals>();
   const reloads = new Reloads(logger);
   const stopSignals = watchSignals(ending.resolve, logger);
-  const collectGarbage = exposeGarbageCollector();
-  const stopCollecting = collectYoungBuffers(collectGarbage);
-  const stopReleasing = releaseIdleMemory(collectGarbage);
+  const stopReleasing = releaseIdleMemory();
   const ballast = new Ballast(dataDirectories(config, roles), logger);
   // A signal to reload must not end the process while it starts or stops.
   const stopReload = watchReload(reloads);
@@ -109,7 +105,6 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   } finally {
     stopSignals();
     stopReload();
-    stopCollecting();
     stopReleasing();
     ballast.close();
     logger.flush();

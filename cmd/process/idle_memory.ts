@@ -1,5 +1,5 @@
-import { getHeapStatistics } from 'node:v8';
-import type { CollectGarbage } from './garbage_collector.ts';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 
 const checkEveryMs = 15_000;
 /** Share of a core below which the process counts as idle. */
@@ -31,7 +31,10 @@ const thisProcess: Ports = {
  * process for up to a tenth of a second, so it never runs under load.
  * @returns a function that stops this
  */
-export function releaseIdleMemory(collect: CollectGarbage, ports: Ports = thisProcess): () => void {
+export function releaseIdleMemory(
+  collect: () => void = fullCollection(),
+  ports: Ports = thisProcess,
+): () => void {
   let lastCpuMs = ports.cpuMs();
   let lastMs = performance.now();
   let leastBytes = 0;
@@ -42,9 +45,17 @@ export function releaseIdleMemory(collect: CollectGarbage, ports: Ports = thisPr
     lastCpuMs = cpuMs;
     lastMs = nowMs;
     if (!isIdle || ports.heapBytes() < leastBytes + growthBytes) return;
-    collect('all');
+    collect();
     leastBytes = ports.heapBytes();
   }, checkEveryMs);
   timer.unref();
   return () => clearInterval(timer);
+}
+
+/** Returns a function that collects the whole heap and gives free memory back to the system. */
+function fullCollection(): () => void {
+  // This is the only way to trigger a collection in a running process. Only the new context gets the function `gc`.
+  setFlagsFromString('--expose-gc');
+  const gc = runInNewContext('gc') as (options: object) => void;
+  return () => gc({ type: 'major', flavor: 'last-resort' });
 }

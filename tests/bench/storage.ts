@@ -7,8 +7,6 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { collectYoungBuffers } from '../../cmd/process/buffer_collection.ts';
-import { exposeGarbageCollector } from '../../cmd/process/garbage_collector.ts';
 import { measureErasure } from './storage/erasure.ts';
 import { measureLog } from './storage/log.ts';
 import { measureMemory } from './storage/memory.ts';
@@ -27,8 +25,6 @@ const parts: Readonly<Record<string, (directory: string) => Promise<Measured[]>>
 
 const wanted = process.argv.slice(2);
 const directory = await mkdtemp(join(tmpdir(), 's3d-bench-'));
-// The server's process does the same. Otherwise this would measure V8's full garbage collections, one for every 64 MiB.
-collectYoungBuffers(exposeGarbageCollector());
 let missed = 0;
 try {
   for (const [name, measure] of Object.entries(parts)) {
