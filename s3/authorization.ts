@@ -31,6 +31,8 @@ export interface AccessSubject {
   readonly key?: string;
   readonly versionId?: string | undefined;
   readonly prefix?: string;
+  /** Whether the request creates the object. */
+  readonly isNew?: boolean;
   /** Tags that the request sets on the object. */
   readonly requestTags?: Tags | undefined;
   /** Retention and legal hold that the request sets on the object. */
@@ -58,6 +60,7 @@ function decisionOn(
       bucket,
       key: subject.key ?? call.key,
       object,
+      isNew: subject.isNew,
       steps: policySteps(call.access),
       values: conditionValues(call, {
         action,

@@ -563,3 +563,13 @@ it('encryption at rest is shown as SSE-S3, except for a served directory', async
   const kms = await send({ method: 'PUT', target: '/usual/k', body: 'x', headers: { [sse]: 'aws:kms' } });
   expect(told(kms)).toEqual({ [sse]: 'aws:kms', [`${sse}-aws-kms-key-id`]: 'alias/aws/s3' });
 });
+
+it('a copy onto itself can remove the key of a client', async () => {
+  const key = randomBytes(32);
+  await put('k', keyHeaders(key));
+  const source = { 'x-amz-copy-source': `/${bucket}/k` };
+  const sourceKey = keyHeaders(key, 'x-amz-copy-source-server-side-encryption-customer-');
+  expect((await put('k', { ...source, ...sourceKey }, '')).status).toBe(200);
+  expect(await (await get('k')).text()).toBe('body');
+  expect(await refusal(await put('k', source, ''))).toBe('400 InvalidRequest');
+});

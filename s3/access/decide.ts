@@ -21,6 +21,8 @@ export interface AccessQuestion {
   /** Object key; empty if the action is about the bucket itself. */
   readonly key: string;
   readonly object: ExistingObject | undefined;
+  /** Whether the request creates the object. An ACL that allows this also allows choosing the object's ACL. */
+  readonly isNew?: boolean | undefined;
   readonly values: ConditionValues;
   /** Steps that are left for evaluating policies. Default: those for one evaluation. */
   readonly steps?: StepBudget | undefined;
@@ -148,7 +150,8 @@ function aclAllows(
   who: { readonly ownerId: string; readonly granted: boolean },
 ): boolean {
   const { action, bucket, object, credential } = question;
-  const onBucket = bucketPermissions[action];
+  const onBucket =
+    question.isNew === true && action === 's3:PutObjectAcl' ? 'WRITE' : bucketPermissions[action];
   const permission = onBucket ?? objectPermissions[action];
   if (permission === undefined || (onBucket === undefined && object === undefined)) return false;
   const stored = onBucket === undefined ? decodeAcl(object?.acl, who.ownerId) : bucketAcl(bucket);

@@ -153,7 +153,7 @@ describe('the logging of a bucket', () => {
     expect(entry?.[0]).toMatch(/^log\/2026-02-06-00-00-38-[0-9A-F]{16}$/);
     expect(await linesAbout('REST.PUT.OBJECT')).toEqual([
       expect.stringMatching(
-        /^111111111111 source \[06\/Feb\/2026:00:00:\d\d \+0000\] - 111111111111 \S+ REST\.PUT\.OBJECT a%20b "PUT \/source\/a%20b HTTP\/1\.1" 200 - - 5 \d+ - "-" "a %22b%22%E2%80%A8é" - \S+ SigV4 - AuthHeader s3\.test - - - -$/,
+        /^111111111111 source \[06\/Feb\/2026:00:00:\d\d \+0000\] - 111111111111 \S+ REST\.PUT\.OBJECT a%20b "PUT \/source\/a%20b HTTP\/1\.1" 200 - - 5 \d+ - "-" "a %22b%22%E2%80%A8é" - \S+ SigV4 - AuthHeader s3\.test - - -$/,
       ),
     ]);
     const get = (await lines()).find((line) => line.includes('missing')) ?? '';
@@ -178,7 +178,7 @@ describe('the logging of a bucket', () => {
     await s3.send({ target: '/source', as: bob });
     await s3.send({ target: '/source' });
     await log.close();
-    expect((await linesAbout('REST.GET.BUCKET')).map((line) => line.split(' ').at(-2))).toEqual(['Yes', '-']);
+    expect((await linesAbout('REST.GET.BUCKET')).map((line) => line.split(' ').at(-1))).toEqual(['Yes', '-']);
   });
 
   it('tells the source of a copy that it was read, and each key of a long deletion', async () => {
@@ -315,6 +315,6 @@ describe('a record of an access log', () => {
     await log.close();
     const [line] = await lines();
     expect(line).toContain('[06/Feb/2026:00:00:08 +0000] 127.0.0.1 ');
-    expect(line).toMatch(/ SigV4 TLS_\w+ AuthHeader \S+ TLSv1\.3 - - -$/);
+    expect(line).toMatch(/ SigV4 TLS_\w+ AuthHeader \S+ TLSv1\.3 - -$/);
   });
 });

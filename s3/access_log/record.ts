@@ -64,8 +64,6 @@ export function recordLine(record: AccessRecord): string {
     record.tls === undefined ? '-' : `TLSv${record.tls.version}`,
     '-',
     record.aclRequired ? 'Yes' : '-',
-    // The source region. S3 knows it only for clients in its own network.
-    '-',
   ];
   return `${fields.join(' ')}\n`;
 }

@@ -48,7 +48,7 @@ export async function objectMarks(
     for (const check of checks) check(...found);
   };
   const checkWrite = authorizeConditional(call, checkAll, options);
-  const checkAcl = authorize(call, 's3:PutObjectAcl', subject);
+  const checkAcl = authorize(call, 's3:PutObjectAcl', { ...subject, isNew: true });
   // Only callers who may set an ACL learn which accounts exist.
   const mayNameGrantees: Authorize = (bucket, object) => {
     checkWrite(bucket, object);

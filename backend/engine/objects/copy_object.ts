@@ -25,15 +25,18 @@ import { readTarget } from '../versions/targets.ts';
 export async function copyObject(context: EngineContext, request: CopyObjectRequest): Promise<ObjectCopied> {
   checkKey(request.key);
   const { source } = request;
-  refuseOntoItself(request);
   const storageClass = storageClassOf(context, request);
   const target = await readTarget(context, request);
   checkWritePreconditions(request.preconditions, target.current?.row);
   ownershipOf(request, target.bucket.row);
   checkLockAsked(context, request.lock, target.bucket.row);
   const asked = sourceRequest(source, request.signal);
-  const size = (await findObject(context, asked, checkSourcePreconditions)).head.sizeBytes;
-  if (size > maxSinglePutBytes) {
+  const { sizeBytes, encryption } = (await findObject(context, asked, checkSourcePreconditions)).head;
+  // Without a word about encryption, the copy gets that of the bucket instead of its source's.
+  const keepsEncryption =
+    (encryption?.type ?? 'AES256') === 'AES256' && !target.bucket.row.settings.has('encryption');
+  if (keepsEncryption) refuseOntoItself(request);
+  if (sizeBytes > maxSinglePutBytes) {
     refuse(
       'InvalidRequest',
       `The specified copy source is larger than the maximum allowable size for a copy source: ${maxSinglePutBytes}`,

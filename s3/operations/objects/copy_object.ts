@@ -43,17 +43,6 @@ export const copyObject: Operation = {
       : copyingTags(call, { source: asked.source, authorize: marks.authorize });
     const metadata = newMetadata(call);
     const websiteRedirectLocation = readRedirect(call.headers);
-    const unchanged =
-      metadata === undefined && encryption === undefined && websiteRedirectLocation === undefined;
-    const isItself =
-      source.bucket === call.bucket && source.key === call.key && source.versionId === undefined;
-    if (isItself && unchanged && !call.headers.has('x-amz-storage-class')) {
-      throw new S3Error(
-        'InvalidRequest',
-        "This copy request is illegal because it is trying to copy an object to itself without changing the object's " +
-          'metadata, storage class, website redirect location or encryption attributes.',
-      );
-    }
     const algorithm = call.headers.get('x-amz-checksum-algorithm');
     const copying = call.services.backend.copyObject({
       bucket: call.bucket,

@@ -246,6 +246,7 @@ export function multipartCases(backend: () => Backend): void {
     it.each<[ChecksumAlgorithm, ChecksumType]>([
       ['CRC32', 'FULL_OBJECT'],
       ['CRC32', 'COMPOSITE'],
+      ['XXHASH3', 'COMPOSITE'],
       ['CRC32C', 'FULL_OBJECT'],
       ['CRC64NVME', 'FULL_OBJECT'],
       ['SHA1', 'COMPOSITE'],
