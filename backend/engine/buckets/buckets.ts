@@ -170,6 +170,7 @@ function newBucket(
     region: bucket.region,
     public: bucket.public,
     createdMs: Math.floor(context.clock()),
+    showsAtRest: true,
     settingPlaces: new Map(),
   };
 }
@@ -177,7 +178,9 @@ function newBucket(
 export async function headBucket(context: EngineContext, request: BucketRequest): Promise<Bucket> {
   const { row } = await readBucket(context, request);
   const bucket = { ...infoOf(row), settings: row.settings };
-  return isEncryptedAtRest(context, row.name) ? { ...bucket, isEncryptedAtRest: true } : bucket;
+  return row.showsAtRest === true && isEncryptedAtRest(context, row.name)
+    ? { ...bucket, isEncryptedAtRest: true }
+    : bucket;
 }
 
 /**

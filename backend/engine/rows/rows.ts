@@ -28,6 +28,11 @@ export interface BucketRow extends BucketInfo {
   readonly id: Uint8Array;
   /** Text of each setting, or a reference to it. */
   readonly settingPlaces: ReadonlyMap<BucketSetting, SettingPlace>;
+  /**
+   * Whether encryption at rest is shown as the bucket's default encryption. Buckets of earlier versions lack this, so that
+   * tools that compare configurations see no change after an upgrade.
+   */
+  readonly showsAtRest?: true;
 }
 
 /** Text of a setting. For a long text, the digest with which its row in `settings` is found. */
@@ -172,6 +177,7 @@ export function encodeBucket(row: BucketRow): Uint8Array {
     createdMs: row.createdMs,
     region: row.region,
     public: row.public,
+    ...given({ showsAtRest: row.showsAtRest }),
     ...(row.settingPlaces.size === 0 ? {} : { settings: Object.fromEntries(row.settingPlaces) }),
   });
 }
@@ -185,6 +191,7 @@ export function decodeBucket(bytes: Uint8Array): BucketRow {
     createdMs: fields.integer('createdMs'),
     region: fields.text('region'),
     public: fields.boolean('public'),
+    ...(fields.has('showsAtRest') ? { showsAtRest: true } : {}),
     settingPlaces: settingPlacesOf(fields.optionalMap('settings')),
   };
 }

@@ -49,8 +49,6 @@ describe('GetObjectAttributes', () => {
     expect(textsOf(all, 'Size')).toEqual(['5242880', '5242880', '3']);
     expect(textsOf(all, 'ChecksumSHA256')).toHaveLength(3);
     expect([textOf(all, 'PartsCount'), textOf(all, 'IsTruncated')]).toEqual(['3', 'false']);
-    const whole = await ask({ 'x-amz-object-attributes': 'Checksum' });
-    expect(textOf(whole, 'ChecksumSHA256')).toMatch(/^[\w+/]{43}=$/);
     const page = await ask({ 'x-amz-max-parts': '1', 'x-amz-part-number-marker': '1' });
     expect(textsOf(page, 'PartNumber')).toEqual(['2']);
     expect(

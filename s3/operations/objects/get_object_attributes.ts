@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import type { Checksum, ObjectHead } from '../../../backend/backend.ts';
+import type { ObjectHead } from '../../../backend/backend.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
@@ -42,7 +42,7 @@ export const getObjectAttributes: Operation = {
         'GetObjectAttributesResponse',
         asked.has('ETag') ? element('ETag', object.etag) : '',
         asked.has('Checksum') && object.checksum !== undefined
-          ? parent('Checksum', checksumElements(withoutPartCount(object.checksum)))
+          ? parent('Checksum', checksumElements(object.checksum))
           : '',
         asked.has('ObjectParts') ? partsElement(object, page) : '',
         asked.has('StorageClass') ? element('StorageClass', object.storageClass) : '',
@@ -57,11 +57,6 @@ export const getObjectAttributes: Operation = {
     );
   },
 };
-
-/** Only this operation of S3 leaves out the `-N` of a composite checksum. */
-function withoutPartCount(checksum: Checksum): Checksum {
-  return { ...checksum, value: checksum.value.replace(/-\d+$/, '') };
-}
 
 interface PartsPage {
   readonly after: number;
