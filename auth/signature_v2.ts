@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { canonicalHeader, queryParameters, wireBytes } from './canonical.ts';
+import { queryParameters, wireBytes } from './canonical.ts';
 import type { Credential } from './credentials.ts';
 import { AuthError, missingDate, wrongSignature } from './errors.ts';
 import type { SignedRequest } from './request.ts';
@@ -153,29 +153,59 @@ function withQueryHeaders(request: SignedRequest): SignedRequest['headers'] {
   const headers = new Map<string, readonly string[]>();
   for (const { name, value } of queryParameters(request.rawQuery)) {
     const header = name.toLowerCase();
-    if (isSignedHeader(header)) headers.set(header, [...(headers.get(header) ?? []), value]);
+    if (!isSignedHeader(header)) continue;
+    if (headers.has(header) || /[\r\n:]/.test(header) || /[\r\n]/.test(value)) throw ambiguous(name);
+    headers.set(header, [utf8Bytes(value)]);
   }
   return new Map([...headers, ...request.headers]);
 }
 
 function textToSign(request: SignedRequest, dateLine: string, path: string): string {
   const { headers } = request;
-  const valueOf = (name: string): string => (headers.get(name) ?? []).join(',').trim();
+  const valueOf = (name: string): string => trimBlanks((headers.get(name) ?? []).join(','));
   const amz = [...headers].filter(([name]) => name.startsWith('x-amz-')).sort(([a], [b]) => (a < b ? -1 : 1));
   const signed = queryParameters(request.rawQuery)
     .filter(({ name }) => signsParameter(name))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .map(({ name, value }) => (value === '' ? name : `${name}=${value}`));
+    .map(({ name, value }) => {
+      const [, ...others] = value.split('&');
+      if (others.some((pair) => signsParameter(pair.split('=')[0] ?? ''))) throw ambiguous(name);
+      return value === '' ? name : `${name}=${utf8Bytes(value)}`;
+    });
   return [
     request.method,
     valueOf('content-md5'),
     valueOf('content-type'),
     dateLine,
-    ...amz.map(([name, values]) => canonicalHeader(name, values)),
+    ...amz.map(([name, values]) => `${name}:${values.map(trimBlanks).join(',')}`),
     signed.length === 0 ? path : `${path}?${signed.join('&')}`,
   ].join('\n');
 }
 
 function isSignedHeader(name: string): boolean {
   return name.startsWith('x-amz-') || name === 'content-md5' || name === 'content-type';
+}
+
+/**
+ * This version signs values without escaping them. The holder of a URL could move one signed parameter into the value of
+ * another, where it has no effect, and the signature would still fit.
+ */
+function ambiguous(name: string): AuthError {
+  return new AuthError(
+    'InvalidArgument',
+    'Signature version 2 can not sign this parameter. Please use version 4.',
+    {
+      ArgumentName: name,
+    },
+  );
+}
+
+/** Returns one character for each byte of UTF-8, which is the form in which headers arrive. */
+function utf8Bytes(text: string): string {
+  return Buffer.from(text, 'utf8').toString('latin1');
+}
+
+/** Unlike `trim`, keeps the byte 0xA0, with which characters such as `à` end. */
+function trimBlanks(bytes: string): string {
+  return /[^ \t](?:.*[^ \t])?/s.exec(bytes)?.[0] ?? '';
 }

@@ -147,6 +147,30 @@ describe('URLs that are presigned with signature version 2', () => {
     });
   });
 
+  it('may have any letters and several spaces in their values', async () => {
+    const put = presignOlder('/b/k', { method: 'PUT', query: { 'x-amz-meta-a': 'x  à' } });
+    expect((await send(put, { method: 'PUT', body: 'x' })).status).toBe(200);
+    const get = presignOlder('/b/k', {
+      query: { 'response-content-disposition': 'inline; filename="ü&a.txt"' },
+    });
+    expect(await (await send(get)).text()).toBe('x');
+  });
+
+  it('do not let their holder move a signed parameter into another one', async () => {
+    const put = presignOlder('/b/k', {
+      method: 'PUT',
+      query: { 'x-amz-meta-a': '1,2', 'x-amz-tagging': 't' },
+    });
+    const get = presignOlder('/b/k', { query: { 'response-expires': '1', versionId: 'null' } });
+    for (const [method, target] of [
+      ['PUT', put.replace('&x-amz-tagging=', '%0Ax-amz-tagging:')],
+      ['PUT', put.replace('1%2C2', '1&X-Amz-Meta-A=2')],
+      ['GET', get.replace('&versionId=', '%26versionId%3D')],
+    ] as const) {
+      expect(await (await send(target, { method })).text()).toContain('can not sign this parameter');
+    }
+  });
+
   it('have the signature of the documentation', async () => {
     const documented = { ...alice, accessKeyId: 'AKIAIOSFODNN7EXAMPLE', secretAccessKey: documentedSecret };
     const request = {
