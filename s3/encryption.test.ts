@@ -531,7 +531,6 @@ describe("a bucket's encryption", () => {
       '400 InvalidArgument',
     ],
     [`${byDefault('<SSEAlgorithm>AES256</SSEAlgorithm>')}<Other/>`, '400 MalformedXML'],
-    [`${byDefault('<SSEAlgorithm>AES256</SSEAlgorithm>')}<BlockedEncryptionTypes/>`, '501 NotImplemented'],
   ])('is refused where it makes no sense: %j', async (inner, expected) => {
     expect(await refusal(await set(configuration(inner)))).toBe(expected);
   });
@@ -564,12 +563,13 @@ it('encryption at rest is shown as SSE-S3, except for a served directory', async
   expect(told(kms)).toEqual({ [sse]: 'aws:kms', [`${sse}-aws-kms-key-id`]: 'alias/aws/s3' });
 });
 
-it('a copy onto itself can remove the key of a client', async () => {
+it('a copy onto itself can remove the key of a client, but not SSE-KMS', async () => {
   const key = randomBytes(32);
   await put('k', keyHeaders(key));
   const source = { 'x-amz-copy-source': `/${bucket}/k` };
   const sourceKey = keyHeaders(key, 'x-amz-copy-source-server-side-encryption-customer-');
   expect((await put('k', { ...source, ...sourceKey }, '')).status).toBe(200);
   expect(await (await get('k')).text()).toBe('body');
+  await put('k', { [sse]: 'aws:kms' });
   expect(await refusal(await put('k', source, ''))).toBe('400 InvalidRequest');
 });

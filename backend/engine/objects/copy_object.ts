@@ -31,11 +31,9 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
   ownershipOf(request, target.bucket.row);
   checkLockAsked(context, request.lock, target.bucket.row);
   const asked = sourceRequest(source, request.signal);
-  const { sizeBytes, encryption } = (await findObject(context, asked, checkSourcePreconditions)).head;
-  // Without a word about encryption, the copy gets that of the bucket instead of its source's.
-  const keepsEncryption =
-    (encryption?.type ?? 'AES256') === 'AES256' && !target.bucket.row.settings.has('encryption');
-  if (keepsEncryption) refuseOntoItself(request);
+  // A copy onto itself is a way to apply the bucket's encryption.
+  if (!target.bucket.row.settings.has('encryption')) refuseOntoItself(request);
+  const { sizeBytes } = (await findObject(context, asked, checkSourcePreconditions)).head;
   if (sizeBytes > maxSinglePutBytes) {
     refuse(
       'InvalidRequest',
@@ -92,7 +90,7 @@ export function metadataOfCopy(request: CopyObjectRequest, source: ObjectMetadat
 export function refuseOntoItself(request: CopyObjectRequest): void {
   const { source } = request;
   const ontoItself = source.bucket === request.bucket && source.key === request.key;
-  if (!ontoItself || source.versionId !== undefined) return;
+  if (!ontoItself || source.versionId !== undefined || source.customerKey !== undefined) return;
   if (request.metadata !== undefined || request.storageClass !== undefined) return;
   if (request.encryption !== undefined || request.websiteRedirectLocation !== undefined) return;
   refuse(

@@ -24,7 +24,9 @@ function readConfiguration(xml: Uint8Array): BucketEncryption {
   const [rule, ...others] = document.all('Rule');
   if (rule === undefined || others.length > 0) throw new S3Error('MalformedXML');
   const blocked = 'BlockedEncryptionTypes';
-  if (rule.names.includes(blocked)) throw new S3Error('NotImplemented', '', { Element: blocked });
+  const types = rule.all(blocked).flatMap((list) => list.texts('EncryptionType'));
+  if (types.some((type) => type.trim() !== 'NONE'))
+    throw new S3Error('NotImplemented', '', { Element: blocked });
   const [byDefault, ...more] = rule.all('ApplyServerSideEncryptionByDefault');
   if (byDefault === undefined || more.length > 0) throw new S3Error('MalformedXML');
   const bucketKey = readFlag(rule.text('BucketKeyEnabled'));

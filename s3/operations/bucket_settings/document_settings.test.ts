@@ -102,6 +102,15 @@ describe('the configuration of a bucket', () => {
     }
   });
 
+  it.each([
+    ['NONE', 200],
+    ['SSE-C', 501],
+  ])('that blocks the encryption type %s gets a %i', async (type, status) => {
+    const blocked = e('BlockedEncryptionTypes', e('EncryptionType', type));
+    const document = documents['encryption']![0]!.replace('</Rule>', `${blocked}</Rule>`);
+    expect((await put('encryption', document)).status).toBe(status);
+  });
+
   it('has the tags that the bucket was created with', async () => {
     expect([await get('tagging')]).toEqual(documents['tagging']);
   });
