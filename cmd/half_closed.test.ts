@@ -13,7 +13,9 @@ it('every listener answers a client that closes its sending half after the reque
   onTestFinished(() => config.remove());
   const logFile = join(config.directory, 'log');
   const server = await ServerProcess.start({ name: 's3d', args: ['-config', config.file], logFile });
-  onTestFinished(async () => void (await server.kill('SIGTERM')));
+  onTestFinished(async () => {
+    await server.kill('SIGTERM');
+  });
   const ca = await readFile(join(config.basePath, 'certs', 'ca.pem'));
   const send = (port: number, request: string) => text(connect({ host: '127.0.0.1', port, ca }).end(request));
   const signer = { as: { ...alice, ...testKeys }, region: testRegion };
