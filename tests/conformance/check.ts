@@ -19,7 +19,8 @@ interface RunOutcomes {
 }
 
 const documentFile = 'docs/CONFORMANCE.md';
-const document = await readFile(documentFile, 'utf8');
+// The last section is about other suites.
+const [document = ''] = (await readFile(documentFile, 'utf8')).split("## MinIO's SDKs");
 const runs = await readRuns();
 const differences = [...wrongCases(listedCases(document), runs), ...runs.flatMap(wrongFigures)];
 for (const difference of differences) process.stdout.write(`${difference}\n`);
