@@ -126,3 +126,12 @@ it('asks Level about none of the ids of the last moment', async () => {
   );
   expect(reads).toBe(1);
 });
+
+it('knows a repeated id that an earlier command of its round pushes out of memory', async () => {
+  const memory = new RequestMemory(level, { recentLimit: 1 });
+  const repeated = { mintedMs: startMs, number: 0, digest: 200 };
+  await round(memory, [repeated], startMs);
+  const [, again] = await round(memory, [{ ...repeated, mintedMs: startMs + 1000 }, repeated], startMs);
+  const [fromItsRow] = await round(memory, [repeated], startMs);
+  expect([again?.kind, fromItsRow?.kind]).toEqual(['applied', 'applied']);
+});

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
-import { asBuffer, bytesEqual } from '../key_bytes.ts';
+import { asBuffer } from '../key_bytes.ts';
 import { openValue, sealValue, type BytesLevel, type LevelOperation } from './level_tables.ts';
 import { requestIdTimeMs } from '../request_id.ts';
 
@@ -22,7 +22,8 @@ export type Outcome =
   | { readonly kind: 'idReused' };
 
 interface Remembered {
-  readonly digest: Uint8Array;
+  /** One character for each byte. Small buffers that live long would fragment the heap of the C library. */
+  readonly digest: string;
   readonly loggedAtMs: number;
   readonly outcome: Outcome;
 }
@@ -75,7 +76,7 @@ export class RequestMemory {
       return undefined;
     }
     if (known.loggedAtMs < logTimeMs - requestWindowMs) return { kind: 'expired' };
-    return bytesEqual(known.digest, digest) ? known.outcome : { kind: 'idReused' };
+    return known.digest === nameOf(digest) ? known.outcome : { kind: 'idReused' };
   }
 
   remember(
@@ -84,7 +85,7 @@ export class RequestMemory {
     at: { readonly logTimeMs: number; readonly outcome: Outcome },
   ): void {
     const key = rowKey(id);
-    const row = { digest, loggedAtMs: at.logTimeMs, outcome: at.outcome };
+    const row = { digest: nameOf(digest), loggedAtMs: at.logTimeMs, outcome: at.outcome };
     this.#rows.set(nameOf(key), row);
     this.#recent?.add(id, row);
     this.#added.push({ type: 'put', key, value: sealValue(key, encodeRow(row)) });
@@ -99,6 +100,7 @@ export class RequestMemory {
   ): Promise<{ readonly operations: LevelOperation[]; readonly growth: number }> {
     const added = this.#added.splice(0);
     this.#rows.clear();
+    this.#recent?.trim();
     const forgotten = await this.#forgettable(logTimeMs, 1024 + 4 * added.length);
     for (const key of forgotten) added.push({ type: 'del', key });
     return { operations: added, growth: added.length - 2 * forgotten.length };
@@ -161,7 +163,11 @@ class RecentRequests {
     this.#bySecond.set(second, those);
     those.set(nameOf(id), row);
     this.#count++;
-    while (this.#count > this.#limit) this.#dropOldest();
+  }
+
+  /** Drops the oldest IDs. Not within a round: it has read no rows for the IDs that were covered at its start. */
+  trim(): void {
+    while (this.#count > this.#limit || this.#bySecond.size > recentSeconds) this.#dropOldest();
   }
 
   #dropOldest(): void {
@@ -199,6 +205,8 @@ export function isRequestRow(levelKey: Uint8Array): boolean {
 const rowPrefix = Uint8Array.of(0, 0x72);
 const rowsEnd = Uint8Array.of(0, 0x73);
 const defaultRecentLimit = 30_000;
+/** Only retries have older IDs, and they can afford a read. */
+const recentSeconds = 30;
 /**
  * How far the creation time of a request ID may be ahead of log time. Longer than the clock difference that SigV4
  * allows, but short enough that the row of the ID is deleted soon.
@@ -225,7 +233,7 @@ function timeKey(timeMs: number): Uint8Array {
 
 function encodeRow(row: Remembered): Uint8Array {
   const out = new ByteWriter(40);
-  out.raw(row.digest);
+  out.raw(Buffer.from(row.digest, 'latin1'));
   out.u48(row.loggedAtMs);
   switch (row.outcome.kind) {
     case 'applied':
@@ -246,7 +254,7 @@ function encodeRow(row: Remembered): Uint8Array {
 
 function decodeRow(value: Uint8Array): Remembered {
   const input = new ByteReader(value);
-  const digest = input.raw(16);
+  const digest = nameOf(input.raw(16));
   const loggedAtMs = input.u48();
   const outcome: Outcome =
     input.u8() === 0
