@@ -1,5 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { KeyringError } from './errors.ts';
+import type { RingKey } from './keyring.ts';
 import { fingerprintOf } from './wrapping.ts';
 
 /** No key file can give a key this ID. */
@@ -9,11 +10,7 @@ export const builtInKeyId = '(cluster secret)';
  * Returns the master key of a store without configured keys. It is derived, and not stored in the metadata, so that
  * gateways needn't agree on it and a restore of the metadata can't replace it. Stored content depends on the label.
  */
-export function builtInKey(clusterSecret: Uint8Array): {
-  readonly id: string;
-  readonly material: Uint8Array;
-  readonly fingerprint: Uint8Array;
-} {
+export function builtInKey(clusterSecret: Uint8Array): RingKey {
   const material = createHmac('sha256', clusterSecret).update('s3d master key v1').digest();
   return { id: builtInKeyId, material, fingerprint: fingerprintOf(material) };
 }

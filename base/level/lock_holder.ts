@@ -35,6 +35,7 @@ export async function lockHolder(file: string): Promise<number | undefined> {
 async function hasOpen(pid: string, file: FileIdentity): Promise<boolean> {
   const directory = `/proc/${pid}/fd`;
   for (const descriptor of await readdir(directory)) {
+    // The process may have closed this descriptor since it was listed.
     const open = await stat(`${directory}/${descriptor}`).catch(() => undefined);
     if (open?.ino === file.ino && open.dev === file.dev) return true;
   }

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
-import { asBuffer } from '../key_bytes.ts';
+import { byteString } from '../../base/byte_string.ts';
 import { openValue, sealValue, type BytesLevel, type LevelOperation } from './level_tables.ts';
 import { requestIdTimeMs } from '../request_id.ts';
 
@@ -60,7 +60,7 @@ export class RequestMemory {
     const stored: (Uint8Array | undefined)[] = keys.length === 0 ? [] : await this.#level.getMany(keys);
     keys.forEach((key, i) => {
       const row = stored[i];
-      if (row !== undefined) this.#rows.set(nameOf(key), decodeRow(openValue(key, row)));
+      if (row !== undefined) this.#rows.set(byteString(key), decodeRow(openValue(key, row)));
     });
   }
 
@@ -76,7 +76,7 @@ export class RequestMemory {
       return undefined;
     }
     if (known.loggedAtMs < logTimeMs - requestWindowMs) return { kind: 'expired' };
-    return known.digest === nameOf(digest) ? known.outcome : { kind: 'idReused' };
+    return known.digest === byteString(digest) ? known.outcome : { kind: 'idReused' };
   }
 
   remember(
@@ -85,8 +85,8 @@ export class RequestMemory {
     at: { readonly logTimeMs: number; readonly outcome: Outcome },
   ): void {
     const key = rowKey(id);
-    const row = { digest: nameOf(digest), loggedAtMs: at.logTimeMs, outcome: at.outcome };
-    this.#rows.set(nameOf(key), row);
+    const row = { digest: byteString(digest), loggedAtMs: at.logTimeMs, outcome: at.outcome };
+    this.#rows.set(byteString(key), row);
     this.#recent?.add(id, row);
     this.#added.push({ type: 'put', key, value: sealValue(key, encodeRow(row)) });
   }
@@ -107,7 +107,7 @@ export class RequestMemory {
   }
 
   #known(id: Uint8Array): Remembered | undefined {
-    return this.#recent?.get(id) ?? this.#rows.get(nameOf(rowKey(id)));
+    return this.#recent?.get(id) ?? this.#rows.get(byteString(rowKey(id)));
   }
 
   /** Returns the latest creation time, in seconds, of all IDs with a row; -1 if there are none. */
@@ -153,7 +153,7 @@ class RecentRequests {
   }
 
   get(id: Uint8Array): Remembered | undefined {
-    return this.#bySecond.get(secondOf(id))?.get(nameOf(id));
+    return this.#bySecond.get(secondOf(id))?.get(byteString(id));
   }
 
   add(id: Uint8Array, row: Remembered): void {
@@ -161,7 +161,7 @@ class RecentRequests {
     const second = secondOf(id);
     const those = this.#bySecond.get(second) ?? new Map<string, Remembered>();
     this.#bySecond.set(second, those);
-    those.set(nameOf(id), row);
+    those.set(byteString(id), row);
     this.#count++;
   }
 
@@ -254,15 +254,11 @@ function encodeRow(row: Remembered): Uint8Array {
 
 function decodeRow(value: Uint8Array): Remembered {
   const input = new ByteReader(value);
-  const digest = nameOf(input.raw(16));
+  const digest = byteString(input.raw(16));
   const loggedAtMs = input.u48();
   const outcome: Outcome =
     input.u8() === 0
       ? { kind: 'applied', index: input.varint() }
       : { kind: 'conditionFailed', condition: input.varint() };
   return { digest, loggedAtMs, outcome };
-}
-
-function nameOf(key: Uint8Array): string {
-  return asBuffer(key).toString('latin1');
 }
