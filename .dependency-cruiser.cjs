@@ -33,7 +33,7 @@ const floors = {
   ],
   's3/operations': ['bucket_settings', 'buckets', 'objects', 'uploads'],
   admin: ['diagnostics', 'openapi', 'users', 'console'],
-  cmd: ['config', 'certificates', 'metrics', 'process', 'gateway', 'cluster', 'commands'],
+  cmd: ['config', 'certificates', 'metrics', 'process', 'disks', 'gateway', 'cluster', 'commands'],
 };
 
 /** What each top folder may import. `cmd` may import all. */

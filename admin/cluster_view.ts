@@ -16,6 +16,8 @@ export interface ClusterView {
   /** Further reasons why new objects can't be stored now, one line each. Everybody may read them. */
   writeObstacles(): Promise<readonly string[]>;
   disks(): Promise<readonly DiskView[]>;
+  /** Directories of all hosts that are out of service while their processes run. Absent for the filesystem backend. */
+  failedDisks?(): Promise<readonly FailedDiskView[]>;
   /** Problems that don't stop requests but need the operator, one line each. */
   warnings?(): Promise<readonly string[]>;
 }
@@ -38,6 +40,19 @@ export interface DiskView {
   readonly freeBytes: number | undefined;
   /** Whether only the reserve is left, so that new data is refused. */
   readonly isFull: boolean;
+}
+
+/** Directory of a shard node or database replica that is out of service because of its disk. */
+export interface FailedDiskView {
+  readonly role: 'node' | 'db';
+  /** ID of the node or replica. */
+  readonly id: number;
+  readonly host: string;
+  readonly path: string;
+  /** `opening`: the disk works, but its directory is still being read, for example to rebuild an index. */
+  readonly state: 'missing' | 'read-only' | 'hanging' | 'failing' | 'opening';
+  /** What was observed, in words for the operator. */
+  readonly reason: string;
 }
 
 export interface NodeView {

@@ -5,6 +5,9 @@ export interface ShardNode {
   readonly id: number;
   /** Name of the host. Nodes on the same host fail together. */
   readonly host: string;
+  /** Failure domains above the host. A zone has racks, and a rack has hosts. */
+  readonly zone?: string | undefined;
+  readonly rack?: string | undefined;
   /** Relative share of the shards: weight 2 gets about twice as many as weight 1. Above 0 (default 1). */
   readonly weight?: number;
   /** ID of the node's erasure set. Undefined on the free ring. */

@@ -238,6 +238,8 @@ export const configSchema = z.strictObject({
         path: name,
         leader: z.boolean().default(false),
         read_replica: z.boolean().optional(),
+        /** Whether a directory without a replica's identity is left alone, because its disk may not be mounted. */
+        require_mark: z.boolean().optional(),
         access_key_id: name,
         secret_access_key: name,
       }),
@@ -252,6 +254,9 @@ export const configSchema = z.strictObject({
         port,
         path: name,
         weight: z.number().min(0.05).max(100).optional(),
+        /** Failure domains above the host. A zone has racks, and a rack has hosts. */
+        zone: name.optional(),
+        rack: name.optional(),
         /** Erasure set that the node joins. By default, one is chosen. */
         set: z.int().min(0).max(65_535).optional(),
         /** Whether the start refuses a directory that `s3d format` or an earlier start hasn't marked. */
