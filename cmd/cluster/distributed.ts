@@ -1,11 +1,9 @@
-import { counted } from '../../base/counted.ts';
 import { randomBytes } from 'node:crypto';
 import type { Registry } from 'prom-client';
 import { systemClock } from '../../base/clock.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
-import { takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
 import { openEngine, type Engine } from '../../backend/engine/engine.ts';
 import { given } from '../../base/given.ts';
 import type { Database } from '../../s3db/database.ts';
@@ -34,7 +32,7 @@ import { keepPositions } from './node_positions.ts';
 import { openOwnNodes, type OwnNode } from './shard_nodes.ts';
 import { LiveNodes } from './live_nodes.ts';
 import { openMembership } from './membership.ts';
-import { setTolerance } from './set_tolerance.ts';
+import { toleranceLine } from './tolerance_line.ts';
 
 /** Distributed backend of this process, without listeners for clients. */
 export interface DistributedParts {
@@ -211,24 +209,5 @@ export async function startDistributed(
     join: joinEndpoint(context, members, database.replicas),
   });
   const voters = database.replicas().filter(({ readReplica }) => readReplica !== true).length;
-  return { url, lines: [...lines, tolerance(config, members.current, voters)] };
-}
-
-/** Returns one line that says how many failures the cluster can tolerate. */
-function tolerance(config: Config, set: MemberSet, voters: number): string {
-  const { data, parity } = config.rs;
-  const nodes = set.members.filter(takesShards);
-  const hosts = new Set(nodes.map((node) => node.host)).size;
-  const shardsPerHost = Math.ceil((data + parity) / hosts);
-  const databases = usesPostgres(config)
-    ? 'the metadata is in PostgreSQL'
-    : `${Math.floor(Math.max(0, voters - 1) / 2)} of ${voters} databases may fail`;
-  const ofSets = setTolerance(set, config.rs);
-  if (ofSets !== undefined) return `${ofSets}; ${databases}`;
-  const spare = Math.max(0, nodes.length - (data + parity));
-  return (
-    `RS(${data},${parity}) on ${counted(nodes.length, 'node')} on ${counted(hosts, 'host')}: ` +
-    `${counted(parity, 'node')} or ${counted(Math.floor(parity / shardsPerHost), 'host')} may fail with all objects readable, ` +
-    `${counted(Math.max(0, parity - 1) + spare, 'node')} with writes going on; ${databases}`
-  );
+  return { url, lines: [...lines, toleranceLine(config, members.current, voters)] };
 }
