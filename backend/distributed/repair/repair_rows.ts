@@ -14,6 +14,12 @@ const prefixText = 'repair/';
  */
 export const repairPrefix: Uint8Array = Buffer.from(prefixText);
 
+/**
+ * Key prefix of the second part of the repair queue: content that has too many shards in one failure domain. These rows
+ * are apart so that they never delay a rebuild, and so that earlier versions, which can't handle them, don't see them.
+ */
+export const crowdedPrefix: Uint8Array = Buffer.from('crowded/');
+
 /** Content with missing or damaged shards, as known when the damage was noticed. */
 export interface RepairRow {
   readonly locator: Locator;
@@ -28,6 +34,20 @@ export function repairOperation(content: ContentLayout, row: RepairRow): Operati
     key: repairKey(content, row.missing.length),
     value: encodeRepairRow(row),
   };
+}
+
+/** Returns the operation that queues content whose placement has too many shards in one failure domain. */
+export function crowdedOperation(content: ContentLayout, locator: Locator): Operation {
+  return {
+    type: 'put',
+    table: 'state',
+    key: crowdedKey(content),
+    value: encodeRepairRow({ locator, missing: [] }),
+  };
+}
+
+function crowdedKey({ contentId }: ContentLayout): Uint8Array {
+  return Buffer.concat([crowdedPrefix, contentId]);
 }
 
 /** Returns the row's key. Keys sort by the number of shards that can still be lost before the content is lost. */
