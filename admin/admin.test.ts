@@ -16,7 +16,7 @@ import { createAdminApp } from './app.ts';
 import { administrators } from './authenticate.ts';
 import { bearerToken } from './bearer_token.ts';
 import { ControlRefusedError, type ClusterControl } from './cluster_control.ts';
-import { nothingToRepair } from './cluster_view.ts';
+import { nothingToRepair, type FailedDiskView } from './cluster_view.ts';
 import { LoginThrottle } from './login_throttle.ts';
 import type { AdminOptions } from './options.ts';
 import { serveAdmin, type AdminServer } from './server.ts';
@@ -67,6 +67,7 @@ describe('the admin listener', () => {
   let readable: readonly string[];
   const obstacles: string[] = [];
   const warnings: string[] = [];
+  const failedDisks: FailedDiskView[] = [];
   const changes: string[] = [];
   let isDatabaseAway = false;
   let nowMs = 0;
@@ -94,6 +95,7 @@ describe('the admin listener', () => {
         obstacles: async () => obstacles,
         writeObstacles: async () => [],
         disks: async () => [],
+        failedDisks: async () => failedDisks,
         warnings: async () => warnings,
       },
       control: controlThatNotes(changes),
@@ -201,6 +203,26 @@ describe('the admin listener', () => {
     warnings.pop();
   });
 
+  test('the path of a failed disk is shown to administrators only, and as text', async () => {
+    const disk = {
+      role: 'node',
+      id: 1,
+      host: 'h',
+      path: '/mnt/<b>',
+      state: 'missing',
+      reason: 'gone',
+    } as const;
+    failedDisks.push(disk);
+    for (const path of ['/health', '/cluster'])
+      expect(JSON.parse((await send('GET', path, { keys: admin })).text)).toMatchObject({
+        failed_disks: [disk],
+      });
+    expect((await send('GET', '/', { keys: admin })).text).toContain('/mnt/&lt;b&gt;, is missing');
+    for (const path of ['/health', '/health/ready', '/health/write'])
+      expect(await send('GET', path, { keys: user })).toMatchObject({ status: 200, text: '{"status":"ok"}' });
+    failedDisks.pop();
+  });
+
   test.each(['/metrics', '/cluster', '/nodes', '/buckets', '/objects/b/k', '/'])(
     '%s is for administrators only',
     async (path) => {
@@ -237,6 +259,7 @@ describe('the admin listener', () => {
         },
         audit: { halted: false, finished: null, orphans: 0, deleted: 0, asking: [] },
       },
+      failed_disks: [],
     });
   });
 

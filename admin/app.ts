@@ -8,6 +8,7 @@ import { consoleRoutes } from './console/routes.ts';
 import { diagnosticsRoutes } from './diagnostics/routes.ts';
 import { healthRoutes } from './health_routes.ts';
 import { describeNode, describePlacement, describeRepair } from './descriptions.ts';
+import { describeFailedDisks } from './failed_disks.ts';
 import { knownRepair } from './known_repair.ts';
 import { joinRoutes } from './join_routes.ts';
 import { adminLockRoutes } from './lock_routes.ts';
@@ -67,12 +68,18 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
 }
 
 async function describeCluster(view: ClusterView): Promise<object> {
-  const [databases, nodes, repair] = await Promise.all([view.databases(), view.nodes(), knownRepair(view)]);
+  const [databases, nodes, repair, failedDisks] = await Promise.all([
+    view.databases(),
+    view.nodes(),
+    knownRepair(view),
+    describeFailedDisks(view),
+  ]);
   return {
     cluster_id: view.clusterId,
     db: databases.map(({ progress: _progress, disk: _disk, ...shown }) => shown),
     nodes: nodes.map(describeNode),
     repair: repair === undefined ? null : describeRepair(repair),
     ...describePlacement(view, repair),
+    ...failedDisks,
   };
 }

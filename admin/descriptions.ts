@@ -1,6 +1,23 @@
 import { given } from '../base/given.ts';
 import type { ClusterView, NodeView, RebalanceView, RepairView } from './cluster_view.ts';
+import { describeFailedDisks } from './failed_disks.ts';
+import { knownRepair } from './known_repair.ts';
 import { describeRing, describeSets } from './ring_view.ts';
+
+/** Returns the answer to `GET /nodes`. */
+export async function describeNodes(view: ClusterView): Promise<object> {
+  const [nodes, repair, failedDisks] = await Promise.all([
+    view.nodes(),
+    knownRepair(view),
+    describeFailedDisks(view),
+  ]);
+  return {
+    nodes: nodes.map(describeNode),
+    repair: repair === undefined ? null : describeRepair(repair),
+    ...describeSets(view.sets?.()),
+    ...failedDisks,
+  };
+}
 
 /** Returns a node as JSON for `/cluster` and `/nodes`. */
 export function describeNode(node: NodeView): object {

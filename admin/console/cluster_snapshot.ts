@@ -1,5 +1,6 @@
 import type { Registry } from 'prom-client';
 import { describeNode, describeRepair } from '../descriptions.ts';
+import { failedDiskText } from '../failed_disks.ts';
 import { knownRepair } from '../known_repair.ts';
 import type { AdminOptions } from '../options.ts';
 
@@ -23,17 +24,18 @@ export function sharedSnapshots(sources: Sources): () => Promise<string> {
 }
 
 async function readSnapshot({ view, registry }: Sources): Promise<string> {
-  const [obstacles, warnings = [], db, nodes, repair] = await Promise.all([
+  const [obstacles, warnings = [], db, nodes, repair, failedDisks = []] = await Promise.all([
     view.obstacles(),
     view.warnings?.(),
     view.databases(),
     view.nodes(),
     knownRepair(view),
+    view.failedDisks?.(),
   ]);
   return JSON.stringify({
     cluster_id: view.clusterId,
     obstacles,
-    warnings,
+    warnings: [...failedDisks.map(failedDiskText), ...warnings],
     db,
     nodes: nodes.map(describeNode),
     repair: repair === undefined ? null : describeRepair(repair),

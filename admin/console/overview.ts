@@ -4,6 +4,7 @@ import { counted } from '../../base/counted.ts';
 import type { BucketInfo } from '../../backend/backend.ts';
 import type { ClusterView, DatabaseView, NodeView, RepairView } from '../cluster_view.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
+import { failedDiskText } from '../failed_disks.ts';
 import { knownRepair } from '../known_repair.ts';
 import { page } from './page.ts';
 
@@ -12,11 +13,12 @@ export async function overviewPage(
   view: ClusterView,
   buckets: readonly BucketInfo[],
 ): Promise<HtmlEscapedString> {
-  const [obstacles, databases, nodes, repair] = await Promise.all([
+  const [obstacles, databases, nodes, repair, failedDisks = []] = await Promise.all([
     view.obstacles(),
     view.databases(),
     view.nodes(),
     knownRepair(view),
+    view.failedDisks?.(),
   ]);
   const health =
     obstacles.length === 0
@@ -28,7 +30,7 @@ export async function overviewPage(
   return page(
     'Overview',
     html`<p class="quiet">Cluster ${view.clusterId}</p>
-      ${health}
+      ${health} ${failedDisks.map((disk) => html`<p class="wrong">${failedDiskText(disk)}</p>`)}
       ${
         nodes.length === 0
           ? ''

@@ -33,6 +33,7 @@ export async function makeReport(
     databases: () => view.databases(),
     nodes: async () => (await view.nodes()).map(describeNode),
     disks: () => view.disks(),
+    failed_disks: async () => (await view.failedDisks?.()) ?? [],
     repair: async () => describeRepair(await view.repair()),
     settings: async () => settings?.show(),
   };

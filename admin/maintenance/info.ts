@@ -1,6 +1,7 @@
 import { withTimeout } from '../../base/waiting.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { describeNode, describeRepair } from '../descriptions.ts';
+import { failedDiskText } from '../failed_disks.ts';
 import { knownRepair } from '../known_repair.ts';
 import type { AdminOptions } from '../options.ts';
 import type { Maintenance } from './ports.ts';
@@ -10,18 +11,29 @@ const usageMs = 3000;
 /** Returns the answer to `GET /info`. What needs the metadata database is null while that doesn't answer. */
 export async function describeStore(options: AdminOptions, maintenance: Maintenance): Promise<object> {
   const { view, backend, region } = options;
-  const [version, nodes, databases, disks, repair, usage, obstacles, writeObstacles, warnings] =
-    await Promise.all([
-      maintenance.version(),
-      view.nodes(),
-      view.databases(),
-      view.disks(),
-      knownRepair(view),
-      totalUsage(options),
-      view.obstacles(),
-      view.writeObstacles(),
-      view.warnings?.(),
-    ]);
+  const [
+    version,
+    nodes,
+    databases,
+    disks,
+    repair,
+    usage,
+    obstacles,
+    writeObstacles,
+    warnings = [],
+    failedDisks = [],
+  ] = await Promise.all([
+    maintenance.version(),
+    view.nodes(),
+    view.databases(),
+    view.disks(),
+    knownRepair(view),
+    totalUsage(options),
+    view.obstacles(),
+    view.writeObstacles(),
+    view.warnings?.(),
+    view.failedDisks?.(),
+  ]);
   return {
     version,
     uptime_s: Math.floor(process.uptime()),
@@ -38,7 +50,9 @@ export async function describeStore(options: AdminOptions, maintenance: Maintena
     })),
     usage,
     repair: repair === undefined ? null : describeRepair(repair),
-    problems: [...new Set([...obstacles, ...writeObstacles, ...(warnings ?? [])])],
+    problems: [
+      ...new Set([...obstacles, ...writeObstacles, ...failedDisks.map(failedDiskText), ...warnings]),
+    ],
   };
 }
 

@@ -28,6 +28,7 @@ const nodes = {
   nodes: list(ref('ShardNode')),
   repair: described(nullable(ref('Repair')), 'Null while the database does not answer.'),
   'sets?': list(ref('ErasureSet')),
+  'failed_disks?': list(ref('FailedDisk')),
 };
 
 /** Databases, shard nodes, placement and repair. The filesystem backend has no routes that change nodes. */
@@ -52,6 +53,14 @@ export const cluster: Subject = {
       weight: number,
       membership: oneOf('active', 'draining', 'drained', 'removing', 'removed'),
       'set?': integer,
+    }),
+    FailedDisk: object({
+      role: oneOf('node', 'db'),
+      id: described(integer, 'ID of the shard node or database replica that is out of service.'),
+      host: text,
+      path: text,
+      state: oneOf('missing', 'read-only', 'hanging', 'failing', 'opening'),
+      reason: text,
     }),
     Repair: object({
       objects: described(integer, 'Number of objects with missing shards.'),

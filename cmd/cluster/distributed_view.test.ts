@@ -41,6 +41,18 @@ test('a removed node is not called down, and has no metrics', async () => {
   expect(text).not.toContain('s3d_node_up{node="2"}');
 });
 
+test('a metric names the path of a failed disk', async () => {
+  const disks = [{ role: 'db', id: 2, host: 'h', path: '/mnt/"b"', state: 'hanging', reason: '' } as const];
+  const registry = createRegistry();
+  const view = { ...viewOf(new MemoryState(), []), failedDisks: async () => disks };
+  clusterMetrics(registry, { view, skewsMs: () => new Map() });
+  expect(await registry.metrics()).toContain(
+    's3d_disk_failed{disk="db-2",host="h",path="/mnt/\\"b\\"",state="hanging"} 1',
+  );
+  disks.pop();
+  expect((await registry.metrics()).match(/^s3d_disk_failed.*/gm)).toEqual(['s3d_disk_failed 0']);
+});
+
 test('what a drain has left is counted, not called nothing', async () => {
   const state = new MemoryState();
   const members = [member(0, 'active'), member(1, 'draining')];

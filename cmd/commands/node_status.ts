@@ -1,4 +1,6 @@
 import { auditWarnings } from '../../admin/audit_view.ts';
+import type { FailedDiskView } from '../../admin/cluster_view.ts';
+import { failedDiskText } from '../../admin/failed_disks.ts';
 import { setWarnings, type SetView } from '../../admin/ring_view.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { columns } from '../cli/columns.ts';
@@ -21,6 +23,8 @@ export interface StatusAnswer {
   readonly sets?: readonly Omit<SetView, 'virtualNodes'>[];
   /** Null if the metadata database doesn't answer. */
   readonly repair: RepairStatus | null;
+  /** Absent for the filesystem backend and in earlier versions. */
+  readonly failed_disks?: readonly FailedDiskView[];
 }
 
 export interface RepairStatus {
@@ -57,7 +61,7 @@ export interface RepairStatus {
 }
 
 /** Returns a table of the nodes, and lines about missing or misplaced data with reasons and the estimated time. */
-export function nodeStatus({ nodes, sets, repair }: StatusAnswer): string[] {
+export function nodeStatus({ nodes, sets, repair, failed_disks: failedDisks = [] }: StatusAnswer): string[] {
   const rows = [
     ['node', 'address', 'state', 'membership', 'weight', 'shards', 'used', 'free'],
     ...nodes.map((node) => [
@@ -71,14 +75,13 @@ export function nodeStatus({ nodes, sets, repair }: StatusAnswer): string[] {
       sizeOf(node.free_bytes),
     ]),
   ];
-  const table = [...columns(rows), ...setLines(sets)];
+  const table = [...columns(rows), ...setLines(sets), '', ...failedDisks.map(failedDiskText)];
   if (repair === null) {
-    return [...table, '', 'the metadata database does not answer: what the nodes lack is unknown'];
+    return [...table, 'the metadata database does not answer: what the nodes lack is unknown'];
   }
   const audit = { ...repair.audit, awaitingApproval: repair.audit.asking };
   return [
     ...table,
-    '',
     ...shortness(repair, nodes),
     ...moves(repair),
     ...auditWarnings(audit, { hasNodes: nodes.length > 0 }),

@@ -1,5 +1,11 @@
 import type { Registry } from 'prom-client';
-import type { AuditView, ClusterView, NodeView, RepairView } from '../../admin/cluster_view.ts';
+import type {
+  AuditView,
+  ClusterView,
+  FailedDiskView,
+  NodeView,
+  RepairView,
+} from '../../admin/cluster_view.ts';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
 import { readCounter, readGauge, type Sample } from '../metrics/instruments.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
@@ -28,7 +34,7 @@ export function filesystemMetrics(
 }
 
 export interface ClusterSources {
-  readonly view: Pick<ClusterView, 'nodes' | 'repair'>;
+  readonly view: Pick<ClusterView, 'nodes' | 'repair' | 'failedDisks'>;
   readonly skewsMs: () => ReadonlyMap<string, number>;
 }
 
@@ -36,6 +42,10 @@ export interface ClusterSources {
 export function clusterMetrics(registry: Registry, { view, skewsMs }: ClusterSources): void {
   const nodes = sharedReading(() => view.nodes());
   nodeMetrics(registry, async (samples) => ((await nodes()) ?? []).flatMap(samples));
+  failedDiskMetrics(
+    registry,
+    sharedReading(async () => (await view.failedDisks?.()) ?? []),
+  );
   const repair = sharedReading(() => view.repair(), { keepMs: ({ objects }) => keepMsOfRows(objects) });
   repairMetrics(registry, repair);
   auditMetrics(registry, async () => (await repair())?.audit);
@@ -74,6 +84,25 @@ function nodeMetrics(
     help: 'Shards on a shard node',
     labelNames: ['node', 'membership'],
     read: () => each(({ id, membership, shards }) => [[{ node: id, membership }, shards]]),
+  });
+}
+
+function failedDiskMetrics(
+  registry: Registry,
+  failedDisks: () => Promise<readonly FailedDiskView[] | undefined>,
+): void {
+  readGauge(registry, {
+    name: 's3d_disk_failed',
+    help: '1 for each directory that is out of service while its process runs; 0 without labels if there is none',
+    labelNames: ['disk', 'host', 'path', 'state'],
+    read: async () => {
+      const disks = await failedDisks();
+      if (disks?.length === 0) return [[{}, 0]];
+      return (disks ?? []).map(({ role, id, host, path, state }) => [
+        { disk: `${role}-${id}`, host, path, state },
+        1,
+      ]);
+    },
   });
 }
 

@@ -40,6 +40,11 @@ tests:
           values: 0+0x150,
         }
       - { series: 's3d_audit_halted{job="s3d", instance="a"}', values: 0+0x150 }
+      - { series: 's3d_disk_failed{job="s3d", instance="a"}', values: 0+0x150 }
+      - {
+          series: 's3d_disk_failed{job="s3d", instance="b", path="/mnt/b", state="opening"}',
+          values: 1+0x150,
+        }
       - { series: 's3d_lifecycle_pending_buckets{job="s3d", instance="a"}', values: 1+0x30 0+0x119 }
       - {
           series: 's3d_access_log_records_total{job="s3d", instance="a", outcome="dropped"}',
@@ -56,6 +61,18 @@ tests:
           exp_samples: [],
         }
       - { expr: *firing, eval_time: 150m, exp_samples: [] }
+
+  - name: a disk that hangs and then vanishes
+    interval: 1m
+    input_series:
+      - {
+          series: 's3d_disk_failed{job="s3d", instance="a", path="/mnt/b", state="hanging"}',
+          values: 1 stale,
+        }
+      - { series: 's3d_disk_failed{job="s3d", instance="a", path="/mnt/b", state="missing"}', values: _ 1 1 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 0m, exp_samples: [] }
+      - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="S3dDiskFailed"}', value: 1 }] }
 
   - name: a restart of four minutes
     interval: 1m

@@ -76,6 +76,17 @@ groups:
           summary: Disk {{ $labels.disk }} of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free.
           action: Enlarge the disk, add a node, or delete objects. Deleted objects are freed after [gc] delay.
 
+      - alert: S3dDiskFailed
+        # A disk in the state "opening" works, and only needs time.
+        expr: max by (job, host, path) (s3d_disk_failed{state!="opening"}) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The disk with {{ $labels.path }} on {{ $labels.host }} is out of service.
+          action: >-
+            "s3d admin health" says why. Mount the disk again, or mount an empty one and run "s3d disk replace PATH" on that
+            host.
+
       - alert: S3dDiskErrors
         expr: sum by (job, instance, disk) (increase(s3d_disk_errors_total[1h])) > 0
         labels: { severity: warning }

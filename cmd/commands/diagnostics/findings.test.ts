@@ -39,6 +39,29 @@ it.each<[object, string[]]>([
   ).toEqual(expected);
 });
 
+const failed = { role: 'node', id: 3, host: 'c', path: '/mnt/my disk', state: 'missing', reason: 'no mark' };
+
+it('names a failed disk instead of advising to start a process that runs', () => {
+  const answer: object = {
+    nodes: [node, { ...node, id: 4 }],
+    replication: [3, 4].map((id) => ({ id, up: false })),
+    failed_disks: [failed, { ...failed, role: 'db', id: 4, path: '/mnt/a\nb', state: 'opening' }],
+  };
+  expect(findingsOf(answer as HealthAnswer)).toMatchObject([
+    {
+      severity: 'warning',
+      problem: 'the disk of node 3 on c, /mnt/my disk, is missing: no mark',
+      remedy: expect.stringContaining("run `s3d disk replace '/mnt/my disk'` on c") as string,
+    },
+    {
+      problem: 'the disk of database 4 on c, /mnt/a\\nb, is still being opened: no mark',
+      remedy: 'wait; it is used as soon as it has been read',
+    },
+    { problem: 'database 3 does not answer' },
+    { problem: 'node 4 on c is down' },
+  ]);
+});
+
 it.each([
   ['up', 'repair needs about 0 s; stop no node until then'],
   ['down', 'repair needs about 0 s once the nodes are up; stop no node until then'],

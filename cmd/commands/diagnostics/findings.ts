@@ -1,5 +1,8 @@
+import type { FailedDiskView } from '../../../admin/cluster_view.ts';
+import { failedDiskText } from '../../../admin/failed_disks.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
+import { inText, shellQuote } from '../../config/command_line.ts';
 import type { StatusAnswer } from '../node_status.ts';
 
 /** Answer to `GET /health`. Only administrators get the fields after `warnings`. */
@@ -21,6 +24,7 @@ export interface HealthAnswer {
   }[];
   readonly nodes?: StatusAnswer['nodes'];
   readonly repair?: StatusAnswer['repair'];
+  readonly failed_disks?: readonly FailedDiskView[];
 }
 
 export interface Finding {
@@ -51,6 +55,7 @@ export function findingsOf(health: HealthAnswer): Finding[] {
   return [
     ...obstacles.map((text) => obstacle('requests fail', text)),
     ...ofWrites.map((text) => obstacle('uploads fail', text)),
+    ...(health.failed_disks ?? []).map(failedDiskFinding),
     ...databaseFindings(health),
     ...nodeFindings(health),
     ...diskFindings(health),
@@ -76,8 +81,24 @@ function obstacle(effect: string, text: string): Finding {
   return { ...found, commands: [recentProblems] };
 }
 
-function databaseFindings({ replication = [] }: HealthAnswer): Finding[] {
-  return replication.flatMap(({ id, up, lag_entries: lag }): Finding[] => {
+function failedDiskFinding(disk: FailedDiskView): Finding {
+  const replace = inText(`s3d disk replace ${shellQuote(disk.path)}`);
+  const remedy =
+    disk.state === 'opening'
+      ? 'wait; it is used as soon as it has been read'
+      : `mount the disk again, and it is used by itself; or mount an empty one, and run ${replace} on ${disk.host}`;
+  const commands = [disk.role === 'db' ? dbStatus : nodeStatus];
+  return { severity: 'warning', problem: failedDiskText(disk), remedy, commands };
+}
+
+/** Returns whether the finding about its disk explains why a node or database doesn't answer. Its process runs then. */
+function hasFailedDisk(health: HealthAnswer, user: Pick<FailedDiskView, 'role' | 'id'>): boolean {
+  return health.failed_disks?.some(({ role, id }) => role === user.role && id === user.id) ?? false;
+}
+
+function databaseFindings(health: HealthAnswer): Finding[] {
+  return (health.replication ?? []).flatMap(({ id, up, lag_entries: lag }): Finding[] => {
+    if (hasFailedDisk(health, { role: 'db', id })) return [];
     const found = { severity: 'warning', commands: [dbStatus] } as const;
     if (!up) {
       const remedy = `if it runs, it may only be busy, so ask again; otherwise ${startHost}, and stop no other database until it is back`;
@@ -89,11 +110,12 @@ function databaseFindings({ replication = [] }: HealthAnswer): Finding[] {
   });
 }
 
-function nodeFindings({ nodes = [] }: HealthAnswer): Finding[] {
+function nodeFindings(health: HealthAnswer): Finding[] {
+  const { nodes = [] } = health;
   // A drained node holds nothing, and is meant to be switched off.
   const needed = nodes.filter(({ membership }) => membership !== 'removed' && membership !== 'drained');
   return needed
-    .filter(({ state }) => state !== 'up')
+    .filter(({ id, state }) => state !== 'up' && !hasFailedDisk(health, { role: 'node', id }))
     .map(({ id, host, state }) => ({
       severity: 'warning',
       problem: `node ${id} on ${host} is ${state}`,

@@ -196,6 +196,7 @@ Cluster = TypedDict("Cluster", {
     # Null while the database does not answer.
     "repair": "Repair | None",
     "sets": NotRequired["list[ErasureSet]"],
+    "failed_disks": NotRequired["list[FailedDisk]"],
     "ring": NotRequired["Ring"],
 })
 
@@ -204,6 +205,7 @@ NodeList = TypedDict("NodeList", {
     # Null while the database does not answer.
     "repair": "Repair | None",
     "sets": NotRequired["list[ErasureSet]"],
+    "failed_disks": NotRequired["list[FailedDisk]"],
 })
 
 DatabaseReplica = TypedDict("DatabaseReplica", {
@@ -224,6 +226,16 @@ ShardNode = TypedDict("ShardNode", {
     "weight": float,
     "membership": Literal["active", "draining", "drained", "removing", "removed"],
     "set": NotRequired[int],
+})
+
+FailedDisk = TypedDict("FailedDisk", {
+    "role": Literal["node", "db"],
+    # ID of the shard node or database replica that is out of service.
+    "id": int,
+    "host": str,
+    "path": str,
+    "state": Literal["missing", "read-only", "hanging", "failing", "opening"],
+    "reason": str,
 })
 
 Repair = TypedDict("Repair", {
@@ -497,6 +509,7 @@ Health = TypedDict("Health", {
     "replication": NotRequired["list[ReplicaLag]"],
     "nodes": NotRequired["list[ShardNode]"],
     "repair": NotRequired["Repair | None"],
+    "failed_disks": NotRequired["list[FailedDisk]"],
 })
 
 Disk = TypedDict("Disk", {

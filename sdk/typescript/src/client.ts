@@ -197,6 +197,7 @@ export interface Cluster {
   /** Null while the database does not answer. */
   repair: Repair | null;
   sets?: ErasureSet[] | undefined;
+  failed_disks?: FailedDisk[] | undefined;
   ring?: Ring | undefined;
 }
 
@@ -205,6 +206,7 @@ export interface NodeList {
   /** Null while the database does not answer. */
   repair: Repair | null;
   sets?: ErasureSet[] | undefined;
+  failed_disks?: FailedDisk[] | undefined;
 }
 
 export interface DatabaseReplica {
@@ -225,6 +227,16 @@ export interface ShardNode {
   weight: number;
   membership: 'active' | 'draining' | 'drained' | 'removing' | 'removed';
   set?: number | undefined;
+}
+
+export interface FailedDisk {
+  role: 'node' | 'db';
+  /** ID of the shard node or database replica that is out of service. */
+  id: number;
+  host: string;
+  path: string;
+  state: 'missing' | 'read-only' | 'hanging' | 'failing' | 'opening';
+  reason: string;
 }
 
 export interface Repair {
@@ -498,6 +510,7 @@ export interface Health {
   replication?: ReplicaLag[] | undefined;
   nodes?: ShardNode[] | undefined;
   repair?: Repair | null | undefined;
+  failed_disks?: FailedDisk[] | undefined;
 }
 
 export interface Disk {
