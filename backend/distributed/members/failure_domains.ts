@@ -1,0 +1,212 @@
+import type { CodeShape } from '../erasure/codec.ts';
+
+/** Kinds of failure domains above the node, the largest first. A zone has racks, and a rack has hosts. */
+export const domainLevels = ['zone', 'rack', 'host'] as const;
+export type DomainLevel = (typeof domainLevels)[number];
+
+/** Place of a node. Nodes without a zone share one zone that has no name; the same holds for the racks of a zone. */
+export interface NodePlace {
+  readonly host: string;
+  readonly zone?: string | undefined;
+  readonly rack?: string | undefined;
+}
+
+/** Properties of a member that its failure domains follow from. `ShardNode` has them. */
+export interface DomainNode extends NodePlace {
+  readonly id: number;
+  readonly set?: number | undefined;
+  /** Whether the node accepts no new shards. The shards that it has still count. */
+  readonly emptying?: boolean;
+}
+
+/**
+ * Number of domains of each level that may fail, whichever they are, with content still readable. The levels are
+ * alternatives. `rack` and `zone` are absent if no member has one. All are -1 for content that can't be read.
+ */
+export interface Tolerance {
+  readonly node: number;
+  readonly host: number;
+  readonly rack?: number;
+  readonly zone?: number;
+}
+
+type Limits = Readonly<Record<DomainLevel, number>>;
+type Placement = readonly (number | null)[];
+
+/** Returns a key that is equal for the nodes of one domain. Racks of the same name in two zones are two racks. */
+export function domainOf({ zone, rack, host }: NodePlace, level: DomainLevel): string {
+  if (level === 'zone') return zone ?? '';
+  return level === 'rack' ? `${zone ?? ''}\n${rack ?? ''}` : `${zone ?? ''}\n${rack ?? ''}\n${host}`;
+}
+
+/**
+ * Failure domains of the free ring or of one erasure set, for one erasure code. It goes by the members alone, not by
+ * which of them are up or full. docs/PLACEMENT.md explains the limits.
+ */
+export class FailureDomains {
+  /** Most shards of one object that a domain of each level should have. */
+  readonly limits: Limits;
+  /** What may fail for content within the limits. This is the protection that the members allow. */
+  readonly allowed: Tolerance;
+  readonly #code: CodeShape;
+  readonly #levels: readonly DomainLevel[];
+  readonly #domains: ReadonlyMap<number, Readonly<Record<DomainLevel, string>>>;
+
+  /** @param nodes all members of the free ring, or of one erasure set */
+  constructor(nodes: readonly DomainNode[], { data, parity }: CodeShape) {
+    this.#code = { data, parity };
+    this.#levels = domainLevels.filter((level) => level === 'host' || nodes.some((node) => node[level]));
+    this.#domains = new Map(
+      nodes.map((node) => [
+        node.id,
+        { zone: domainOf(node, 'zone'), rack: domainOf(node, 'rack'), host: domainOf(node, 'host') },
+      ]),
+    );
+    const active = nodes.filter((node) => node.emptying !== true);
+    const shards = Math.min(data + parity, active.length);
+    const spare = shards - data;
+    this.limits = findLimits(active, { shards, spare });
+    this.allowed = this.#tolerance(spare, (level) => Math.floor(spare / this.limits[level]));
+  }
+
+  /** Returns what may fail for content on these nodes. Pass null for a shard that is missing or can't be reached. */
+  toleranceOf(placement: Placement): Tolerance {
+    const holders = placement.filter((id) => id !== null && this.#domains.has(id));
+    const spare = holders.length - this.#code.data;
+    return this.#tolerance(spare, (level) => {
+      let lost = 0;
+      const largestFirst = [...this.#count(holders, level).values()].sort((a, b) => b - a);
+      return largestFirst.findIndex((shards) => (lost += shards) > spare);
+    });
+  }
+
+  /** Returns whether content on these nodes survives fewer failures, on any level, than the members allow. */
+  isLessProtected(placement: Placement): boolean {
+    if (placement.length === 0) return false;
+    const real = this.toleranceOf(placement);
+    return (['node', ...this.#levels] as const).some(
+      (level) => (real[level] ?? 0) < (this.allowed[level] ?? 0),
+    );
+  }
+
+  /**
+   * Picks nodes for `count` shards beside those on `staying`: the first candidates that keep all limits, and after them
+   * those that exceed the limits least. Returns fewer only if there are too few candidates. To move as few shards as
+   * possible, pass no `staying` and put the present holders first among the candidates.
+   */
+  choose<Node extends { readonly id: number }>(wanted: {
+    readonly staying: Placement;
+    readonly candidates: readonly Node[];
+    readonly count: number;
+  }): Node[] {
+    const taken = [...wanted.staying];
+    const chosen: Node[] = [];
+    while (chosen.length < wanted.count) {
+      const excessOf = this.#excessBeside(taken);
+      let best: { readonly node: Node; readonly excess: number } | undefined;
+      for (const node of wanted.candidates) {
+        if (taken.includes(node.id)) continue;
+        const excess = excessOf(node.id);
+        if (best === undefined || excess < best.excess) best = { node, excess };
+        if (excess === 0) break;
+      }
+      if (best === undefined) break;
+      taken.push(best.node.id);
+      chosen.push(best.node);
+    }
+    return chosen;
+  }
+
+  /**
+   * Returns a function that rates one more shard on a node: 0 within the limits, and more the worse it is. Worst is a
+   * domain with more than M shards, because it can't fail at all, and of these a small one, because it fails more often.
+   */
+  #excessBeside(taken: Placement): (id: number) => number {
+    const counts = this.#levels.map((level) => ({ level, shards: this.#count(taken, level) }));
+    const base = taken.length + 2;
+    return (id) => {
+      const domains = this.#domains.get(id);
+      if (domains === undefined) return Infinity;
+      let fatal = 0;
+      let lesser = 0;
+      for (const [rank, { level, shards }] of counts.entries()) {
+        const after = (shards.get(domains[level]) ?? 0) + 1;
+        const limit = this.limits[level];
+        fatal += Math.max(0, after - Math.max(limit, this.#code.parity)) * base ** rank;
+        lesser = lesser * base + Math.max(0, after - limit);
+      }
+      return fatal * base ** counts.length + lesser;
+    };
+  }
+
+  #count(placement: Placement, level: DomainLevel): Map<string, number> {
+    const counts = new Map<string, number>();
+    for (const id of placement) {
+      const domain = id === null ? undefined : this.#domains.get(id)?.[level];
+      if (domain !== undefined) counts.set(domain, (counts.get(domain) ?? 0) + 1);
+    }
+    return counts;
+  }
+
+  #tolerance(spare: number, of: (level: DomainLevel) => number): Tolerance {
+    const levels = this.#levels.map((level) => [level, spare < 0 ? -1 : of(level)] as const);
+    return { node: Math.max(spare, -1), host: -1, ...Object.fromEntries(levels) };
+  }
+}
+
+const known = new WeakMap<readonly DomainNode[], Map<string, FailureDomains>>();
+
+/**
+ * Returns the failure domains that apply to content: those of the free ring, or of the erasure set that it is in. The
+ * result is kept for as long as the caller passes the same array, so the array must not change.
+ */
+export function domainsFor(
+  members: readonly DomainNode[],
+  content: CodeShape & { readonly placement: Placement },
+): FailureDomains {
+  const hasSets = members[0]?.set !== undefined;
+  const set = hasSets ? members.find(({ id }) => content.placement.includes(id))?.set : undefined;
+  const key = `${set} ${content.data} ${content.parity}`;
+  const ofMembers = known.get(members) ?? new Map<string, FailureDomains>();
+  known.set(members, ofMembers);
+  const domains =
+    ofMembers.get(key) ??
+    new FailureDomains(
+      members.filter((node) => node.set === set),
+      content,
+    );
+  ofMembers.set(key, domains);
+  return domains;
+}
+
+/**
+ * Returns for each level the highest limit with which as many domains may fail as with the lowest possible one. A limit
+ * restricts the other levels, so the levels that can survive a failure go first, the largest first.
+ */
+function findLimits(
+  nodes: readonly NodePlace[],
+  { shards, spare }: { readonly shards: number; readonly spare: number },
+): Limits {
+  const limits = { zone: shards, rack: shards, host: shards };
+  const fits = (level: DomainLevel, limit: number): boolean =>
+    mostShards(nodes, { ...limits, [level]: limit }) >= shards;
+  const surviving = domainLevels.filter((level) => fits(level, spare));
+  const others = domainLevels.filter((level) => !surviving.includes(level)).reverse();
+  for (const level of [...surviving, ...others]) {
+    let least = 1;
+    while (!fits(level, least)) least += 1;
+    limits[level] = least > spare ? least : Math.floor(spare / Math.floor(spare / least));
+  }
+  return limits;
+}
+
+/** Returns how many shards of one object these nodes can take within the limits of the levels from `depth` on. */
+export function mostShards(nodes: readonly NodePlace[], limits: Limits, depth = 0): number {
+  const level = domainLevels[depth];
+  if (level === undefined) return nodes.length;
+  let shards = 0;
+  for (const domain of Map.groupBy(nodes, (node) => domainOf(node, level)).values()) {
+    shards += Math.min(limits[level], mostShards(domain, limits, depth + 1));
+  }
+  return shards;
+}
