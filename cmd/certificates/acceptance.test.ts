@@ -11,7 +11,7 @@ import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
-import { ensureDevelopmentCertificates } from './ensure.ts';
+import { ensureCertificates } from './ensure.ts';
 import { type Identity, type IdentityFiles, loadIdentity } from './identity.ts';
 
 const run = promisify(execFile);
@@ -29,7 +29,7 @@ let nodeName: string;
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 's3d-acceptance-'));
   const make = async (name: string) => {
-    const made = await ensureDevelopmentCertificates({
+    const made = await ensureCertificates({
       directory: join(directory, name),
       secretFile: join(directory, `${name}.secret`),
       hosts: [{ host: '127.0.0.1', nodes: [1], dbs: [2], names: ['s3.test', '*.s3.test'] }],

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { loadClusterSecret } from './cluster_secret.ts';
-import { ensureDevelopmentCertificates } from './ensure.ts';
+import { ensureCertificates } from './ensure.ts';
 import { CertificateError } from './errors.ts';
 import type { UsedCertificates, ValidityPeriod } from './expiry.ts';
 import { hostFiles, hostsOf } from './hosts.ts';
@@ -76,7 +76,7 @@ export async function makeIdentity(
   foreign: readonly string[];
 }> {
   return explain(
-    ensureDevelopmentCertificates({
+    ensureCertificates({
       directory: certificateDirectory(config),
       secretFile: config.cluster.secret_file,
       hosts: hostsOf(config).map((roles) => ({ ...roles, keepsNames: roles.host === options.keepNamesOf })),

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createAuthority, issueCertificate } from './authority.ts';
 import { ensureClusterSecret, loadClusterSecret } from './cluster_secret.ts';
-import { ensureDevelopmentCertificates } from './ensure.ts';
+import { ensureCertificates } from './ensure.ts';
 import { CertificateError } from './errors.ts';
 import { certificateNames, hostsOf, type HostRoles } from './hosts.ts';
 import { loadIdentity } from './identity.ts';
@@ -27,7 +27,7 @@ const loopback: HostRoles = { host: '127.0.0.1', nodes: [0, 1], dbs: [1] };
 
 function ensure(hosts: readonly HostRoles[] = [loopback], atMs = nowMs) {
   const secretFile = join(directory, 'cluster.secret');
-  return ensureDevelopmentCertificates({
+  return ensureCertificates({
     directory: join(directory, 'certs'),
     secretFile,
     hosts,
@@ -85,7 +85,7 @@ describe('names', () => {
   });
 });
 
-describe('ensureDevelopmentCertificates', () => {
+describe('ensureCertificates', () => {
   test('makes this machine a certificate by its own names where all addresses are bound', async () => {
     const config = { host: '0.0.0.0', domain: '', nodes: [{ id: 0, host: '127.0.0.1' }], db: [] };
     const made = await ensure(hostsOf(config));
@@ -252,13 +252,13 @@ describe('ensureDevelopmentCertificates', () => {
     expect(await refusalOf(ensure())).toMatchObject({ code: 'unwritable', file: join(directory, 'certs') });
     const secretFile = join(directory, 'certs/cluster.secret');
     const elsewhere = { directory: join(directory, 'x'), secretFile, hosts: [], nowMs };
-    expect((await refusalOf(ensureDevelopmentCertificates(elsewhere))).code).toMatch(/^un(?:writ|read)able$/);
+    expect((await refusalOf(ensureCertificates(elsewhere))).code).toMatch(/^un(?:writ|read)able$/);
   });
 
   test('started in several processes at once makes one cluster', async () => {
     const script =
-      `import { ensureDevelopmentCertificates } from ${JSON.stringify(new URL('ensure.ts', import.meta.url).href)};` +
-      `const made = await ensureDevelopmentCertificates(${JSON.stringify({
+      `import { ensureCertificates } from ${JSON.stringify(new URL('ensure.ts', import.meta.url).href)};` +
+      `const made = await ensureCertificates(${JSON.stringify({
         directory: join(directory, 'certs'),
         secretFile: join(directory, 'cluster.secret'),
         hosts: [loopback],

@@ -14,7 +14,7 @@ import { createOnce, ensureDirectory, readIfPresent, replaceFile, requirePrivate
 import { certificateNames, hostFiles, type HostRoles } from './hosts.ts';
 import { type IdentityFiles, isNamed } from './identity.ts';
 
-/** Options of `ensureDevelopmentCertificates`. */
+/** Options of `ensureCertificates`. */
 interface EnsureOptions {
   /** Directory `<base_path>/certs`. It is created if it is missing. */
   readonly directory: string;
@@ -25,7 +25,7 @@ interface EnsureOptions {
   readonly nowMs: number;
 }
 
-/** Result of `ensureDevelopmentCertificates`. */
+/** Result of `ensureCertificates`. */
 interface EnsuredCertificates {
   readonly clusterId: string;
   readonly secret: Uint8Array;
@@ -51,7 +51,7 @@ const maxAttempts = 8;
  * A host without `ca.key` can't sign certificates, so all its files must have been copied there.
  * @throws CertificateError for files that can't be read or parsed, or that can't be created without `ca.key`
  */
-export async function ensureDevelopmentCertificates(options: EnsureOptions): Promise<EnsuredCertificates> {
+export async function ensureCertificates(options: EnsureOptions): Promise<EnsuredCertificates> {
   const { directory, secretFile, hosts, nowMs } = options;
   const written: string[] = [];
   const { clusterId, secret, created } = await ensureClusterSecret(secretFile);

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ensureDevelopmentCertificates } from './ensure.ts';
+import { ensureCertificates } from './ensure.ts';
 import { type IdentityFiles, loadIdentity } from './identity.ts';
 
 let directory: string;
@@ -14,7 +14,7 @@ afterEach(async () => {
 });
 
 async function make(name: string): Promise<IdentityFiles> {
-  const { identities } = await ensureDevelopmentCertificates({
+  const { identities } = await ensureCertificates({
     directory: join(directory, name),
     secretFile: join(directory, `${name}.secret`),
     hosts: [{ host: '127.0.0.1', nodes: [1], dbs: [], names: [] }],

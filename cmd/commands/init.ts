@@ -1,39 +1,44 @@
 import { resolve } from 'node:path';
 import type { Call } from '../cli/call.ts';
 import { configFlag, inText, s3dCommand, s3dCommandAnywhere } from '../config/command_line.ts';
-import { isHost } from '../config/consistency.ts';
 import { readEnvironment } from '../config/environment.ts';
 import { parseFlags, type Flags } from '../config/flags.ts';
 import { loadConfig } from '../config/load.ts';
-import { unexpandedPath } from '../config/unexpanded_paths.ts';
-import { UsageError } from '../errors.ts';
 import { initCluster } from './init/cluster.ts';
 import { singleHostText } from './init/config_text.ts';
 import { allOrNothing, requireAbsent } from './init/created_paths.ts';
+import { parseLocalDisks, type LocalDisk } from './init/local_disks.ts';
+import { initMachine } from './init/machine.ts';
 import { parseHosts } from './init/plan.ts';
-import { askPort, Questions } from './init/questions.ts';
+import { askAddress, askBasePath, askPort, Questions } from './init/questions.ts';
 import { serverFlagsOf } from './server_flags.ts';
 
 /** Flags that have a meaning only for several hosts. */
-const clusterFlags = ['disks', 'code', 'databases', 'out'];
+const clusterFlags = ['out'];
+/** Flags that have a meaning only for several hosts, or for the disks of this machine. */
+const layoutFlags = ['disks', 'db-disks', 'code', 'databases'];
 
 /**
  * Runs `s3d init`, which writes a config for one host, or all files for a cluster.
  * @throws UsageError if something that it would make exists
  */
 export async function init(call: Call): Promise<void> {
-  const flags = serverFlagsOf(call);
-  const questions = new Questions(call);
+  const given = { flags: serverFlagsOf(call), questions: new Questions(call) };
+  const { flags, questions } = given;
   try {
-    const hosts = await askHosts(call, { flags, questions });
-    if (hosts === undefined) await initSingleHost(call, { flags, questions });
-    else
-      await initCluster(call, {
+    const hosts = await askHosts(call, given);
+    if (hosts !== undefined)
+      return await initCluster(call, {
+        ...given,
         hosts,
-        flags,
-        questions,
         file: newConfigFile(call, { flags, isDistributed: true }),
       });
+    const disks = await askDisks(call, given);
+    if (disks === undefined) return await initSingleHost(call, given);
+    // This is the file that `s3d` reads without flags.
+    const file = resolve(flags.configFile);
+    requireAbsent(file);
+    await initMachine(call, { ...given, disks, file });
   } finally {
     questions.close();
   }
@@ -46,11 +51,16 @@ interface Given {
 
 /** Returns the hosts of a cluster, or undefined for a store on this machine. */
 async function askHosts(call: Call, { flags, questions }: Given): Promise<string[] | undefined> {
-  const clusterFlag = ['hosts', ...clusterFlags].find((flag) => call.has(flag));
   if (flags.backend === 'filesystem') {
-    if (clusterFlag !== undefined) throw call.mistake(`-${clusterFlag} needs the distributed backend`);
+    const flag = ['hosts', ...clusterFlags, ...layoutFlags].find((one) => call.has(one));
+    if (flag !== undefined) throw call.mistake(`-${flag} needs the distributed backend`);
     return undefined;
   }
+  const clusterFlag = clusterFlags.find((flag) => call.has(flag));
+  if (call.has('db-disks') && (call.has('hosts') || clusterFlag !== undefined))
+    throw call.mistake("-db-disks is for one machine; in a cluster, each database is in its host's folder");
+  if (!call.has('hosts') && clusterFlag === undefined && (call.has('disks') || call.has('db-disks')))
+    return undefined;
   return questions.ask({
     given: call.has('hosts') ? call.list('hosts').join(',') : undefined,
     text: `Hosts of the cluster, separated by commas${clusterFlag === undefined ? ' (empty: only this machine)' : ''}`,
@@ -63,46 +73,52 @@ async function askHosts(call: Call, { flags, questions }: Given): Promise<string
   });
 }
 
+/** Returns the disks of this machine, or undefined for a store in one folder. */
+async function askDisks(call: Call, { flags, questions }: Given): Promise<LocalDisk[] | undefined> {
+  if (flags.backend === 'filesystem') return undefined;
+  const layoutFlag = layoutFlags.find((flag) => call.has(flag));
+  return questions.ask({
+    given: call.text('disks'),
+    text: `Mount points of this machine's disks, separated by commas${layoutFlag === undefined ? ' (empty: all data in one folder)' : ''}`,
+    default: '',
+    parse: (text) => {
+      if (text !== '' || call.has('disks')) return parseLocalDisks(text, '-disks');
+      if (layoutFlag !== undefined)
+        throw call.mistake(`-${layoutFlag} needs ${layoutFlag === 'db-disks' ? '' : '-hosts or '}-disks`);
+      return undefined;
+    },
+  });
+}
+
 /**
- * Writes a config for one host. The default is the filesystem backend. On a single disk, the distributed backend protects
- * the data no better, but needs two thirds more space and two more ports. It is useful on a host with several disks.
+ * Writes a config for a store in one folder. The default is the filesystem backend. On a single disk, the distributed
+ * backend protects the data no better, but needs two thirds more space and two more ports.
  */
 async function initSingleHost(call: Call, { flags, questions }: Given): Promise<void> {
   const backend = await questions.ask({
     given: flags.backend,
-    text: 'Backend: filesystem for one disk, distributed for several',
+    text: 'Backend: filesystem keeps each object as a file, distributed cuts it into shards',
     default: 'filesystem',
     parse: (text) => parseFlags([`--backend=${text}`], {}).backend ?? 'filesystem',
   });
   const isDistributed = backend === 'distributed';
   const file = newConfigFile(call, { flags, isDistributed });
-  const host = await questions.ask({
-    given: flags.host,
-    text: 'Address for clients; 0.0.0.0 serves other machines too',
-    default: '127.0.0.1',
-    parse: (text) => {
-      if (!isHost(text)) throw new UsageError(`-host: '${text}' is neither an IP address nor a host name`);
-      return text;
-    },
-  });
+  const host = await askAddress(questions, flags);
   const port = await askPort(questions, { flags });
-  const basePath = await questions.ask({
-    given: flags.basePath,
-    text: 'Folder for all data',
-    default: 'data',
-    parse: (text) => {
-      const problem = unexpandedPath(text, '.');
-      if (problem !== undefined) throw new UsageError(`-base-path: ${problem}`);
-      // Use an absolute path. A relative one would select other data if s3d is started in another folder.
-      return resolve(text);
-    },
-  });
+  const basePath = await askBasePath(questions, { flags, text: 'Folder for all data' });
   await allOrNothing(async (create) => {
     await create.file(file, { text: singleHostText({ backend, host, port, basePath }), mode: 0o600 });
     await loadConfig(file);
   });
   const start = s3dCommandAnywhere(...configFlag(file));
   const text = [
+    ...(isDistributed
+      ? [
+          `All shards and the only database will be in ${basePath}. If the disk of that database is lost, all buckets`,
+          `and objects are lost, wherever the shards are. ${inText(s3dCommand('init', '-disks', 'A,B,C,D'))} makes a store that survives a disk.`,
+          '',
+        ]
+      : []),
     `made ${file}`,
     'It holds the secret access key: keep it private. Start s3d with:',
     '',

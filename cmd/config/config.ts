@@ -13,9 +13,9 @@ export interface Config extends Omit<ConfigFile, 'tls'>, TlsSettings {
   /** Absolute path of the data directory. Relative paths in the config start there. */
   readonly base_path: string;
   /**
-   * Number that was added to the databases' ports in the file because of `-port`. Always 0 outside development mode.
+   * Number that was added to the databases' ports in the file because of `-port`. 0 unless one process runs all nodes.
    */
   readonly port_shift: number;
-  /** Whether the file has no `[[db]]`, and development mode added one. */
+  /** Whether the file has no `[[db]]`, and the process that runs all nodes added one. */
   readonly embeds_database?: boolean;
 }

@@ -5,13 +5,13 @@ import type { Flags } from './flags.ts';
 import { namesDatabase } from './roles.ts';
 
 /**
- * In development mode, adds a database to a config without `[[db]]`: one replica on 127.0.0.1:6660, with its files
+ * If one process runs all nodes, adds a database to a config without `[[db]]`: one replica on 127.0.0.1:6660, with its files
  * below `base_path` and the access key of the first `[[auth]]`. `-port` moves its ports by the same number as the
- * gateway's. In other modes the config isn't changed, and `chooseRoles` refuses it if it can't work.
+ * gateway's. Otherwise the config isn't changed, and `chooseRoles` refuses it if it can't work.
  */
 export function withEmbeddedDatabase(flags: Flags, config: Config): Config {
-  const development = config.backend === 'distributed' && flags.node === -1 && !flags.dbOnly;
-  if (!development || namesDatabase(config) || flags.nodeHost !== undefined) return config;
+  const isWholeStore = config.backend === 'distributed' && flags.node === -1 && !flags.dbOnly;
+  if (!isWholeStore || namesDatabase(config) || flags.nodeHost !== undefined) return config;
   const [auth] = config.auth;
   const database = {
     id: 1,

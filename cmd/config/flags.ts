@@ -13,7 +13,7 @@ export interface Flags {
   readonly configFile: string;
   /** Undefined if the config decides. */
   readonly backend: BackendType | undefined;
-  /** ID of the shard node to run. -1: development mode, in which one process runs all of them. */
+  /** ID of the shard node to run. -1: one process runs all of them. */
   readonly node: number;
   /** Host of the config whose shard nodes all run in this process. */
   readonly nodeHost?: string | undefined;
@@ -35,6 +35,9 @@ export interface Flags {
   readonly oldVariables: readonly string[];
 }
 
+/** Config that a server reads if none is named. */
+export const defaultConfigFile = 'config/server.toml';
+
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 /**
@@ -53,7 +56,7 @@ export const flagTable = [
     flag: 'node',
     env: 'NODE',
     value: 'N',
-    help: 'shard node id to run; -1 (default): development mode, every node of the config in this process',
+    help: 'shard node id to run; -1 (default): every node of the config in this process',
   },
   {
     flag: 'node-host',
@@ -85,7 +88,7 @@ export const flagTable = [
     flag: 'port',
     env: 'PORT',
     value: 'PORT',
-    help: "gateway port (overrides the file); the admin listener is on PORT + 1000; in development mode the databases' ports move as far",
+    help: "gateway port (overrides the file); the admin listener is on PORT + 1000; if this process runs all nodes, the databases' ports move as far",
   },
   { flag: 'base-path', env: 'BASE_PATH', value: 'DIR', help: 'root for relative paths (overrides the file)' },
   { flag: 'tls-cert', env: 'TLS_CERT', value: 'FILE', help: "this host's certificate, PEM" },
@@ -113,7 +116,7 @@ export function parseFlags(
   };
   const port = read('port');
   return {
-    configFile: read('config')?.value ?? 'config/server.toml',
+    configFile: read('config')?.value ?? defaultConfigFile,
     backend: oneOf(read('backend'), ['filesystem', 'distributed']),
     node: integer(read('node'), { least: -1, most: 65_535 }) ?? -1,
     nodeHost: read('node-host')?.value,

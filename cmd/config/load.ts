@@ -86,33 +86,34 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
 }
 
 /**
- * Returns the number that `-port` adds to the ports of the databases. In development mode they move with the gateway's
- * port, so that two processes can use the same config. In other modes, other processes find the databases by the ports
- * in the file, so these don't change. The ports of shard nodes never change, because they aren't used in development
- * mode.
+ * Returns the number that `-port` adds to the ports of the databases. If one process runs the whole store, they move with
+ * the gateway's port, so that two processes can use the same config. Otherwise, other processes find the databases by the
+ * ports in the file, so these don't change. The ports of shard nodes never change, because a process that runs all of them
+ * doesn't open these.
  */
 function portShift(port: number, overrides: Overrides): number {
   const { backend, node = -1, dbOnly = false, dbNode = -1 } = overrides;
-  const isDevelopment =
+  const isWholeStore =
     backend === 'distributed' && node === -1 && !dbOnly && dbNode === -1 && overrides.nodeHost === undefined;
-  return isDevelopment && overrides.port !== undefined ? overrides.port - port : 0;
+  return isWholeStore && overrides.port !== undefined ? overrides.port - port : 0;
 }
 
 const leastPort = 1024;
 const mostPort = 65_535;
 
-/**
- * Adds `shift` to the ports of a database. After the last port, it continues with 1024, the first port that needs no
- * privileges.
- */
+/** Adds `shift` to a port. After the last port, it continues with 1024, the first port that needs no privileges. */
+export function movePort(port: number, shift: number): number {
+  const count = mostPort - leastPort + 1;
+  return leastPort + ((((port + shift - leastPort) % count) + count) % count);
+}
+
+/** Adds `shift` to the ports of a database. */
 export function movePorts<T extends { readonly port: number; readonly raft_port: number }>(
   db: T,
   shift: number,
 ): T {
   if (shift === 0) return db;
-  const count = mostPort - leastPort + 1;
-  const move = (port: number): number => leastPort + ((((port + shift - leastPort) % count) + count) % count);
-  return { ...db, port: move(db.port), raft_port: move(db.raft_port) };
+  return { ...db, port: movePort(db.port, shift), raft_port: movePort(db.raft_port, shift) };
 }
 
 /** @throws UsageError for paths that only a shell would understand */

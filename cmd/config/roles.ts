@@ -63,7 +63,7 @@ function usualRoles(flags: Flags, config: Config, isLocal: IsLocal): Roles {
       );
     return { gateway: true, nodes: [], dbs: [], development: false };
   }
-  return flags.node === -1 ? developmentRoles(flags, config, dbs, isLocal) : nodeRoles(flags, config, dbs);
+  return flags.node === -1 ? wholeStoreRoles(flags, config, dbs, isLocal) : nodeRoles(flags, config, dbs);
 }
 
 /** Returns whether the config says where the metadata is. */
@@ -93,7 +93,7 @@ function dbById(flags: Flags, config: Config, dbs: readonly DbConfig[]): DbConfi
   );
 }
 
-function developmentRoles(flags: Flags, config: Config, dbs: readonly DbConfig[], isLocal: IsLocal): Roles {
+function wholeStoreRoles(flags: Flags, config: Config, dbs: readonly DbConfig[], isLocal: IsLocal): Roles {
   if (config.nodes.length === 0) {
     throw new UsageError(
       `${config.file}: nodes: the distributed backend needs at least data + parity [[nodes]]`,

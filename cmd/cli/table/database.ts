@@ -8,7 +8,7 @@ const direct = {
     ...configFlags,
     config: {
       value: 'FILE',
-      help: 'config with the addresses and the key of the databases (default cluster.toml)',
+      help: 'config with the addresses and the key of the databases (default cluster.toml, else config/server.toml)',
     },
     'tls-ca': { value: 'FILE', help: 'another certificate authority than that of the config' },
   },

@@ -7,7 +7,7 @@ export const setupCommands: readonly Command[] = [
     name: 'init',
     summary: 'begin here: write a config with new keys, and say how to start',
     details:
-      'With -hosts it makes a whole cluster: also the CA, the certificates, and a folder to copy to each host. On a terminal it asks for what no flag says. It overwrites nothing, and leaves nothing behind if it fails.',
+      'With -disks it makes a store on the disks of this machine, and marks them. With -hosts it makes a whole cluster: also the CA, the certificates, and a folder to copy to each host. On a terminal it asks for what no flag says. It overwrites nothing, and leaves nothing behind if it fails.',
     flags: {
       hosts: {
         value: 'A,B,C',
@@ -16,13 +16,17 @@ export const setupCommands: readonly Command[] = [
       },
       disks: {
         value: 'DIR,DIR',
-        help: "mount points of the disks that each host has, such as /mnt/disk{1...4} (default: the host's folder)",
+        help: "mount points of this machine's disks, such as /mnt/disk{1...4}; with -hosts, those that each host has",
+      },
+      'db-disks': {
+        value: 'DIR,DIR',
+        help: 'without -hosts: the disks that get a database replica (default: the first three of -disks)',
       },
       code: { value: 'K+M', help: 'data and parity shards of each object (default: by hosts and disks)' },
       databases: {
         value: 'N',
         choices: ['3', '5'],
-        help: 'database replicas, on the first hosts (default 5, or 3 with fewer than five hosts)',
+        help: 'database replicas, on the first hosts or disks (default 3, or 5 with five hosts or more)',
       },
       out: { value: 'DIR', help: 'where the folders of the hosts are made (default hosts)' },
       backend: {
@@ -37,11 +41,11 @@ export const setupCommands: readonly Command[] = [
       port: { value: 'PORT', help: 'port for clients (default 8443); the admin listener is on PORT + 1000' },
       config: {
         value: 'FILE',
-        help: 'file to write (default config/server.toml, or cluster.toml if distributed); it is never overwritten',
+        help: 'file to write (default config/server.toml, but cluster.toml with -hosts, or if distributed without -disks); it is never overwritten',
       },
       'base-path': {
         value: 'DIR',
-        help: 'folder for all data (default data, in this folder); with -hosts, for the CA and the secrets',
+        help: 'folder for all data (default data, in this folder); with -hosts or -disks, for the CA and the secrets',
       },
       yes: { help: 'ask nothing, and take the defaults' },
     },

@@ -1,6 +1,8 @@
+import { existsSync } from 'node:fs';
 import type { Call } from '../../cli/call.ts';
 import type { Config } from '../../config/config.ts';
 import { readEnvironment } from '../../config/environment.ts';
+import { defaultConfigFile } from '../../config/flags.ts';
 import { loadConfig } from '../../config/load.ts';
 import { usesPostgres } from '../../config/postgres.ts';
 import { UsageError } from '../../errors.ts';
@@ -9,7 +11,9 @@ import { s3dbAdmin, type EngineAdmin } from './engine.ts';
 
 /** Returns the config of a command of `s3d admin db`. */
 export function databaseConfig(call: Call): Promise<Config> {
-  const file = call.text('config') ?? readEnvironment(call.env, 'CONFIG')?.value ?? 'cluster.toml';
+  const usual =
+    !existsSync('cluster.toml') && existsSync(defaultConfigFile) ? defaultConfigFile : 'cluster.toml';
+  const file = call.text('config') ?? readEnvironment(call.env, 'CONFIG')?.value ?? usual;
   return loadConfig(file, { basePath: call.text('base-path') });
 }
 

@@ -102,7 +102,9 @@ test.each([
   ['-hosts a,b,c -host a', 'expected 0.0.0.0 or ::'],
   ['-hosts a,b,c -backend filesystem', 'needs the distributed backend'],
   ['-hosts a,b,c -out FOLDER/var', 'must contain neither'],
-  ['-disks /a,/b', '-disks needs -hosts'],
+  ['-out hosts', '-out needs -hosts'],
+  ['-code 2+2', '-code needs -hosts or -disks'],
+  ['-hosts a,b,c -db-disks /a', '-db-disks is for one machine'],
 ])('%s is refused, and nothing is made', async (args, reason) => {
   const { code, stderr } = await init(...args.split(' ').map((arg) => arg.replace('FOLDER', folder)));
   expect([code, stderr]).toEqual([78, expect.stringContaining(reason)]);

@@ -21,6 +21,7 @@ import {
   parseDisks,
   parseVoters,
   toleranceOf,
+  usablePercent,
   type Plan,
 } from './plan.ts';
 import { askPort, type Questions } from './questions.ts';
@@ -117,10 +118,9 @@ function report(call: Call, { plan, places }: { readonly plan: Plan; readonly pl
   const commands = nextCommands(plan, places);
   const perHost = nodesPerHost(plan);
   const { db, raft, node } = clusterPorts;
-  const usable = Math.round((100 * code.data) / (code.data + code.parity));
   const text = [
     `${hosts.length} hosts with ${counted(perHost, 'disk')} each, and databases on ${voters === hosts.length ? 'all of them' : hosts.slice(0, voters).join(', ')}.`,
-    `Erasure code ${codeText(code)}: ${usable}% of the space is usable, and objects survive the loss of any ${counted(tolerance.disks, 'disk')}.`,
+    `Erasure code ${codeText(code)}: ${usablePercent(code)}% of the space is usable, and objects survive the loss of any ${counted(tolerance.disks, 'disk')}.`,
     `Reads go on with any ${counted(tolerance.hostsForReads, 'host')} down, ` +
       (tolerance.hostsForWrites === 0
         ? 'but writes stop while any host is down, also during an upgrade.'

@@ -1,8 +1,11 @@
 import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
 import { stringify } from 'smol-toml';
 import { makeKeyPair } from '../../../admin/users/key_pair.ts';
 import type { BackendType } from '../../config/backend.ts';
-import { movePorts } from '../../config/load.ts';
+import { movePort, movePorts } from '../../config/load.ts';
+import { foldersOnDisk } from './local_disks.ts';
+import type { MachinePlan } from './machine_plan.ts';
 import { clusterPorts, type Code, type Plan } from './plan.ts';
 
 /**
@@ -26,9 +29,52 @@ export function singleHostText(top: Top): string {
   return [
     `# The config of s3d on this host. s3d reads it when it starts.
 ${topKeys(top, 'All data, certificates and secrets are below this folder. If you move the folder, change this line.')}`,
-    top.backend === 'distributed' ? developmentTables(top.port - 8443) : bucketExample,
+    top.backend === 'distributed' ? oneFolderTables(top.port - 8443) : bucketExample,
     authTable(),
   ].join('\n');
+}
+
+/**
+ * Distance between the ports of the databases of one machine, which follow the port for clients. It is no round number,
+ * so that stores on ports such as 8443, 8444, 8453 and 8543 don't get in each other's way.
+ */
+const dbPortStep = 19;
+
+/** Returns a config with new keys for a store on the disks of this machine. */
+export function machineText(machine: MachinePlan & Omit<Top, 'backend'>): string {
+  const { disks, dbDisks, code, port } = machine;
+  const host = '127.0.0.1';
+  const keyLines = newKeyLines();
+  const dbs = dbDisks.map((disk, at) =>
+    dbTable({
+      id: at + 1,
+      host,
+      port: movePort(port, (at + 1) * dbPortStep),
+      raft_port: movePort(port, (at + 1) * dbPortStep + 1000),
+      path: join(disk.path, foldersOnDisk.db),
+      require_mark: true,
+      keyLines,
+    }),
+  );
+  const nodes = disks.map((disk, id) =>
+    nodeTable({
+      id,
+      host,
+      port: movePort(clusterPorts.node + id, port - 8443),
+      path: join(disk.path, foldersOnDisk.node),
+      require_mark: true,
+    }),
+  );
+  return `# The config of s3d on this machine. s3d reads it when it starts. Keep a copy of it on another machine.
+${topKeys({ ...machine, backend: 'distributed' }, "The store's secret and its certificates are below this folder. Keep a copy of it too.")}
+${storageTables(code)}
+# The replicas of the metadata database. Their key and their ports are used by s3d alone.
+# With require_mark, nothing is written to a folder whose disk isn't mounted. To take a new disk into use, mount it in
+# the place of the old one and run: s3d disk replace MOUNT_POINT
+${dbs.join('\n')}
+# The shard nodes, one for each disk. Their ports stay closed while one process runs them all.
+${nodes.join('\n')}
+${authTable()}`;
 }
 
 /** Configs of a cluster. All have the same new keys. */
@@ -94,17 +140,17 @@ const bucketExample = `# To serve a folder that exists as a bucket:
  * configs, and those of the database move with `-port`. The shard nodes don't open theirs while one
  * process runs all of them.
  */
-function developmentTables(portShift: number): string {
+function oneFolderTables(portShift: number): string {
   const host = '127.0.0.1';
   const db = movePorts({ port: clusterPorts.db, raft_port: clusterPorts.raft }, portShift);
   const nodes = Array.from({ length: 5 }, (_, id) =>
     nodeTable({ id, host, port: clusterPorts.node + id, path: `shards/node-${id}/` }),
   );
   return `${storageTables({ data: 3, parity: 2 })}
-# The metadata database. Its key is used by s3d alone.
-${dbTable({ id: 1, host, ...db, keyLines: newKeyLines() })}
-# The shard nodes. To survive the loss of a disk, put each path on a disk of its own (an absolute path) before the first
-# start.
+# The metadata database. Its key is used by s3d alone. It is the only replica: with its disk, all buckets and objects
+# are lost. For a store that survives the loss of a disk, begin with: s3d init -disks A,B,C,D
+${dbTable({ id: 1, host, ...db, path: 'db/node-1/', keyLines: newKeyLines() })}
+# The shard nodes.
 ${nodes.join('\n')}`;
 }
 
@@ -113,7 +159,14 @@ function clusterTables({ hosts, disks, code, voters }: Plan): string {
   const dbs = hosts
     .slice(0, voters)
     .map((host, at) =>
-      dbTable({ id: at + 1, host, port: clusterPorts.db, raft_port: clusterPorts.raft, keyLines }),
+      dbTable({
+        id: at + 1,
+        host,
+        port: clusterPorts.db,
+        raft_port: clusterPorts.raft,
+        path: `db/node-${at + 1}/`,
+        keyLines,
+      }),
     );
   const nodes = hosts
     .flatMap((host, hostAt) =>
@@ -152,14 +205,16 @@ interface Member {
   readonly id: number;
   readonly host: string;
   readonly port: number;
+  readonly path: string;
+  readonly require_mark?: true;
 }
 
 function dbTable(db: Member & { readonly raft_port: number; readonly keyLines: string }): string {
   const { keyLines, ...keys } = db;
-  return `[[db]]\n${keyLines}\n${stringify({ ...keys, path: `db/node-${db.id}/` }).trimEnd()}\n`;
+  return `[[db]]\n${keyLines}\n${stringify(keys).trimEnd()}\n`;
 }
 
-function nodeTable(node: Member & { readonly path: string }): string {
+function nodeTable(node: Member): string {
   return `[[nodes]]\n${stringify(node).trimEnd()}\n`;
 }
 

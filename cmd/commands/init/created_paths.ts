@@ -1,6 +1,6 @@
 import { mkdir, rm, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { existsSync, lstatSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { syncDirectory } from '../../../base/files/durable_files.ts';
 import { createOnce, ensureDirectory } from '../../certificates/files.ts';
 import { UsageError } from '../../errors.ts';
@@ -10,6 +10,8 @@ export interface Creator {
   file(path: string, content: { readonly text: string; readonly mode: number }): Promise<void>;
   /** Creates a folder that only its owner can open. Whatever is put into it is removed with it. */
   folder(path: string): Promise<void>;
+  /** Takes over a file that other code is about to create, so that it is removed like the others. */
+  adopt(path: string): void;
 }
 
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
@@ -45,6 +47,10 @@ export async function allOrNothing(work: (create: Creator) => Promise<void>): Pr
         undo.push(() => rm(path, { recursive: true }));
         await syncDirectory(dirname(path));
       },
+      adopt: (path) => {
+        requireAbsent(path);
+        undo.push(() => rm(path, { force: true }));
+      },
     });
     interruption.signal.throwIfAborted();
   } catch (error) {
@@ -62,6 +68,16 @@ export async function allOrNothing(work: (create: Creator) => Promise<void>): Pr
  */
 export function requireAbsent(path: string, flag?: string): void {
   if (existsSync(dirname(path)) && isPresent(path)) throw existing(path, flag);
+}
+
+/** Like `requireAbsent`, but accepts an empty folder, such as one that a package or a volume provides. */
+export function requireEmpty(path: string, flag: string): void {
+  try {
+    if (readdirSync(path).every((name) => name === 'lost+found')) return;
+  } catch {
+    // `requireAbsent` tells a missing folder from one that can't be used.
+  }
+  requireAbsent(path, flag);
 }
 
 function isPresent(path: string): boolean {

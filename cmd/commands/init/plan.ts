@@ -2,11 +2,10 @@ import { isIP } from 'node:net';
 import { posix } from 'node:path';
 import { hostFiles, isAuthorityName } from '../../certificates/hosts.ts';
 import { isHost } from '../../config/consistency.ts';
-import { expandText } from '../../config/ranges.ts';
 import { isLoopback } from '../../config/roles.ts';
 import { unexpandedPath } from '../../config/unexpanded_paths.ts';
-import { UsageError } from '../../errors.ts';
 import { counted } from '../../../base/counted.ts';
+import { checkDistinct, isDevicePath, maxNodes, parseList, refusal } from './lists.ts';
 
 /** Numbers of data and parity shards of an object. */
 export interface Code {
@@ -35,7 +34,6 @@ export interface Plan extends Hardware {
 /** Ports that are the same on each host. Each further disk takes the next port after `node`. */
 export const clusterPorts = { db: 6660, raft: 7660, node: 9990 } as const;
 
-const maxNodes = 1024;
 const maxShards = 256;
 const wildcards: readonly string[] = ['0.0.0.0', '::'];
 
@@ -84,30 +82,15 @@ export function parseDisks(text: string, hosts: readonly string[]): string[] {
     if (!posix.isAbsolute(disk) || /\p{Cc}/u.test(disk) || unexpandedPath(disk, '/') !== undefined)
       throw refusal(`-disks: '${disk}' is no absolute path; give mount points, such as /mnt/a,/mnt/b`);
     const path = posix.resolve(disk);
-    if (path === '/' || (path.startsWith('/dev/') && !path.startsWith('/dev/shm/')))
+    if (isDevicePath(path))
       throw refusal(`-disks: '${disk}' can't hold shards; give the folder at which a disk is mounted`);
     return path;
   });
-  for (const [at, disk] of disks.entries()) {
-    const outer = disks.find((other, otherAt) => otherAt !== at && `${disk}/`.startsWith(`${other}/`));
-    if (outer !== undefined)
-      throw refusal(`-disks: '${disk}' is ${outer === disk ? 'given twice' : `inside '${outer}'`}`);
-  }
+  checkDistinct(disks, '-disks');
   const nodes = nodeCount({ hosts, disks });
   if (nodes > maxNodes)
     throw refusal(`-disks: the hosts would have ${nodes} disks; at most ${maxNodes} are allowed`);
   return disks;
-}
-
-/** Splits a list at its commas, and expands ranges such as `{1...4}`. */
-function parseList(text: string, flag: string): string[] {
-  const items: string[] = [];
-  for (const item of text.split(',').map((one) => one.trim())) {
-    if (item === '') throw refusal(`${flag}: '${text}' has an empty entry`);
-    items.push(...expandText(item, flag).map(String));
-    if (items.length > maxNodes) throw refusal(`${flag}: at most ${maxNodes} entries are allowed`);
-  }
-  return items;
 }
 
 /** Returns a code with which reads and writes survive the loss of a host, and reads that of two hosts out of five or more. */
@@ -127,17 +110,8 @@ export function defaultCode(hardware: Hardware): Code {
  * @throws UsageError also for a code that has too many shards, or that loses objects with one host
  */
 export function parseCode(text: string, hardware: Hardware): Code {
-  const [, first, second] = /^(\d{1,3}) ?\+ ?(\d{1,3})$/.exec(text) ?? [];
-  const code = { data: Number(first), parity: Number(second) };
-  const shards = code.data + code.parity;
-  if (!(code.data >= 1 && shards <= maxShards))
-    throw refusal(`-code: expected DATA+PARITY such as 4+2, with at most ${maxShards} shards, got '${text}'`);
   const advice = `${codeText(defaultCode(hardware))} fits`;
-  const nodes = nodeCount(hardware);
-  if (shards > nodes)
-    throw refusal(
-      `-code: ${text} needs ${shards} disks, one for each shard, but there are ${nodes}; ${advice}`,
-    );
+  const code = parseShards(text, { nodes: nodeCount(hardware), advice });
   const onHost = shardsPerHost(code, hardware);
   if (onHost > code.parity) {
     throw refusal(
@@ -145,6 +119,30 @@ export function parseCode(text: string, hardware: Hardware): Code {
     );
   }
   return code;
+}
+
+/**
+ * Parses a code such as `4+2`.
+ * @throws UsageError also if it has more shards than there are nodes
+ */
+export function parseShards(
+  text: string,
+  { nodes, advice }: { readonly nodes: number; readonly advice: string },
+): Code {
+  const [, first, second] = /^(\d{1,3}) ?\+ ?(\d{1,3})$/.exec(text) ?? [];
+  const code = { data: Number(first), parity: Number(second) };
+  const shards = code.data + code.parity;
+  if (!(code.data >= 1 && shards <= maxShards))
+    throw refusal(`-code: expected DATA+PARITY such as 4+2, with at most ${maxShards} shards, got '${text}'`);
+  if (shards > nodes)
+    throw refusal(
+      `-code: ${text} needs ${shards} disks, one for each shard, but there are ${nodes}; ${advice}`,
+    );
+  return code;
+}
+
+export function usablePercent({ data, parity }: Code): number {
+  return Math.round((100 * data) / (data + parity));
 }
 
 export function codeText({ data, parity }: Code): string {
@@ -213,8 +211,4 @@ export function nodesPerHost({ disks }: Hardware): number {
 
 function nodeCount(hardware: Hardware): number {
   return hardware.hosts.length * nodesPerHost(hardware);
-}
-
-function refusal(message: string): UsageError {
-  return new UsageError(message, { kind: 'usage' });
 }

@@ -1,6 +1,9 @@
+import { resolve } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
 import type { Call } from '../../cli/call.ts';
+import { isHost } from '../../config/consistency.ts';
 import { parseFlags, type Flags } from '../../config/flags.ts';
+import { unexpandedPath } from '../../config/unexpanded_paths.ts';
 import { UsageError } from '../../errors.ts';
 
 interface Question<T> {
@@ -71,5 +74,42 @@ export function askPort(
     text: 'Port for clients',
     default: '8443',
     parse: (text) => check(parseFlags([`--port=${text}`], {}).port ?? 8443),
+  });
+}
+
+/** Gets the address on which one machine serves its clients. */
+export function askAddress(questions: Questions, flags: Flags): Promise<string> {
+  return questions.ask({
+    given: flags.host,
+    text: 'Address for clients; 0.0.0.0 serves other machines too',
+    default: '127.0.0.1',
+    parse: (text) => {
+      if (!isHost(text)) throw new UsageError(`-host: '${text}' is neither an IP address nor a host name`);
+      return text;
+    },
+  });
+}
+
+/** Gets the absolute base path. `check` may refuse it with a UsageError. */
+export function askBasePath(
+  questions: Questions,
+  {
+    flags,
+    text,
+    check,
+  }: { readonly flags: Flags; readonly text: string; readonly check?: (path: string) => void },
+): Promise<string> {
+  return questions.ask({
+    given: flags.basePath,
+    text,
+    default: 'data',
+    parse: (answer) => {
+      const problem = unexpandedPath(answer, '.');
+      if (problem !== undefined) throw new UsageError(`-base-path: ${problem}`);
+      // Use an absolute path. A relative one would select other data if s3d is started in another folder.
+      const path = resolve(answer);
+      check?.(path);
+      return path;
+    },
   });
 }
