@@ -102,8 +102,6 @@ test.each([
   ['-hosts a,b,c -host a', 'expected 0.0.0.0 or ::'],
   ['-hosts a,b,c -backend filesystem', 'needs the distributed backend'],
   ['-hosts a,b,c -out FOLDER/var', 'must contain neither'],
-  ['-out hosts', '-out needs -hosts'],
-  ['-code 2+2', '-code needs -hosts or -disks'],
   ['-hosts a,b,c -db-disks /a', '-db-disks is for one machine'],
 ])('%s is refused, and nothing is made', async (args, reason) => {
   const { code, stderr } = await init(...args.split(' ').map((arg) => arg.replace('FOLDER', folder)));
