@@ -204,6 +204,11 @@ export class Log implements AppendLog {
     );
   }
 
+  /** Whether the segment exists and is not being dropped. */
+  has(segment: number): boolean {
+    return this.#files.get(segment) !== undefined;
+  }
+
   /**
    * Prevents the deletion of a segment's file until the returned function is called.
    * @throws SegmentNotFoundError

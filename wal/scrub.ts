@@ -46,6 +46,8 @@ export async function scrubLog(log: Log, options: ScrubOptions): Promise<ScrubRe
   for (const id of ids) {
     const found: DamagedRange[] = [];
     for await (const item of log.scanSegment(id, { transient: true })) {
+      // The file of a dropped segment takes up its space for as long as this slow scan reads it.
+      if (!log.has(id)) break;
       if (item.kind === 'record') {
         records += 1;
         bytes += item.position.lengthBytes;

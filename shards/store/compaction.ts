@@ -1,5 +1,6 @@
 import { bufferPool } from '../../base/buffer_pool.ts';
 import type { Position, ScanItem, StoredRecord } from '../../wal/append_log.ts';
+import { LogFullError } from '../../wal/errors.ts';
 import type { Log } from '../../wal/log.ts';
 import {
   decodeBlockNumber,
@@ -25,6 +26,8 @@ export interface CompactionSource {
   /** Returns the first segment that may contain records which are not in the index yet. */
   readonly firstUnsettledSegment: () => number;
   readonly checkpoint: () => Promise<void>;
+  /** Whether the disk has room for copies of this size. */
+  readonly hasRoomFor: (bytes: number) => Promise<boolean>;
 }
 
 /** A segment that may be compacted, with its size and the part of it that is dead. */
@@ -46,6 +49,8 @@ export interface CompactedSegment {
 /** Limits for copies that are being written at the same time. */
 const MAX_UNDERWAY_BYTES = 8 * 1024 * 1024;
 const MAX_UNDERWAY = 256;
+/** Number of copied bytes after which the free space is checked again. */
+const ROOM_CHECK_BYTES = 4 * 1024 * 1024;
 
 /** Returns the sealed segments whose dead fraction is at least `minDeadFraction`, the highest fraction first. */
 export function candidates(source: CompactionSource, minDeadFraction: number): readonly Candidate[] {
@@ -81,6 +86,9 @@ interface MovedShard {
  *    mistaken for a lost one.
  * 4. Delete the segment's file and sync the directory.
  * 5. Only now forget the tombstones that were needed to invalidate close records in this segment.
+ *
+ * @throws LogFullError if the remaining copies no longer fit, as when several stores compact on one disk. The copies
+ * that were made are then dead bytes.
  */
 export async function compactSegment(
   source: CompactionSource,
@@ -93,6 +101,7 @@ export async function compactSegment(
   const tombstones: { readonly shardKey: Buffer; readonly position: Position }[] = [];
   const copies = new Underway();
   let movedBytes = 0;
+  let checkedBytes = 0;
   let sizeBytes = 0;
   let damaged = false;
 
@@ -119,6 +128,11 @@ export async function compactSegment(
       moved.set(name, shard);
       if (found.block !== undefined) {
         const { block } = found;
+        if (movedBytes - checkedBytes >= ROOM_CHECK_BYTES) {
+          checkedBytes = movedBytes;
+          if (!(await source.hasRoomFor(index.liveBytesOf(segment) - movedBytes)))
+            throw new LogFullError(`no space left to compact segment ${segment}`);
+        }
         movedBytes += position.lengthBytes;
         await log.ready(position.lengthBytes);
         await copies.add(record.payload.length, async () => {

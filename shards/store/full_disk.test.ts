@@ -8,6 +8,7 @@ import { LogFullError } from '../../wal/errors.ts';
 import { verifyStore } from './inspect.ts';
 import type { ShardKey } from '../shard_storage.ts';
 import { ShardStore } from './shard_store.ts';
+import { Upkeep } from './upkeep.ts';
 import { Random } from '../../base/files/testing/simulated_disk.ts';
 
 const run = promisify(execFile);
@@ -50,11 +51,11 @@ function key(name: number): ShardKey {
   return { objectHash, index: 0 };
 }
 
-function open(reserveBytes: number): Promise<ShardStore> {
+function open(reserveBytes: number, segmentSizeBytes = 2 * MIB): Promise<ShardStore> {
   return ShardStore.open({
     directory: path.join(disk, 'node'),
     stamp: STAMP,
-    log: { segmentSizeBytes: 2 * MIB, reserveBytes },
+    log: { segmentSizeBytes, reserveBytes },
     flushIntervalMs: 0,
   });
 }
@@ -146,6 +147,46 @@ it.for([6 * MIB, 0])(
     expect(await verifyStore({ directory: path.join(disk, 'node') })).toMatchObject({ sound: true });
   },
 );
+
+it('takes puts again after a few deletions in the active segment, whatever the interval', async ({
+  skip,
+}) => {
+  const reason = await mount(disk);
+  skip(reason !== undefined, reason);
+  await using store = await open(16 * MIB, 256 * MIB);
+  const errors: unknown[] = [];
+  const upkeep = Upkeep.start(store, {
+    directory: path.join(disk, 'node'),
+    compactionIntervalMs: 86_400_000,
+    awaitsScrubOrder: true,
+    onError: (error) => errors.push(error),
+  });
+  try {
+    const names = await fill(store, 1);
+    // These are less than a tenth of the segment.
+    for (const name of names.splice(0, 4)) await store.delete(key(name));
+    await expect.poll(() => store.activity.compactedSegments, { timeout: 20_000 }).toBeGreaterThan(0);
+    const more = await fill(store, 2000);
+    expect(more).not.toEqual([]);
+    await expectAll(store, [...names, ...more]);
+    expect(errors).toEqual([]);
+  } finally {
+    await upkeep.stop();
+  }
+});
+
+it('leaves room for deletions instead of copying a segment that does not fit', async ({ skip }) => {
+  const reason = await mount(disk);
+  skip(reason !== undefined, reason);
+  await using store = await open(4 * MIB, 256 * MIB);
+  const names = await fill(store, 1);
+  for (const name of names.splice(0, 30)) await store.delete(key(name));
+  await store.log.roll();
+  expect(await store.compact({ minDeadFraction: 0.1 })).toEqual([]);
+  for (const name of names.splice(5)) await store.delete(key(name));
+  expect(await store.compact()).toMatchObject([{ segment: 1, kept: false }]);
+  await expectAll(store, names);
+});
 
 it('goes on by itself when something else frees the disk', async ({ skip }) => {
   const reason = await mount(disk);

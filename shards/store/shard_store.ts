@@ -112,6 +112,8 @@ export const RESERVE_BYTES = 512 * MIB;
 const WAITING_BYTES = 8 * MIB;
 const GROUP_BYTES = 4 * MIB;
 const MAX_BLOCKS = 1 << 20;
+/** Fewer dead bytes are not worth the syncs of a new segment. */
+const MIN_SEALED_DEAD_BYTES = 64 * 1024;
 
 /**
  * The shards of one node, stored in a log and found through an index; see shards/SHARDS.md. The directory contains
@@ -120,6 +122,8 @@ const MAX_BLOCKS = 1 << 20;
 export class ShardStore implements ShardStorage {
   readonly recovery: StoreRecovery;
   readonly activity = new StoreActivity();
+  /** Free space below which puts are refused. */
+  readonly reserveBytes: number;
   readonly #directory: string;
   readonly #fileSystem: FileSystem;
   readonly #log: Log;
@@ -128,8 +132,8 @@ export class ShardStore implements ShardStorage {
   readonly #timer: NodeJS.Timeout | undefined;
   /** For each append that is not in the index yet: the end of the log when the append began. */
   readonly #unapplied = new Set<LogPoint>();
-  /** For each put in progress, by its ID: the first segment that may contain its blocks. */
-  readonly #puts = new Map<number, number>();
+  /** For each put in progress: the first segment that may contain its blocks, and their size so far. */
+  readonly #puts = new Set<{ readonly segment: number; sizeBytes: number }>();
   readonly #damaged: DamagedShards;
   readonly #reader: ShardReader;
   readonly #lineage: LineageFile;
@@ -148,6 +152,7 @@ export class ShardStore implements ShardStorage {
       readonly lineage: LineageFile;
     },
   ) {
+    this.reserveBytes = options.log?.reserveBytes ?? RESERVE_BYTES;
     this.#directory = options.directory;
     this.#fileSystem = parts.fileSystem;
     this.#log = parts.log;
@@ -246,10 +251,17 @@ export class ShardStore implements ShardStorage {
     const shardKey = checkShard(shard);
     const { blockSizeBytes, epoch } = checkPutOptions(options);
     const putId = this.#index.takeId();
-    this.#puts.set(putId, this.#log.end.segment);
+    const progress = { segment: this.#log.end.segment, sizeBytes: 0 };
+    this.#puts.add(progress);
     try {
-      const maxUnsyncedBytes = this.#maxUnsyncedBytes;
-      const written = await writeBody(this.#log, { shardKey, putId, blockSizeBytes, maxUnsyncedBytes, body });
+      const written = await writeBody(this.#log, {
+        shardKey,
+        putId,
+        blockSizeBytes,
+        maxUnsyncedBytes: this.#maxUnsyncedBytes,
+        body,
+        onBlock: () => (progress.sizeBytes += blockSizeBytes),
+      });
       if (written.blocks.length >= MAX_BLOCKS) {
         throw new ShardInvalidError(`body: at most ${MAX_BLOCKS} blocks of ${blockSizeBytes} bytes`);
       }
@@ -277,7 +289,7 @@ export class ShardStore implements ShardStorage {
       if (this.#index.full) await this.checkpoint();
       return statOf(shardKey, close);
     } finally {
-      this.#puts.delete(putId);
+      this.#puts.delete(progress);
     }
   }
 
@@ -398,8 +410,9 @@ export class ShardStore implements ShardStorage {
 
   /**
    * Frees the dead bytes of sealed segments, one segment at a time, beginning with the highest dead fraction; see
-   * compaction.ts. Puts, gets and deletes continue meanwhile.
-   * @throws the reason of an aborted `signal`; the interrupted segment is compacted again next time
+   * compaction.ts. Skips segments whose live records the disk has no room for. Puts, gets and deletes continue
+   * meanwhile.
+   * @throws LogFullError, and the reason of an aborted `signal`; the interrupted segment is compacted again next time
    */
   async compact(options: CompactOptions = {}): Promise<readonly CompactedSegment[]> {
     this.#checkOpen();
@@ -410,6 +423,24 @@ export class ShardStore implements ShardStorage {
     } finally {
       this.#compacting = false;
     }
+  }
+
+  /**
+   * Seals the active segment if `compact` would then take it. Otherwise its dead bytes would stay until puts fill it,
+   * which never happens in a store that is idle or refuses them.
+   * @returns whether the segment was sealed
+   */
+  async sealDead(minDeadFraction: number): Promise<boolean> {
+    this.#checkOpen();
+    const { segment, offset: sizeBytes } = this.#log.end;
+    // A put that began in an earlier segment holds up compaction. Sealing would only make small segments until it ends.
+    if (this.#firstUnsettledSegment() < segment) return false;
+    let liveBytes = this.#index.liveBytesOf(segment);
+    for (const put of this.#puts) liveBytes += put.sizeBytes;
+    if (sizeBytes - liveBytes < Math.max(MIN_SEALED_DEAD_BYTES, minDeadFraction * sizeBytes)) return false;
+    if (!(await this.#hasRoomFor(liveBytes)) || this.#log.end.segment !== segment) return false;
+    await this.#log.roll();
+    return true;
   }
 
   /**
@@ -476,22 +507,19 @@ export class ShardStore implements ShardStorage {
       log: this.#log,
       index: this.#index,
       applied: (action) => this.#applied(action),
-      firstUnsettledSegment: () =>
-        Math.min(
-          this.#log.end.segment,
-          ...this.#puts.values(),
-          ...[...this.#unapplied].map(({ segment }) => segment),
-        ),
+      firstUnsettledSegment: () => this.#firstUnsettledSegment(),
       checkpoint: () => this.checkpoint(),
+      hasRoomFor: (bytes) => this.#hasRoomFor(bytes),
     };
     const pace = new Pace({ perSecond: options.bytesPerSecond ?? Infinity, burstMs: compactionBurstMs });
     const spend = (bytes: number): Promise<void> => pace.take(bytes, options.signal);
     const done: CompactedSegment[] = [];
-    for (const { segment } of candidates(source, options.minDeadFraction ?? 0.5)) {
+    for (const { segment, liveBytes } of candidates(source, options.minDeadFraction ?? 0.5)) {
       if (done.length >= (options.maxSegments ?? Infinity)) break;
       if (options.segments?.includes(segment) === false) continue;
       // Skip a segment that was kept because of damage if nothing has been repaired since.
       if (this.#kept.get(segment) === this.#index.liveBytesOf(segment)) continue;
+      if (!(await this.#hasRoomFor(liveBytes))) continue;
       this.#checkOpen();
       const compacted = await compactSegment(source, { segment, spend });
       done.push(compacted);
@@ -501,6 +529,21 @@ export class ShardStore implements ShardStorage {
     }
     if (done.length > 0) await this.checkpoint();
     return done;
+  }
+
+  #firstUnsettledSegment(): number {
+    return Math.min(
+      this.#log.end.segment,
+      ...[...this.#puts, ...this.#unapplied].map(({ segment }) => segment),
+    );
+  }
+
+  /**
+   * Whether compaction may copy so many bytes. It leaves a part of the reserve to tombstones and the index, so that
+   * deletions go on. A segment with few live bytes needs less, because it gives the space back at once.
+   */
+  async #hasRoomFor(bytes: number): Promise<boolean> {
+    return (await this.#log.freeBytes()) >= bytes + Math.min(bytes, this.reserveBytes / 8);
   }
 
   /** Runs an append and its index update. Until both are done, no checkpoint covers the append. */

@@ -25,6 +25,8 @@ export async function writeBody(
     readonly blockSizeBytes: number;
     readonly maxUnsyncedBytes: number;
     readonly body: AsyncIterable<Uint8Array>;
+    /** Called before a block is appended. */
+    readonly onBlock: () => void;
   },
 ): Promise<WrittenBody> {
   const { shardKey, putId, blockSizeBytes } = put;
@@ -39,6 +41,7 @@ export async function writeBody(
 
   const nextRecord = (): LogRecord => {
     const record = { type: RECORD_BLOCK, key: encodeBlockKey(shardKey, { putId, number }), payload: pieces };
+    put.onBlock();
     number += 1;
     pieces = [];
     piecesBytes = 0;

@@ -28,9 +28,9 @@ function shard(name: number): ShardKey {
   return { objectHash: Buffer.alloc(32, name), index: name };
 }
 
-async function put(name: number): Promise<void> {
+async function put(name: number, sizeBytes = 2500): Promise<void> {
   async function* body(): AsyncGenerator<Uint8Array> {
-    yield Buffer.alloc(2500, name);
+    yield Buffer.alloc(sizeBytes, name);
   }
   await store.put(shard(name), OPTIONS, body());
 }
@@ -56,6 +56,15 @@ describe('scrub', () => {
     expect(store.damaged().map((found) => found.shard.index)).not.toContain(2);
     await expect(store.check(shard(1))).rejects.toMatchObject({ code: 'shard_damaged' });
     await store.check(shard(2));
+  });
+
+  it('lets go of a segment that compaction has dropped', async () => {
+    for (const name of [1, 2, 3]) await put(name);
+    await store.log.roll();
+    let dropping: Promise<void> | undefined;
+    const report = await store.scrub({ onRecord: () => void (dropping ??= store.log.dropSegment(1)) });
+    await dropping;
+    expect(report.records).toBe(1);
   });
 
   it('goes on where it was interrupted', async () => {
@@ -104,6 +113,38 @@ describe('Upkeep', () => {
     await expect.poll(() => store.log.segments.map(({ id }) => id)).toEqual([2]);
     await pressed.stop();
     for (const name of [2, 3, 4]) await store.check(shard(name));
+  });
+
+  it('frees the dead bytes of the active segment in an idle store with room', async () => {
+    await put(1, 100_000);
+    await put(2);
+    await store.delete(shard(1));
+    const upkeep = start({ pressureFreeBytes: 0 });
+    await expect.poll(() => store.log.segments.map(({ id }) => id)).toEqual([2]);
+    await upkeep.stop();
+    expect((await store.usage()).usedBytes).toBeLessThan(4000);
+    await store.check(shard(2));
+  });
+
+  it('seals neither for a few dead bytes, nor for a put in progress, nor twice behind one', async () => {
+    await put(1);
+    await store.delete(shard(1));
+    expect(await store.sealDead(0.5)).toBe(false);
+    const end = Promise.withResolvers<undefined>();
+    async function* slow(): AsyncGenerator<Uint8Array> {
+      yield Buffer.alloc(100_000);
+      await end.promise;
+    }
+    const putting = store.put(shard(2), OPTIONS, slow());
+    await expect.poll(() => store.log.end.offset).toBeGreaterThan(100_000);
+    expect(await store.sealDead(0.5)).toBe(false);
+    for (const isSealed of [true, false]) {
+      await put(3, 200_000);
+      await store.delete(shard(3));
+      expect(await store.sealDead(0.5)).toBe(isSealed);
+    }
+    end.resolve(undefined);
+    await putting;
   });
 
   it('pauses a scrub inside a segment, stays paused after a restart, and scrubs once for a request', async () => {

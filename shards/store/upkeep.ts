@@ -1,24 +1,35 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FileSystem } from '../../base/files/file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
+import { LogFullError } from '../../wal/errors.ts';
 import type { ScrubReport } from '../../wal/scrub.ts';
 import type { CompactedSegment } from './compaction.ts';
 import { Scrubber } from './scrubber.ts';
 import type { ShardStore } from './shard_store.ts';
 
 const MIB = 1024 * 1024;
+/** Longest interval for checking whether free space is low. */
+const SPACE_CHECK_MS = 2000;
+/**
+ * Minimum fraction of dead bytes when puts are refused, or are about to be. It is above the 3% that padding can take of
+ * a segment, which compaction would only write again.
+ */
+const FULL_DEAD_FRACTION = 0.04;
 
 export interface UpkeepOptions {
   /** Directory of the store, where the progress of the scrub is saved. */
   readonly directory: string;
   readonly fileSystem?: FileSystem;
-  /** Interval for checking whether segments need compaction. Default 10 s. */
+  /** Interval for checking whether segments need compaction, unless free space is low. Default 10 s. */
   readonly compactionIntervalMs?: number;
   /** Minimum fraction of dead bytes for a segment to be compacted. Default 0.5. */
   readonly minDeadFraction?: number;
   /** Bytes per second that compaction reads. Default 32 MiB. */
   readonly compactionBytesPerSecond?: number;
-  /** Free space below which compaction uses `pressureDeadFraction` and runs at full speed. Default 2 GiB. */
+  /**
+   * Free space below which compaction starts within seconds, uses `pressureDeadFraction` and runs at full speed.
+   * Default 2 GiB.
+   */
   readonly pressureFreeBytes?: number;
   /** Minimum fraction of dead bytes when free space is low. Default 0.1. */
   readonly pressureDeadFraction?: number;
@@ -56,7 +67,7 @@ export class Upkeep {
   private constructor(store: ShardStore, options: Required<UpkeepOptions>) {
     this.#store = store;
     this.#options = options;
-    this.#running = this.#repeat(options.compactionIntervalMs, () => this.#compact());
+    this.#running = this.#run();
     this.scrubber = new Scrubber(store, () => this.#options);
     this.scrubber.start();
   }
@@ -90,38 +101,55 @@ export class Upkeep {
     await Promise.all([this.#running, this.scrubber.close()]);
   }
 
-  async #repeat(intervalMs: number, action: () => Promise<void>): Promise<void> {
+  async #run(): Promise<void> {
     const { signal } = this.#stop;
+    const { compactionIntervalMs } = this.#options;
     const stopped = (): boolean => signal.aborted;
+    let dueAtMs = 0;
     while (!stopped() && this.#store.failure === undefined) {
       try {
-        await action();
+        const isDue = performance.now() >= dueAtMs;
+        if (isDue) dueAtMs = performance.now() + compactionIntervalMs;
+        if (isDue || (await this.#pressure()) !== undefined) await this.#compact();
       } catch (error) {
         if (!stopped()) this.#options.onError(error);
+        // The full disk may be the work of other stores on it. They must not all try again at the same moment.
+        if (error instanceof LogFullError) await this.#pause(Math.random() * SPACE_CHECK_MS);
       }
-      // `sleep` rejects only when it is aborted.
-      await sleep(intervalMs, undefined, { signal, ref: false }).catch(() => undefined);
+      await this.#pause(Math.min(compactionIntervalMs, SPACE_CHECK_MS));
     }
   }
 
+  async #pause(ms: number): Promise<void> {
+    // `sleep` rejects only when it is aborted.
+    await sleep(ms, undefined, { signal: this.#stop.signal, ref: false }).catch(() => undefined);
+  }
+
+  /** Returns the dead fraction from which low free space asks for compaction; undefined if there is enough space. */
+  async #pressure(): Promise<number | undefined> {
+    const { freeBytes } = await this.#store.usage();
+    const { pressureFreeBytes, pressureDeadFraction } = this.#options;
+    if (freeBytes < this.#store.reserveBytes * 1.125)
+      return Math.min(FULL_DEAD_FRACTION, pressureDeadFraction);
+    return freeBytes < pressureFreeBytes ? pressureDeadFraction : undefined;
+  }
+
   async #compact(): Promise<void> {
-    const options = this.#options;
     const { signal } = this.#stop;
-    const pressed = async (): Promise<boolean> => {
-      const { freeBytes } = await this.#store.usage();
-      return freeBytes < options.pressureFreeBytes;
-    };
+    let hasSealed = false;
     // Compact one segment at a time, because free space may change in between.
     while (!signal.aborted) {
-      const pressure = await pressed();
+      const pressure = await this.#pressure();
+      const minDeadFraction = Math.min(pressure ?? 1, this.#options.minDeadFraction);
       const done = await this.#store.compact({
-        minDeadFraction: Math.min(pressure ? options.pressureDeadFraction : 1, this.#options.minDeadFraction),
+        minDeadFraction,
         maxSegments: 1,
         signal,
-        ...(pressure ? {} : { bytesPerSecond: () => this.#options.compactionBytesPerSecond }),
+        ...(pressure === undefined ? { bytesPerSecond: () => this.#options.compactionBytesPerSecond } : {}),
       });
-      if (done.length === 0) return;
-      options.onCompacted(done);
+      if (done.length > 0) this.#options.onCompacted(done);
+      else if (!hasSealed && (await this.#store.sealDead(minDeadFraction))) hasSealed = true;
+      else return;
     }
   }
 }
