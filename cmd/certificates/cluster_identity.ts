@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { loadClusterSecret } from './cluster_secret.ts';
 import { ensureCertificates } from './ensure.ts';
 import { CertificateError } from './errors.ts';
+import { readRequired } from './files.ts';
 import type { UsedCertificates, ValidityPeriod } from './expiry.ts';
 import { hostFiles, hostsOf } from './hosts.ts';
 import { loadIdentity, type Identity } from './identity.ts';
@@ -28,9 +29,9 @@ export interface ClusterIdentity {
 }
 
 /**
- * Opens this process's identity in the cluster. Development mode and the filesystem backend create missing files. In a
- * real cluster, `s3d certs` must create them for all hosts, because each host would otherwise create a CA and a cluster
- * of its own.
+ * Opens this process's identity in the cluster. A process that runs a whole store creates missing files. In a cluster of
+ * several processes, `s3d certs` must create them for all hosts, because each host would otherwise create a CA and a
+ * cluster of its own.
  * @throws UsageError that names the file and what to do
  */
 export async function openIdentity(
@@ -39,6 +40,7 @@ export async function openIdentity(
   options: { readonly make: boolean },
 ): Promise<ClusterIdentity> {
   try {
+    if (options.make) await requireSecretOfMarks(config);
     const { clusterId, secret } = options.make
       ? await makeIdentity(config)
       : await loadClusterSecret(config.cluster.secret_file);
@@ -59,6 +61,15 @@ export async function openIdentity(
   } catch (error) {
     throw explained(error);
   }
+}
+
+/**
+ * Refuses to replace the lost secret of a store with marked disks. The marks name the cluster ID in it, so a new secret
+ * would make all disks look foreign.
+ */
+async function requireSecretOfMarks({ nodes, cluster }: Config): Promise<void> {
+  if (!nodes.some((node) => node.require_mark === true)) return;
+  await readRequired(cluster.secret_file, 'the disks were marked with it, so restore it from your copy');
 }
 
 /**

@@ -7,6 +7,7 @@ import { checkEngine } from './postgres.ts';
 import { checkSets } from './set_rules.ts';
 import { checkContentSettings } from './content_checks.ts';
 import { checkDiscovery, hasSeeds } from './discovery.ts';
+import { checkDomains } from './domain_rules.ts';
 
 /**
  * Checks what the schema can't: rules that concern several settings, such as unique IDs and ports.
@@ -78,6 +79,7 @@ export function checkConsistency(config: Config): void {
     }
   }
   checkSets(config, report);
+  checkDomains(config, report);
   repeated(config.storage_classes.map(({ name }) => name)).forEach((name) =>
     report('storage_classes', `name '${name}' is given twice`),
   );

@@ -46,6 +46,17 @@ describe('loadConfig', () => {
     },
   );
 
+  test.each([
+    ['zone = "a"\n', '', 'nodes.zone: missing in [[nodes]] id 1; give a zone to all nodes, or to none'],
+    ['rack = "a"\n', 'rack = "b"\n', "nodes.rack: host '127.0.0.1' is in 'a' and 'b'"],
+    ['zone = "a\\nb"\n', 'zone = "a\\nb"\n', 'nodes.zone: expected a name of 1 to 63'],
+    [`rack = "${'r'.repeat(64)}"\n`, '', 'nodes.rack: expected a name of 1 to 63'],
+    ['zone = "eu-1a"\nrack = "7"\n', 'zone = "eu-1a"\nrack = "7"\n', 'accepted'],
+  ])('zones and racks: %j beside %j', async (first, second, outcome) => {
+    const text = `version = "1.0"\n[rs]\ndata=1\nparity=1\n${node(0, first)}${node(1, second)}`;
+    expect(await refusal(text)).toContain(outcome);
+  });
+
   test('paths are below base_path, an absolute one stays', async () => {
     const config = await load(
       `version = "1.0"\nbase_path = "/srv/s3"\n[cluster]\nsecret_file = "/etc/secret"\n[rs]\ndata=1\nparity=0\n${node(0)}`,
@@ -54,7 +65,7 @@ describe('loadConfig', () => {
     expect(config.cluster.secret_file).toBe('/etc/secret');
   });
 
-  test('-port moves the databases in development mode alone, the one that s3d adds included', async () => {
+  test('-port moves the databases only if one process runs all nodes, the one that s3d adds included', async () => {
     const database = (id: number, port: number): string =>
       `[[db]]\nid = ${id}\nhost = "127.0.0.1"\nport = ${port}\npath = "d${id}"\naccess_key_id = "k"\nsecret_access_key = "s"\n`;
     const top = 'version = "1.0"\nport = 8443\n[rs]\ndata=1\nparity=0\n';

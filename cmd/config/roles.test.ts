@@ -26,14 +26,14 @@ describe('chooseRoles', () => {
     expect(() => roles('-db-node 1', filesystem)).toThrow('-db-node: the filesystem backend has no database');
   });
 
-  test('development mode runs every node and database of the config', () => {
+  test('without -node, one process runs every node and database of the config', () => {
     const chosen = roles('-backend distributed', cluster);
     expect(chosen.development).toBe(true);
     expect(chosen.nodes).toHaveLength(5);
     expect(chosen.dbs.map((db) => db.id)).toEqual([1, 2, 3]);
   });
 
-  test('development mode is refused where the config names other hosts', () => {
+  test('one process for all nodes is refused where the config names other hosts', () => {
     expect(() => roles('-backend distributed', spread, (host) => host === '10.0.0.1')).toThrow(
       'names other hosts (10.0.0.2',
     );

@@ -185,11 +185,12 @@ export function adminUsesTls(config: Pick<Config, 'tls' | 'host' | 'bind'>): boo
 }
 
 /**
- * Returns the host whose certificate and CA this process uses as a gateway: that of its only shard node, or else `host`
- * of the config.
+ * Returns the host whose certificate and CA this process uses as a gateway: that of its only shard node in a cluster, or
+ * else `host` of the config.
  */
 export function hostOf(roles: Roles, config: Config): string {
   if (roles.certificateHost !== undefined) return roles.certificateHost;
+  if (roles.development) return config.host;
   const [only, ...others] = roles.nodes;
   return only !== undefined && others.length === 0 ? only.host : config.host;
 }
