@@ -93,6 +93,7 @@ describe('a first start in an empty folder', { timeout: 400_000 }, () => {
   test('init for the distributed backend makes a config for one process', async () => {
     const { stdout } = await s3d('init', '-backend', 'distributed', '-host', '0.0.0.0');
     expect(stdout).toMatch(/^ {2}.*s3d'? -config /m);
+    expect(stdout).toContain('If the disk of that database is lost, all buckets');
     const config = await loadConfig(join(folder, 'cluster.toml'));
     expect(config).toMatchObject({
       backend: 'distributed',
@@ -153,6 +154,25 @@ describe('a first start in an empty folder', { timeout: 400_000 }, () => {
     await s3d('init', '-backend', 'distributed', '-port', '8543');
     expect(await readFile(join(folder, 'cluster.toml'), 'utf8')).toContain('port = 6760\nraft_port = 7760');
   });
+
+  test.each(['a,b,c,d', 'a'])(
+    's3d alone starts a store on the disks %s, and all commands find it',
+    async (disks) => {
+      await Promise.all(disks.split(',').map((name) => mkdir(join(folder, name))));
+      // The databases stay on 127.0.0.1, so the certificate of their host doesn't have this address.
+      await s3d('init', '-disks', disks, '-host', '127.0.0.2', '-port', String(await freePortBlock()));
+      servers.push(
+        await ServerProcess.start({
+          name: 's3d without flags',
+          command: 'sh',
+          args: ['-c', 'cd "$1" && exec "$2"', 'sh', folder, binary],
+          logFile: join(parent, 'log'),
+        }),
+      );
+      for (const command of ['admin health', 'admin db backup metadata.bak'])
+        expect(await s3d(...command.split(' ')), command).toMatchObject({ code: 0, stderr: '' });
+    },
+  );
 
   test('s3d alone starts what init has made, and s3d admin finds it', async () => {
     await s3d('init', '-port', String(await freePortBlock()));

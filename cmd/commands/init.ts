@@ -14,7 +14,7 @@ import { askAddress, askBasePath, askPort, Questions } from './init/questions.ts
 import { serverFlagsOf } from './server_flags.ts';
 
 /** Flags that have a meaning only for several hosts. */
-const clusterFlags = ['out'];
+const clusterFlags = ['zone', 'rack', 'out'];
 /** Flags that have a meaning only for several hosts, or for the disks of this machine. */
 const layoutFlags = ['disks', 'db-disks', 'code', 'databases'];
 

@@ -9,6 +9,8 @@ export interface Block {
   readonly notRun: readonly Exception[];
   /** Folder in which to run the block, next to the clone. */
   readonly folder?: string;
+  /** Mount points that the block names. The check puts empty folders of its own in their place. */
+  readonly disks?: readonly string[];
   /** Whether the block continues in the shell of the previous one, whose servers are still running. */
   readonly continues: boolean;
 }
@@ -22,6 +24,7 @@ export interface Exception {
 interface Marks {
   readonly notRun: Exception[];
   folder?: string;
+  disks?: string[];
   continues: boolean;
 }
 
@@ -31,6 +34,7 @@ interface Marks {
  *     <!-- not run: REASON -->
  *     <!-- not run: `COMMAND`: REASON -->    skips the lines that begin with COMMAND
  *     <!-- run in: FOLDER -->                runs in a folder next to the clone, which is created if necessary
+ *     <!-- disks: PATH,PATH -->              replaces these paths by empty folders
  *     <!-- continues -->                     runs in the shell of the previous block, with its servers
  *
  * @throws Error for a comment that begins like one of these but is invalid, and for a block without an end
@@ -64,14 +68,16 @@ export function findBlocks(markdown: string): Block[] {
 function addMark(marks: Marks, comment: string, line: number): void {
   const exception = /^not run: *(?:`([^`]+)`: *)?(\S.*)$/.exec(comment);
   const folder = /^run in: *([\w.-]+)$/.exec(comment)?.[1];
+  const disks = /^disks: *(\/\S+)$/.exec(comment)?.[1];
   if (exception?.[2] !== undefined) {
     const [, command, reason] = exception;
     marks.notRun.push(command === undefined ? { reason } : { command, reason });
   } else if (folder !== undefined) marks.folder = folder;
+  else if (disks !== undefined) marks.disks = disks.split(',');
   else if (comment === 'continues') marks.continues = true;
-  else if (/^(not[ -]?run|run|continue)\b/i.test(comment)) {
+  else if (/^(not[ -]?run|run|disks|continue)\b/i.test(comment)) {
     throw new Error(
-      `line ${line}: '${comment}' is none of 'not run: REASON', 'not run: \`COMMAND\`: REASON', 'run in: FOLDER', 'continues'`,
+      `line ${line}: '${comment}' is none of 'not run: REASON', 'not run: \`COMMAND\`: REASON', 'run in: FOLDER', 'disks: PATH,PATH', 'continues'`,
     );
   }
 }

@@ -111,7 +111,12 @@ async function runCommands(
   session: ShellSession,
   { place, block }: { place: string; block: Block },
 ): Promise<void> {
-  for (const command of splitCommands(block.text)) {
+  let { text } = block;
+  for (const disk of block.disks ?? []) {
+    mkdirSync(join(work, disk), { recursive: true });
+    text = text.replaceAll(disk, join(work, disk));
+  }
+  for (const command of splitCommands(text)) {
     const exception = block.notRun.find(
       (mark) => mark.command !== undefined && command.startsWith(mark.command),
     );

@@ -22,11 +22,17 @@ export const setupCommands: readonly Command[] = [
         value: 'DIR,DIR',
         help: 'without -hosts: the disks that get a database replica (default: the first three of -disks)',
       },
+      zone: {
+        value: 'NAME=A,B',
+        multiple: true,
+        help: 'a zone and its hosts; give it for each zone, and shards and databases are spread over them',
+      },
+      rack: { value: 'NAME=A,B', multiple: true, help: 'the same for a rack, which is a part of a zone' },
       code: { value: 'K+M', help: 'data and parity shards of each object (default: by hosts and disks)' },
       databases: {
         value: 'N',
         choices: ['3', '5'],
-        help: 'database replicas, on the first hosts or disks (default 3, or 5 with five hosts or more)',
+        help: 'database replicas, each on another host or disk (default 3, or 5 with five hosts or more)',
       },
       out: { value: 'DIR', help: 'where the folders of the hosts are made (default hosts)' },
       backend: {

@@ -76,7 +76,38 @@ test('flags choose the code, the databases and the address for clients', async (
   );
 });
 
+test('the code and the databases survive a zone, and each node has the zone and rack of its host', async () => {
+  const { stdout } = await init(
+    ...'-hosts n{1...6} -zone a=n1,n2 -zone b=n{3...4} -zone c=N5,n6 -rack 1=n1,n3,n5 -rack 2=n2,n4,n6'.split(
+      ' ',
+    ),
+    ...['-databases', '3', '-json'],
+  );
+  expect(JSON.parse(stdout)).toMatchObject({
+    rs: { data: 3, parity: 2 },
+    survives: { zones_for_reads: 1, zones_for_writes: 1, racks_for_reads: 1, hosts_for_reads: 1 },
+  });
+  const { db, nodes } = await loadConfig(at('hosts/n6/cluster.toml'));
+  expect(db.map(({ host }) => host)).toEqual(['n1', 'n3', 'n5']);
+  expect(nodes.map(({ zone, rack }) => `${zone}${rack}`)).toEqual(['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
+});
+
 test.each([
+  ['-hosts a,b,c,d -zone x=a,b -zone y=c,d', 'may stop with one zone down, because one zone has a majority'],
+  ['-hosts n{1...6} -rack x=n{1...4} -rack y=n5 -rack z=n6', 'less than 33% of the space is usable'],
+  ['-hosts n{1...6} -rack x=n1,n2 -rack y=n3,n4 -rack z=n5,n6 -code 4+2', 'may stop while a rack is down'],
+])('%s says what it lacks', async (args, sentence) => {
+  expect((await init(...args.split(' '))).stdout).toContain(sentence);
+});
+
+test.each([
+  ['-hosts a,b,c -zone x', 'expected NAME=HOST,HOST'],
+  ['-hosts a,b,c -zone x=a,y=b,c', 'the flag once for each zone'],
+  ['-hosts a,b,c -zone x/y=a,b,c', 'expected a name'],
+  ['-hosts a,b,c -zone x=a,b', "'c' is in no zone"],
+  ['-hosts a,b,c -rack x=a,b,c,d', "'d' is not one of -hosts"],
+  ['-hosts a,b,c -rack x=a,b -rack y=b,c', 'a host is in one rack'],
+  ['-hosts n{1...6} -zone x=n1,n2 -zone y=n3,n4 -zone z=n5,n6 -code 5+1', 'a zone has up to 2 shards'],
   ['-hosts a,b', 'at least 3 hosts'],
   ['-hosts a,b,A', "'a' is given twice"],
   ['-hosts a,2001:db8::1,2001:db8:0:0::1', 'is given twice'],

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { join, relative, resolve } from 'node:path';
+import type { DomainLevel } from '../../../backend/distributed/members/failure_domains.ts';
 import { counted } from '../../../base/counted.ts';
 import { certificateDirectory, makeIdentity } from '../../certificates/cluster_identity.ts';
 import type { Call } from '../../cli/call.ts';
@@ -9,21 +10,27 @@ import { loadConfig } from '../../config/load.ts';
 import { copyBundle } from '../certs_bundle.ts';
 import { clusterTexts, metricsTokenFile } from './config_text.ts';
 import { allOrNothing, requireAbsent } from './created_paths.ts';
+import { databasePlaces, parseDomains, placesOf } from './places.ts';
 import {
   checkListen,
   checkPort,
   clusterPorts,
   codeText,
-  defaultCode,
-  defaultVoters,
   nodesPerHost,
-  parseCode,
   parseDisks,
   parseVoters,
-  toleranceOf,
   usablePercent,
   type Plan,
 } from './plan.ts';
+import {
+  databaseTolerance,
+  defaultCode,
+  defaultVoters,
+  levelsOf,
+  parseCode,
+  toleranceOf,
+  unevenLevel,
+} from './protection.ts';
 import { askPort, type Questions } from './questions.ts';
 import { startScript } from './start_script.ts';
 
@@ -65,13 +72,15 @@ export async function initCluster(call: Call, given: Given): Promise<void> {
 
 async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promise<Plan> {
   const listen = checkListen(flags.host);
+  const zones = parseDomains(call.list('zone'), { level: 'zone', hosts });
+  const racks = parseDomains(call.list('rack'), { level: 'rack', hosts });
   const disks = await questions.ask({
     given: call.text('disks'),
     text: "Mount points of each host's disks, separated by commas (empty: shards stay in the host's folder)",
     default: '',
     parse: (text) => (text === '' && !call.has('disks') ? [] : parseDisks(text, hosts)),
   });
-  const hardware = { hosts, disks };
+  const hardware = { hosts, disks, zones, racks };
   const code = await questions.ask({
     given: call.text('code'),
     text: 'Erasure code, as data + parity shards',
@@ -79,7 +88,7 @@ async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promi
     parse: (text) => parseCode(text, hardware),
   });
   const voters = await questions.ask({
-    // Fewer than five hosts leave no choice.
+    // Five need five hosts, and no majority in one zone or rack.
     given: call.text('databases') ?? (defaultVoters(hardware) === 3 ? '3' : undefined),
     text: 'Databases: 3 survive the loss of one host, 5 that of two',
     default: String(defaultVoters(hardware)),
@@ -114,17 +123,26 @@ async function writeCluster(plan: Plan, { file, basePath, out }: Places): Promis
 function report(call: Call, { plan, places }: { readonly plan: Plan; readonly places: Places }): void {
   const { hosts, code, voters, port } = plan;
   const { file, basePath, out } = places;
-  const tolerance = toleranceOf(plan);
+  const levels = levelsOf(plan).toReversed();
+  const dbHosts = databasePlaces(plan, voters).map(({ host }) => host);
+  const uneven = unevenLevel(plan);
   const commands = nextCommands(plan, places);
   const perHost = nodesPerHost(plan);
   const { db, raft, node } = clusterPorts;
   const text = [
-    `${hosts.length} hosts with ${counted(perHost, 'disk')} each, and databases on ${voters === hosts.length ? 'all of them' : hosts.slice(0, voters).join(', ')}.`,
-    `Erasure code ${codeText(code)}: ${usablePercent(code)}% of the space is usable, and objects survive the loss of any ${counted(tolerance.disks, 'disk')}.`,
-    `Reads go on with any ${counted(tolerance.hostsForReads, 'host')} down, ` +
-      (tolerance.hostsForWrites === 0
-        ? 'but writes stop while any host is down, also during an upgrade.'
-        : `writes with any ${counted(tolerance.hostsForWrites, 'host')} down.`),
+    `${hosts.length} hosts with ${counted(perHost, 'disk')} each, and databases on ${voters === hosts.length ? 'all of them' : dbHosts.join(', ')}.`,
+    `Erasure code ${codeText(code)}: ${uneven === undefined ? '' : 'less than '}${usablePercent(code)}% of the space is usable, and objects survive the loss of any ${counted(code.parity, 'disk')}.`,
+    ...(uneven === undefined
+      ? []
+      : [
+          `The ${uneven}s differ in size, and each may have only a part of an object, so the larger ones can't be filled.`,
+        ]),
+    ...levels.map((level) => toleranceLine(plan, level)),
+    ...(plan.disks.length === 0
+      ? []
+      : [
+          "After the first start, enable require_mark in each host's cluster.toml, so that nothing is written where a disk isn't mounted.",
+        ]),
     '',
     `made ${file}: the config for s3d env and s3d admin, with the secret access key`,
     `made ${basePath}: the CA's key and the cluster's secret; back it up and keep it private`,
@@ -139,20 +157,42 @@ function report(call: Call, { plan, places }: { readonly plan: Plan; readonly pl
     config: file,
     base_path: basePath,
     ca: join(certificateDirectory({ base_path: basePath }), 'ca.pem'),
-    hosts: hosts.map((host, at) => ({
+    hosts: placesOf(plan).map(({ host, zone, rack }) => ({
       host,
       folder: join(out, host),
-      database: at < voters ? at + 1 : null,
+      database: dbHosts.includes(host) ? dbHosts.indexOf(host) + 1 : null,
+      zone,
+      rack,
     })),
     rs: code,
     survives: {
-      hosts_for_reads: tolerance.hostsForReads,
-      hosts_for_writes: tolerance.hostsForWrites,
-      disks: tolerance.disks,
+      ...Object.fromEntries(
+        levels.flatMap((level) =>
+          Object.entries(toleranceOf(plan, level)).map(
+            ([use, count]) => [`${level}s_for_${use}`, count] as const,
+          ),
+        ),
+      ),
+      disks: code.parity,
     },
     ...commands,
   };
   call.output.verbatim(json, text);
+}
+
+/** Returns the sentence that says how many hosts, racks or zones may fail. */
+function toleranceLine(plan: Plan, level: DomainLevel): string {
+  const { reads, writes } = toleranceOf(plan, level);
+  if (reads === 0) {
+    return databaseTolerance(plan, { voters: plan.voters, level }) === 0
+      ? `Reads and writes may stop with one ${level} down, because one ${level} has a majority of the databases.`
+      : `The loss of one ${level} may lose objects.`;
+  }
+  const stop =
+    level === 'host'
+      ? 'stop while any host is down, also during an upgrade'
+      : `may stop while a ${level} is down`;
+  return `Reads go on with any ${counted(reads, level)} down, ${writes === 0 ? `but writes ${stop}` : `writes with any ${counted(writes, level)} down`}.`;
 }
 
 /** Returns the shell commands that lead from here to a first object. They work in the working directory. */

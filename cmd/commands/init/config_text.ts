@@ -2,10 +2,12 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { stringify } from 'smol-toml';
 import { makeKeyPair } from '../../../admin/users/key_pair.ts';
+import { given } from '../../../base/given.ts';
 import type { BackendType } from '../../config/backend.ts';
 import { movePort, movePorts } from '../../config/load.ts';
 import { foldersOnDisk } from './local_disks.ts';
 import type { MachinePlan } from './machine_plan.ts';
+import { databasePlaces, placesOf } from './places.ts';
 import { clusterPorts, type Code, type Plan } from './plan.ts';
 
 /**
@@ -154,29 +156,31 @@ ${dbTable({ id: 1, host, ...db, path: 'db/node-1/', keyLines: newKeyLines() })}
 ${nodes.join('\n')}`;
 }
 
-function clusterTables({ hosts, disks, code, voters }: Plan): string {
+function clusterTables(plan: Plan): string {
+  const { disks, code, voters } = plan;
   const keyLines = newKeyLines();
-  const dbs = hosts
-    .slice(0, voters)
-    .map((host, at) =>
-      dbTable({
-        id: at + 1,
-        host,
-        port: clusterPorts.db,
-        raft_port: clusterPorts.raft,
-        path: `db/node-${at + 1}/`,
-        keyLines,
-      }),
-    );
-  const nodes = hosts
-    .flatMap((host, hostAt) =>
+  const dbs = databasePlaces(plan, voters).map(({ host }, at) =>
+    dbTable({
+      id: at + 1,
+      host,
+      port: clusterPorts.db,
+      raft_port: clusterPorts.raft,
+      path: `db/node-${at + 1}/`,
+      keyLines,
+    }),
+  );
+  // These disks are on other machines, so they get their marks only at the first start.
+  const later = disks.length === 0 ? '' : '# require_mark = true    # enable this after the first start\n';
+  const nodes = placesOf(plan)
+    .flatMap(({ host, zone, rack }, hostAt) =>
       (disks.length === 0 ? [`shards/node-${hostAt}/`] : disks).map((path, at) => ({
         host,
         port: clusterPorts.node + at,
         path,
+        ...given({ zone, rack }),
       })),
     )
-    .map((node, id) => nodeTable({ id, ...node }));
+    .map((node, id) => nodeTable({ id, ...node }) + later);
   return `${storageTables(code)}
 # Prometheus sends the text of this file as a bearer token to read /metrics.
 [admin]

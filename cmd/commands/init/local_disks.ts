@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { unexpandedPath } from '../../config/unexpanded_paths.ts';
 import { UsageError } from '../../errors.ts';
@@ -51,11 +51,14 @@ function inspectDisk(text: string, flag: string): LocalDisk {
       throw new UsageError(
         `${flag}: ${path} holds a store already (${join(path, sign)}) and is left as it is`,
       );
+    accessSync(path, constants.W_OK);
     return { path, realPath: realpathSync(path), device: stats.dev };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (error instanceof UsageError || code === undefined) throw error;
-    throw new UsageError(`${flag}: ${path} can't be read (${code})`);
+    throw new UsageError(
+      `${flag}: ${path} can't be used (${code}); the user who runs s3d must be able to write to it`,
+    );
   }
 }
 

@@ -1,7 +1,8 @@
 import { counted } from '../../../base/counted.ts';
 import { checkDistinct, refusal } from './lists.ts';
 import { parseLocalDisks, type LocalDisk } from './local_disks.ts';
-import { codeText, defaultCode, parseShards, type Code } from './plan.ts';
+import { codeText, parseShards, type Code } from './plan.ts';
+import { defaultCode } from './protection.ts';
 
 /** Everything that is chosen for a store on the disks of one machine. */
 export interface MachinePlan {

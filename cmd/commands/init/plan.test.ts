@@ -1,16 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { FailureDomains, type NodePlace } from '../../../backend/distributed/members/failure_domains.ts';
 import { Ring } from '../../../backend/distributed/members/placement.ts';
-import {
-  codeText,
-  defaultCode,
-  defaultVoters,
-  parseCode,
-  parseHosts,
-  toleranceOf,
-  type Hardware,
-} from './plan.ts';
+import { databasePlaces, placesOf } from './places.ts';
+import { codeText, parseHosts, type Hardware } from './plan.ts';
+import { defaultCode, defaultVoters, parseCode, toleranceOf } from './protection.ts';
 
 function defaultPlan(hostCount: number, diskCount: number) {
   const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `n${at}`);
@@ -23,7 +18,7 @@ test('each default code survives a host, and the ring keeps what init promises',
     for (const disks of [1, 2, 3]) {
       const plan = defaultPlan(hosts, disks);
       const { data, parity } = parseCode(codeText(plan.code), plan);
-      const { hostsForReads, hostsForWrites } = toleranceOf(plan);
+      const { reads: hostsForReads, writes: hostsForWrites } = toleranceOf(plan, 'host');
       expect(hostsForWrites).toBeGreaterThanOrEqual(1);
       expect(hostsForReads).toBe(hosts >= 5 ? 2 : 1);
       const ring = new Ring(
@@ -39,13 +34,42 @@ test('each default code survives a host, and the ring keeps what init promises',
   }
 });
 
+test('with three zones of any sizes, reads and writes survive each zone by default', () => {
+  for (const sizes of ['111', '211', '221', '222', '411', '333', '444', '921']) {
+    for (const disks of [1, 2, 4]) {
+      const ofHosts = ['a', 'b', 'c'].flatMap((zone, at) => Array<string>(Number(sizes[at])).fill(zone));
+      const hardware = {
+        ...defaultPlan(ofHosts.length, disks),
+        zones: new Map(ofHosts.map((zone, at) => [`n${at}`, zone])),
+      };
+      const plan = { ...hardware, code: defaultCode(hardware), voters: defaultVoters(hardware) };
+      const { data, parity } = parseCode(codeText(plan.code), plan);
+      const nodes = placesOf(plan).flatMap((place) => plan.disks.map(() => place));
+      const candidates = nodes.map((place, id) => ({ ...place, id }));
+      const holders = new FailureDomains(candidates, plan.code).choose({
+        staying: [],
+        candidates,
+        count: data + parity,
+      });
+      for (const lost of ['a', 'b', 'c']) {
+        const left = (members: readonly NodePlace[]): number =>
+          members.filter(({ zone }) => zone !== lost).length;
+        expect(left(holders), sizes).toBeGreaterThanOrEqual(data);
+        expect(left(nodes), sizes).toBeGreaterThan(data);
+        expect(left(databasePlaces(plan, plan.voters)), sizes).toBeGreaterThan(plan.voters / 2);
+      }
+      expect(toleranceOf(plan, 'zone')).toEqual({ reads: 1, writes: 1 });
+    }
+  }
+});
+
 test('the table in docs/CLUSTER.md is what init chooses', () => {
   const page = readFileSync(new URL('../../../docs/CLUSTER.md', import.meta.url), 'utf8');
   const rows = [...page.matchAll(/^\| (\d+) \| (\d+) \| (\S+) \| \d+% \| (\d) \| (\d) \|$/gm)];
   expect(rows.length).toBeGreaterThan(5);
   for (const [row, hosts, disks, ...documented] of rows) {
     const plan = defaultPlan(Number(hosts), Number(disks));
-    const { hostsForReads, hostsForWrites } = toleranceOf(plan);
+    const { reads: hostsForReads, writes: hostsForWrites } = toleranceOf(plan, 'host');
     expect([codeText(plan.code), String(hostsForReads), String(hostsForWrites)], row).toEqual(documented);
   }
 });

@@ -4,7 +4,6 @@ import { hostFiles, isAuthorityName } from '../../certificates/hosts.ts';
 import { isHost } from '../../config/consistency.ts';
 import { isLoopback } from '../../config/roles.ts';
 import { unexpandedPath } from '../../config/unexpanded_paths.ts';
-import { counted } from '../../../base/counted.ts';
 import { checkDistinct, isDevicePath, maxNodes, parseList, refusal } from './lists.ts';
 
 /** Numbers of data and parity shards of an object. */
@@ -18,12 +17,15 @@ export interface Hardware {
   readonly hosts: readonly string[];
   /** Mount points that each host has. Empty if each host keeps its shards in its own folder. */
   readonly disks: readonly string[];
+  /** Zone and rack of each host. Each has all hosts or none. */
+  readonly zones?: ReadonlyMap<string, string>;
+  readonly racks?: ReadonlyMap<string, string>;
 }
 
 /** Everything that is chosen for a new cluster. */
 export interface Plan extends Hardware {
   readonly code: Code;
-  /** Number of database voters. They run on the first hosts. */
+  /** Number of database voters. `databasePlaces` says where they run. */
   readonly voters: number;
   /** Port for S3. */
   readonly port: number;
@@ -42,7 +44,7 @@ const wildcards: readonly string[] = ['0.0.0.0', '::'];
  * @throws UsageError
  */
 export function parseHosts(text: string): string[] {
-  const hosts = parseList(text, '-hosts').map(parseHost);
+  const hosts = parseList(text, '-hosts').map((host) => parseHost(host, '-hosts'));
   // Compare the names of the certificate files, because two hosts must never share a key.
   const files = hosts.map((host) => hostFiles('', host).keyFile);
   const twice = hosts.find((_, at) => files.indexOf(files[at] ?? '') !== at);
@@ -58,17 +60,18 @@ export function parseHosts(text: string): string[] {
   return hosts;
 }
 
-function parseHost(text: string): string {
+/** @throws UsageError */
+export function parseHost(text: string, flag: string): string {
   const host = (/^\[([^:]*:.*)\]$/.exec(text)?.[1] ?? text).toLowerCase();
   const isMistypedAddress = isIP(host) === 0 && /(?:^|\.)\d+$/.test(host);
   if (!isHost(host) || isMistypedAddress || host.includes('%'))
-    throw refusal(`-hosts: '${text}' is neither an IP address nor a host name; give no user, port or zone`);
+    throw refusal(`${flag}: '${text}' is neither an IP address nor a host name; give no user, port or zone`);
   const spelled = isIP(host) === 6 ? new URL(`https://[${host}]`).hostname.slice(1, -1) : host;
   if (wildcards.includes(spelled))
-    throw refusal(`-hosts: '${text}' names no host; give the address at which the others reach it`);
+    throw refusal(`${flag}: '${text}' names no host; give the address at which the others reach it`);
   if (isAuthorityName(spelled))
     throw refusal(
-      `-hosts: '${text}' is the name of the CA's files; give the host's full name or its address`,
+      `${flag}: '${text}' is the name of the CA's files; give the host's full name or its address`,
     );
   return spelled;
 }
@@ -91,34 +94,6 @@ export function parseDisks(text: string, hosts: readonly string[]): string[] {
   if (nodes > maxNodes)
     throw refusal(`-disks: the hosts would have ${nodes} disks; at most ${maxNodes} are allowed`);
   return disks;
-}
-
-/** Returns a code with which reads and writes survive the loss of a host, and reads that of two hosts out of five or more. */
-export function defaultCode(hardware: Hardware): Code {
-  const hosts = hardware.hosts.length;
-  const nodes = nodeCount(hardware);
-  if (hosts >= 12) return { data: 8, parity: 4 };
-  if (hosts >= 9) return { data: 6, parity: 3 };
-  if (hosts === 5) return { data: 3, parity: 2 };
-  // 4 + 2 needs five nodes for a write while one host is down.
-  if (nodes - nodes / hosts >= 5) return { data: 4, parity: 2 };
-  return nodes === 6 ? { data: 3, parity: 3 } : { data: nodes - 2, parity: 2 };
-}
-
-/**
- * Parses the value of `-code`.
- * @throws UsageError also for a code that has too many shards, or that loses objects with one host
- */
-export function parseCode(text: string, hardware: Hardware): Code {
-  const advice = `${codeText(defaultCode(hardware))} fits`;
-  const code = parseShards(text, { nodes: nodeCount(hardware), advice });
-  const onHost = shardsPerHost(code, hardware);
-  if (onHost > code.parity) {
-    throw refusal(
-      `-code: with ${text}, a host has up to ${counted(onHost, 'shard')} of an object, so its loss would lose objects; ${advice}`,
-    );
-  }
-  return code;
 }
 
 /**
@@ -147,10 +122,6 @@ export function usablePercent({ data, parity }: Code): number {
 
 export function codeText({ data, parity }: Code): string {
   return `${data}+${parity}`;
-}
-
-export function defaultVoters({ hosts }: Hardware): number {
-  return hosts.length >= 5 ? 5 : 3;
 }
 
 /**
@@ -183,32 +154,10 @@ export function checkListen(host: string | undefined): string | undefined {
   );
 }
 
-/** Numbers of failures that a cluster survives, whichever hosts or disks fail. */
-export interface Tolerance {
-  readonly hostsForReads: number;
-  readonly hostsForWrites: number;
-  /** Disks with shards that may be lost without the loss of an object. */
-  readonly disks: number;
-}
-
-export function toleranceOf(plan: Hardware & Pick<Plan, 'code' | 'voters'>): Tolerance {
-  const { code, voters } = plan;
-  const ofDatabases = (voters - 1) / 2;
-  const hostsForReads = Math.min(ofDatabases, Math.floor(code.parity / shardsPerHost(code, plan)));
-  // A write needs data + 1 nodes, on any hosts.
-  const spareHosts = Math.floor((nodeCount(plan) - code.data - 1) / nodesPerHost(plan));
-  return { hostsForReads, hostsForWrites: Math.min(hostsForReads, spareHosts), disks: code.parity };
-}
-
-/** Returns the most shards of an object on one host. The ring gives each host one before any host gets a second one. */
-function shardsPerHost({ data, parity }: Code, { hosts }: Hardware): number {
-  return Math.ceil((data + parity) / hosts.length);
-}
-
 export function nodesPerHost({ disks }: Hardware): number {
   return Math.max(disks.length, 1);
 }
 
-function nodeCount(hardware: Hardware): number {
+export function nodeCount(hardware: Hardware): number {
   return hardware.hosts.length * nodesPerHost(hardware);
 }

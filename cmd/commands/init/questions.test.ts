@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -71,6 +71,19 @@ test('without hosts, it asks for the settings of one machine', async () => {
     port: 9000,
     base_path: join(folder, 'store'),
   });
+});
+
+test('with the disks of this machine, it asks for the code and not for the backend', async () => {
+  await Promise.all(['a', 'b', 'c'].map((name) => mkdir(join(folder, name))));
+  const { code, screen } = await initOnTerminal('-host ::1 -port 9000', [
+    ['only this machine): ', '\n'],
+    ['in one folder): ', 'a,b,x\n'],
+    ['in one folder): ', 'a,b,c\n'],
+    ['[1+2]: ', '2+1\n'],
+    ['[data]: ', '\n'],
+  ]);
+  expect([code, screen]).toEqual([0, expect.stringContaining("x doesn't exist")]);
+  expect((await loadConfig(join(folder, 'config/server.toml'))).rs).toEqual({ data: 2, parity: 1 });
 });
 
 test.each(['-yes', '-json', '< /dev/null'])('with %s it asks nothing', async (args) => {
