@@ -40,6 +40,8 @@ export class Lease {
   #renewals = 0;
   #mine: Uint8Array | undefined;
   #renewedMs = 0;
+  /** Running attempt to take or renew the lease. Callers share it, because of two at the same time one would fail. */
+  #acquiring: Promise<boolean> | undefined;
   #seen: { readonly value: Uint8Array; readonly sinceMs: number } | undefined;
 
   constructor(options: LeaseOptions) {
@@ -55,7 +57,8 @@ export class Lease {
     if (this.#mine !== undefined && this.#clock.monotonicMs() - this.#renewedMs < this.#options.leaseMs / 3) {
       return true;
     }
-    return this.#acquire();
+    this.#acquiring ??= this.#acquire().finally(() => (this.#acquiring = undefined));
+    return this.#acquiring;
   }
 
   /** Releases the lease, so that other processes need not wait until it expires. */

@@ -16,6 +16,7 @@ import { RepairCleanup } from '../../backend/distributed/repair/repair_cleanup.t
 import { RepairScanner } from '../../backend/distributed/repair/repair_scanner.ts';
 import { RepairWorker } from '../../backend/distributed/repair/repair_worker.ts';
 import { RetiredSweep } from '../../backend/distributed/repair/retired_sweep.ts';
+import { Spreader } from '../../backend/distributed/repair/spreader.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { Lineage } from '../../backend/lineage.ts';
 import type { Config } from '../config/config.ts';
@@ -88,7 +89,16 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     pace: rowPace,
     downMs: config.repair.down_after,
   });
-  const worker = RepairWorker.open({ ...ports, repairer, scanner, rebalancer, randomBytes, holder });
+  const spreader = new Spreader({ ...ports, mover, pace: rowPace });
+  const worker = RepairWorker.open({
+    ...ports,
+    repairer,
+    scanner,
+    rebalancer,
+    spreader,
+    randomBytes,
+    holder,
+  });
   shutdown.add('repair worker', () => worker.close());
   const cleanup = RepairCleanup.open({ ...ports, randomBytes, holder });
   shutdown.add('cleanup of the repair queue', () => cleanup.close());
@@ -104,7 +114,7 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     pace: new Pace({ perSecond: auditedShardsPerSecond, clock }),
     everyMs: 24 * 3_600_000,
   });
-  const sweep = new RetiredSweep({ ...ports, lineage, delayMs: config.gc.delay });
+  const sweep = new RetiredSweep({ ...ports, lineage, delayMs: () => settings.current.gc.delay });
   const removals = new RemovalQueue({ ...ports, lineage });
   const auditor = AuditWorker.open({
     ...ports,

@@ -114,13 +114,14 @@ export class PositionKeeper {
     const why = before === undefined ? doubt?.why : await this.#restored();
     const isMoved = before?.end.segment !== position.end.segment || before.end.offset !== position.end.offset;
     if (!isMoved && why === undefined) return;
+    const isLoss = before === undefined && doubt?.isLoss === true;
     const value = encodePosition(position);
     this.#sent = [...this.#sent, value].slice(-maxSent);
     await state.batch({
       conditions: [essential],
       operations: [
         { type: 'put', table: 'state', key: positionKey(node), value },
-        ...(why === undefined ? [] : [scanWanted({ node, why, nonce: randomBytes(8) })]),
+        ...(why === undefined ? [] : [scanWanted({ node, why, isLoss, nonce: randomBytes(8) })]),
       ],
     });
     this.#written = position;

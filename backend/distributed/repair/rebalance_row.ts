@@ -47,6 +47,8 @@ export interface RebalanceRow {
   /** Number of objects (or parts of multipart objects) moved since `startedMs`. */
   readonly movedObjects: number;
   readonly movedBytes: number;
+  /** Full nodes that did not get their shards in this pass, each with the largest such shard. */
+  readonly passedOver?: readonly { readonly node: number; readonly shardBytes: number }[];
   /** Objects after `at` that were found and must still be moved. Absent between two pages of content. */
   readonly ahead?: RebalanceAhead | undefined;
 }
@@ -62,13 +64,14 @@ export interface RebalanceAhead {
 }
 
 export function encodeRebalanceRow(row: RebalanceRow): Uint8Array {
-  const { at, reasons, ahead, ...rest } = row;
+  const { at, reasons, ahead, passedOver = [], ...rest } = row;
   return encode([
     version,
     {
       ...rest,
       at: at ?? null,
       reasons: reasons.map((reason) => [reason.node, reason.why]),
+      passedOver: passedOver.map(({ node, shardBytes }) => [node, shardBytes]),
       ...(ahead === undefined
         ? {}
         : {
@@ -98,6 +101,9 @@ export function decodeRebalanceRow(value: Uint8Array): RebalanceRow {
     passMovedBytes: fields.number('passMovedBytes'),
     movedObjects: fields.number('movedObjects'),
     movedBytes: fields.number('movedBytes'),
+    passedOver: fields.has('passedOver')
+      ? fields.lists('passedOver', (full) => ({ node: full.number(), shardBytes: full.number() }))
+      : [],
     ahead: fields.has('aheadObjects')
       ? {
           objects: fields.number('aheadObjects'),

@@ -1,28 +1,23 @@
 import type { Logger } from '../../../base/logger.ts';
-import { createHash } from 'node:crypto';
-
 import type { Clock } from '../../../base/clock.ts';
+import { essential } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../global_state.ts';
 import type { LeasedRun } from '../../lease.ts';
-import type { ContentId } from '../../data_store.ts';
 import { scanPages } from '../../state_rows.ts';
 import type { ContentIndex } from '../content_index.ts';
 import { decodeEpochRow, epochPrefix } from '../epochs.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
-import { isEmptying, takesShards, type Member, type MemberSet } from '../members/members.ts';
-import { signatureOf } from '../members/node_rings.ts';
+import { isEmptying, type Member, type MemberSet } from '../members/members.ts';
 import { Placer } from '../members/placer.ts';
 import type { Pace } from '../../../base/pace.ts';
 import type { Membership, ShardNode } from '../ports.ts';
+import { shardLength } from '../stripes.ts';
+import { LimitedLog } from './limited_log.ts';
 import { isRebalanceStopped } from './operator_rows.ts';
-import {
-  decodeRebalanceRow,
-  encodeRebalanceRow,
-  rebalanceKey,
-  type RebalanceReason,
-  type RebalanceRow,
-} from './rebalance_row.ts';
-import { isPlaced, wantedPlacement, type ShardMover } from './shard_mover.ts';
+import { goalOf, repairOnly, type Goal } from './rebalance_goal.ts';
+import { decodeRebalanceRow, encodeRebalanceRow, rebalanceKey, type RebalanceRow } from './rebalance_row.ts';
+import { Room } from './room.ts';
+import { wantedPlacement, type MoveOutcome, type ShardMover } from './shard_mover.ts';
 import { largestTransfers, type PlacementChange } from './transfers.ts';
 
 export interface RebalancerOptions {
@@ -61,28 +56,59 @@ const showMs = 2000;
  * A member counts as empty after a pass that found nothing to move and that began when no write by an older member set
  * could be committed any more (see `Epochs`).
  *
+ * Full nodes keep their shards and are passed over for further ones. When one of them has ample room again, another pass
+ * brings it the shards that belong there.
+ *
  * While an operator has stopped rebalancing, no member becomes empty. Shards of members that were down for long are
  * still rebuilt elsewhere, because that is repair.
  */
 export class Rebalancer {
   readonly #options: RebalancerOptions;
   readonly #placer: Placer;
+  readonly #room: Room;
+  readonly #log: LimitedLog;
   readonly #downSinceMs = new Map<number, number>();
+  /** Number of objects (or parts of multipart objects) whose shards were rebuilt because their nodes are down. */
+  #rebuilt = 0;
+  /** Value of `#rebuilt` when rebuilding was last seen to have ended. */
+  #rebuiltBefore = 0;
+  /** Name of the last goal whose empty members this process has reported. */
+  #reportedGoal: string | undefined;
 
   constructor(options: RebalancerOptions) {
     this.#options = options;
     this.#placer = new Placer(options);
+    this.#room = new Room('rebalance', options);
+    this.#log = new LimitedLog(options);
+  }
+
+  /** Whether the current or the last turn has rebuilt shards of nodes that are down, and the pass goes on. */
+  get isRebuilding(): boolean {
+    return this.#rebuilt > this.#rebuiltBefore;
   }
 
   /** Rebalances for about `turnMs` milliseconds. */
   async turn(run: LeasedRun & { readonly turnMs: number }): Promise<RebalanceOutcome> {
+    const rebuilt = this.#rebuilt;
+    let outcome: RebalanceOutcome | undefined;
+    try {
+      outcome = await this.#turn(run);
+      return outcome;
+    } finally {
+      this.#rebuiltBefore = outcome === 'more' ? rebuilt : this.#rebuilt;
+    }
+  }
+
+  async #turn(run: LeasedRun & { readonly turnMs: number }): Promise<RebalanceOutcome> {
     const { clock, state } = this.#options;
     const endMs = clock.monotonicMs() + run.turnMs;
     let goal = this.#goal();
     const found = await state.get('state', rebalanceKey);
     let row = found === undefined ? undefined : decodeRebalanceRow(found);
-    if (row?.goal === goal.name && row.at === undefined && isDone(row)) return this.#settled(row, goal);
+    const isSettled = row?.goal === goal.name && row.at === undefined && isDone(row);
+    if (row !== undefined && isSettled && !(await this.#hasRoomAgain(row))) return this.#settled(row, goal);
     const isStopped = await isRebalanceStopped(state);
+    if (row !== undefined && isSettled && isStopped) return this.#settled(row, goal);
     if (isStopped) {
       if (goal.lost.length === 0) {
         // Operators see from the row that something waits.
@@ -91,7 +117,7 @@ export class Rebalancer {
       }
       goal = repairOnly(goal);
     }
-    if (row?.goal !== goal.name) row = await this.#begin(goal, row);
+    if (isSettled || row?.goal !== goal.name) row = await this.#begin(goal, undefined);
     else if (row.at === undefined) {
       if (isDone(row)) return 'waiting';
       if (row.waiting === 0 && !(await this.#isFenced(goal.version))) return 'waiting';
@@ -100,17 +126,32 @@ export class Rebalancer {
     for (;;) {
       if (run.signal.aborted || !(await run.keep())) return 'waiting';
       row = await this.#page(row, { goal, signal: run.signal });
-      await state.set('state', rebalanceKey, encodeRebalanceRow(row));
+      await this.#store(row);
+      await this.#room.publish({ isPassOver: row.at === undefined });
       if (row.at === undefined) return isStopped ? 'waiting' : this.#finish(row);
       if (clock.monotonicMs() >= endMs) return 'more';
-      if ((isStopped ? repairOnly(this.#goal()) : this.#goal()).name !== goal.name) return 'more';
+      if (this.#isOutdated(goal)) return 'more';
       if ((await isRebalanceStopped(state)) !== isStopped) return 'more';
     }
   }
 
+  #isOutdated({ name, isRepairOnly }: Goal): boolean {
+    return (isRepairOnly ? repairOnly(this.#goal()) : this.#goal()).name !== name;
+  }
+
+  async #hasRoomAgain({ passedOver = [] }: RebalanceRow): Promise<boolean> {
+    const answers = passedOver.map(({ node, shardBytes }) => this.#room.isAmple(node, shardBytes));
+    return (await Promise.all(answers)).includes(true);
+  }
+
   /** Records that the current members need no moves, for those who wait for that. */
-  async #settled(row: RebalanceRow, { membersVersion }: Goal): Promise<RebalanceOutcome> {
+  async #settled(row: RebalanceRow, goal: Goal): Promise<RebalanceOutcome> {
+    const { membersVersion, emptying } = goal;
+    // The report at the end of the pass may have failed, or its process may have ended before it.
+    const isUnreported = emptying.length > 0 && this.#reportedGoal !== goal.name;
+    if (isUnreported && !(await isRebalanceStopped(this.#options.state))) return this.#finish(row);
     if ((row.membersVersion ?? 0) < membersVersion) await this.#show({ ...row, membersVersion });
+    await this.#room.publish({ isPassOver: true });
     return 'settled';
   }
 
@@ -142,19 +183,19 @@ export class Rebalancer {
     const { contents, pace } = this.#options;
     await pace.take(contentsPerPage, work.signal);
     const page = await contents.list({ startAfter: row.at, limit: contentsPerPage });
-    await this.#placer.refreshSpace(this.#options.nodes());
+    await Promise.all([this.#placer.refreshSpace(this.#options.nodes()), this.#room.refresh()]);
+    const passedOver = new Map(row.passedOver?.map(({ node, shardBytes }) => [node, shardBytes]));
+    const plan = (content: ContentLayout): PlannedMove =>
+      this.#plan(content, { goal: work.goal, passedOver });
     const queue: PlannedMove[] = [];
     let { waiting } = row;
-    for (const { contentId, locator } of page.contents) {
+    for (const { locator } of page.contents) {
       const content = decodeLocator(locator);
+      if (content.sizeBytes === 0) continue;
       if (work.goal.isRepairOnly && !work.goal.lost.some((id) => content.placement.includes(id))) continue;
-      const order = work.goal.order(content);
-      const after = wantedPlacement(content, order);
-      const isStuck = after.some((id) => id !== null && work.goal.leaving.has(id));
-      if (!isPlaced(content, order)) {
-        const bytes = bytesToMove(content, order);
-        queue.push({ contentId, order, before: content.placement, after, bytes, isStuck });
-      } else if (isStuck) waiting += 1;
+      const planned = plan(content);
+      if (planned.bytes > 0) queue.push(planned);
+      else if (planned.isStuck) waiting += 1;
     }
     queue.reverse();
     const unfinished = new Set(queue);
@@ -164,6 +205,7 @@ export class Rebalancer {
     const progress = (): RebalanceRow => ({
       ...row,
       waiting,
+      passedOver: [...passedOver].map(([node, shardBytes]) => ({ node, shardBytes })),
       passMoved: row.passMoved + moved,
       passMovedBytes: row.passMovedBytes + movedBytes,
       movedObjects: row.movedObjects + moved,
@@ -175,8 +217,9 @@ export class Rebalancer {
     const stop = { isOrdered: false };
     const lanes = Array.from({ length: this.#options.atOnce ?? 4 }, async () => {
       for (let next = queue.pop(); next !== undefined && !stop.isOrdered; next = queue.pop()) {
-        const outcome = await this.#move(next, work.signal);
-        if (outcome.state === 'waiting' || next.isStuck) waiting += 1;
+        const { content } = next;
+        const outcome = await this.#move(() => plan(content), work.signal);
+        if (outcome.state === 'waiting') waiting += 1;
         if (outcome.movedBytes > 0) moved += 1;
         movedBytes += outcome.movedBytes;
         unfinished.delete(next);
@@ -187,8 +230,9 @@ export class Rebalancer {
         // Other moves go on meanwhile, but none of them shows an older progress after this one.
         shownMs = Infinity;
         await this.#show(progress());
-        // The objects of one page can take hours.
-        stop.isOrdered = !work.goal.isRepairOnly && (await this.#isStopKnown());
+        // The objects of one page can take hours, and a node may be lost meanwhile.
+        stop.isOrdered =
+          this.#isOutdated(work.goal) || (!work.goal.isRepairOnly && (await this.#isStopKnown()));
         shownMs = nowMs;
       }
     });
@@ -204,10 +248,45 @@ export class Rebalancer {
     };
   }
 
+  /** Plans the move of one object, and notes in `passedOver` the full nodes that it should have had a shard on. */
+  #plan(
+    content: ContentLayout,
+    { goal, passedOver }: { readonly goal: Goal; readonly passedOver: Map<number, number> },
+  ): PlannedMove {
+    const before = content.placement;
+    const shardBytes = shardLength(content);
+    const isUsable = ({ id }: ShardNode): boolean => before.includes(id) || this.#room.fits(id, shardBytes);
+    const ideal = goal.choose(content, () => true);
+    const full = ideal.filter((node) => !isUsable(node));
+    const nodes = full.length === 0 ? ideal : goal.choose(content, isUsable);
+    for (const { id } of full) passedOver.set(id, Math.max(passedOver.get(id) ?? 0, shardBytes));
+    const lacksRoom = nodes.length < ideal.length;
+    if (lacksRoom) this.#room.waitFor(full);
+    const after = wantedPlacement(content, nodes);
+    const shards = after.filter((id, index) => id !== before[index]).length;
+    const isStuck = lacksRoom || after.some((id) => id !== null && goal.leaving.has(id));
+    return {
+      content,
+      nodes,
+      before,
+      after,
+      isStuck,
+      bytes: Math.ceil(content.sizeBytes / content.data) * shards,
+    };
+  }
+
+  /** Stores the row, also on a nearly full database, because lost shards are rebuilt only as far as the pass gets. */
+  #store(row: RebalanceRow): Promise<void> {
+    return this.#options.state.batch({
+      conditions: [essential],
+      operations: [{ type: 'put', table: 'state', key: rebalanceKey, value: encodeRebalanceRow(row) }],
+    });
+  }
+
   /** Stores the progress inside a page, for operators alone: a run that continues goes through the whole page again. */
   async #show(row: RebalanceRow): Promise<void> {
     try {
-      await this.#options.state.set('state', rebalanceKey, encodeRebalanceRow(row));
+      await this.#store(row);
     } catch (error) {
       this.#options.logger.warn({ err: error }, 'the progress of rebalancing could not be stored');
     }
@@ -223,14 +302,23 @@ export class Rebalancer {
     }
   }
 
-  async #move({ contentId, order }: PlannedMove, signal: AbortSignal): ReturnType<ShardMover['place']> {
-    const { mover, logger } = this.#options;
+  /** Moves one object. Plans each attempt anew, because a node may have turned out to be full. */
+  async #move(plan: () => PlannedMove, signal: AbortSignal): Promise<MoveOutcome> {
+    const { mover, nodes } = this.#options;
     try {
-      return await mover.place(contentId, { goal: () => order, signal });
+      return await this.#room.passingOver(async () => {
+        const planned = plan();
+        const outcome = await mover.place(planned.content.contentId, { goal: () => planned.nodes, signal });
+        const leaves = ({ id }: ShardNode): boolean =>
+          planned.before.includes(id) && !planned.after.includes(id);
+        if (outcome.movedBytes > 0 && nodes().some((node) => node.state() === 'down' && leaves(node)))
+          this.#rebuilt += 1;
+        return planned.isStuck ? { ...outcome, state: 'waiting' } : outcome;
+      });
     } catch (error) {
       signal.throwIfAborted();
-      logger.warn(
-        { err: error, contentId: Buffer.from(contentId).toString('hex') },
+      this.#log.warn(
+        { err: error, contentId: Buffer.from(plan().content.contentId).toString('hex') },
         'could not move content; will retry',
       );
       return { state: 'waiting', movedBytes: 0 };
@@ -247,6 +335,7 @@ export class Rebalancer {
     const set = members();
     const emptied = set.members.filter((member) => isEmptying(member) && this.#goal().name === row.goal);
     if (emptied.length > 0) await onEmptied(emptied);
+    this.#reportedGoal = row.goal;
     return 'settled';
   }
 
@@ -265,44 +354,15 @@ export class Rebalancer {
   /** Returns the placement that content should have now. */
   #goal(): Goal {
     const { nodes, members } = this.#options;
-    const set = members();
-    const all = nodes();
-    const lost = this.#lost(all);
-    const eligible = all.filter((node) => node.emptying !== true && !lost.includes(node.id));
-    const emptying = set.members.filter(isEmptying);
-    const version = Math.max(0, ...set.members.map((member) => member.sinceVersion));
-    const text = [
-      signatureOf(eligible),
-      ...emptying.map((member) => `${member.id} since ${member.sinceVersion}`),
-      // Lost nodes count too: they keep their erasure set on the ring.
-      ...set.members
-        .filter(takesShards)
-        .flatMap((member) =>
-          member.set === undefined ? [] : [`${member.id} in set ${member.set}, weight ${member.weight}`],
-        ),
-    ].join('\n');
-    return {
-      name: createHash('sha256').update(text).digest('hex').slice(0, 32),
-      version,
-      membersVersion: set.version,
-      lost,
-      isRepairOnly: false,
-      emptying,
-      leaving: new Set(emptying.map((member) => member.id)),
-      reasons: [
-        ...emptying.map((member): RebalanceReason => ({ node: member.id, why: member.state })),
-        ...lost.map((node): RebalanceReason => ({ node, why: 'down' })),
-      ],
-      order: (content) => this.#placer.forRebalance({ nodes: all, lost }, content),
-    };
+    return goalOf(members(), { all: [...nodes()], lost: this.lostNodes(), placer: this.#placer });
   }
 
-  /** Returns the members that this process has seen down for too long. */
-  #lost(nodes: readonly ShardNode[]): number[] {
-    const { clock, downMs } = this.#options;
+  /** Returns the members that this process has seen down for too long. It sees their states only when this is called. */
+  lostNodes(): number[] {
+    const { clock, downMs, nodes } = this.#options;
     const nowMs = clock.monotonicMs();
     const lost: number[] = [];
-    for (const node of nodes) {
+    for (const node of nodes()) {
       if (node.state() !== 'down') this.#downSinceMs.delete(node.id);
       else {
         const sinceMs = this.#downSinceMs.get(node.id) ?? nowMs;
@@ -314,46 +374,15 @@ export class Rebalancer {
   }
 }
 
-/** Content that is not on the right nodes. */
+/** Move of one object (or part of a multipart object) to the right nodes. */
 interface PlannedMove extends PlacementChange {
-  readonly contentId: ContentId;
-  readonly order: readonly ShardNode[];
+  readonly content: ContentLayout;
+  /** Nodes that it should be on. */
+  readonly nodes: readonly ShardNode[];
   /** Whether a shard stays on a node that it should leave, because no other node is available. */
   readonly isStuck: boolean;
   /** Bytes of the shards that change their node. */
   readonly bytes: number;
-}
-
-interface Goal {
-  /** Identifies the goal. Equal for the same order of nodes and the same members to empty. */
-  readonly name: string;
-  /** Version of the member set. Writes that use older sets may still store shards on other nodes. */
-  readonly version: number;
-  /** See `RebalanceRow.membersVersion`. */
-  readonly membersVersion: number;
-  /** IDs of the members that are down for too long. */
-  readonly lost: readonly number[];
-  /** Whether only content with a shard on a lost member is moved. */
-  readonly isRepairOnly: boolean;
-  readonly emptying: readonly Member[];
-  /** IDs of the members in `emptying`. */
-  readonly leaving: ReadonlySet<number>;
-  readonly reasons: readonly RebalanceReason[];
-  readonly order: (content: ContentLayout) => readonly ShardNode[];
-}
-
-/**
- * Returns what is left of a goal while rebalancing is stopped. It has a name of its own, so that its pass is never taken
- * for one that has looked at all content.
- */
-function repairOnly(goal: Goal): Goal {
-  return { ...goal, name: `${goal.name} repair`, membersVersion: 0, isRepairOnly: true };
-}
-
-/** Returns how many bytes of shards change their node. */
-function bytesToMove(content: ContentLayout, order: readonly ShardNode[]): number {
-  const shards = wantedPlacement(content, order).filter((id, index) => id !== content.placement[index]);
-  return Math.ceil(content.sizeBytes / content.data) * shards.length;
 }
 
 /** Returns whether the finished pass found nothing more to do. */

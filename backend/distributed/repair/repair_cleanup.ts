@@ -1,9 +1,11 @@
+import { essential } from '../../../s3db/database.ts';
+import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop } from '../../leased_loop.ts';
 import { scanPages, type Row } from '../../state_rows.ts';
 import { decodeLocator } from '../locator.ts';
 import type { RepairPorts } from './repair_ports.ts';
-import { decodeRepairRow, repairPrefix } from './repair_rows.ts';
+import { decodeRepairRow, encodeRepairRow, queuePrefixes } from './repair_rows.ts';
 
 interface RepairCleanupOptions extends Pick<RepairPorts, 'contents' | 'state' | 'clock' | 'logger'> {
   readonly randomBytes: (count: number) => Uint8Array;
@@ -14,7 +16,7 @@ interface RepairCleanupOptions extends Pick<RepairPorts, 'contents' | 'state' | 
 }
 
 const rowsPerPage = 500;
-/** Number of rows that a run checks. They are at the front of the queue, so they are the most urgent ones. */
+/** Number of rows that a run checks in each part of the queue. They are at the front of the queue, so they are the most urgent ones. */
 const maxRows = 10_000;
 /** A pause is this many times as long as the run before it, so that a long queue costs at most 1% of a core. */
 const pausePerRun = 100;
@@ -22,8 +24,8 @@ const leaseKey = Buffer.from('repair-cleanup-lease');
 
 /**
  * Removes repairs of deleted content from the repair queue. Otherwise, they would count as objects with missing shards
- * until the repair worker reaches them, or as long as their node is down. One process of the cluster does this at a
- * time.
+ * until the repair worker reaches them, or as long as their node is down. It also updates the rows of content that
+ * was moved, which would wait for a node that no longer has the shard. One process of the cluster does this at a time.
  */
 export class RepairCleanup {
   readonly #options: RepairCleanupOptions;
@@ -40,7 +42,9 @@ export class RepairCleanup {
       takesLeaseItself: true,
       pauseMs: (runMs) => Math.max(pauseMs, pausePerRun * runMs),
       failure: 'could not remove repairs of deleted content from the repair queue; will retry',
-      turn: (run) => this.#clean(run),
+      turn: async (run) => {
+        for (const prefix of queuePrefixes) await this.#clean(prefix, run);
+      },
     });
   }
 
@@ -56,17 +60,13 @@ export class RepairCleanup {
     return this.#loop.close();
   }
 
-  async #clean({ signal, keep }: LeasedRun): Promise<void> {
+  async #clean(prefix: Uint8Array, { signal, keep }: LeasedRun): Promise<void> {
     const { state } = this.#options;
     let rows = 0;
-    for await (const { items } of scanPages(state, {
-      table: 'state',
-      prefix: repairPrefix,
-      limit: rowsPerPage,
-    })) {
+    for await (const { items } of scanPages(state, { table: 'state', prefix, limit: rowsPerPage })) {
       // While the queue is empty, nobody needs the lease.
       if (items.length === 0 || signal.aborted || !(await keep())) return;
-      const isDeleted = await Promise.all(items.map((row) => this.#isOfDeleted(row)));
+      const isDeleted = await Promise.all(items.map((row) => this.#update(row)));
       const deleted = items.filter((_, i) => isDeleted[i]);
       // No condition is needed: content IDs are never used again, so deleted content never needs a repair.
       if (deleted.length > 0) {
@@ -81,11 +81,24 @@ export class RepairCleanup {
   }
 
   /**
-   * Returns whether the content of a repair row was deleted. A row is never written before the row of its content, so
-   * content that isn't found was deleted.
+   * Puts the current locator into a row. Resolves with true instead if the content was deleted. A row is never written
+   * before the row of its content, so content that isn't found was deleted.
    */
-  async #isOfDeleted({ value }: Row): Promise<boolean> {
-    const { contentId } = decodeLocator(decodeRepairRow(value).locator);
-    return (await this.#options.contents.find(contentId)) === undefined;
+  async #update({ key, value }: Row): Promise<boolean> {
+    const { contents, state } = this.#options;
+    const row = decodeRepairRow(value);
+    const locator = await contents.find(decodeLocator(row.locator).contentId);
+    if (locator === undefined) return true;
+    if (Buffer.compare(locator, row.locator) === 0) return false;
+    try {
+      await state.batch({
+        conditions: [essential, { table: 'state', key, equals: value }],
+        operations: [{ type: 'put', table: 'state', key, value: encodeRepairRow({ ...row, locator }) }],
+      });
+    } catch (error) {
+      // The row was removed or written again meanwhile.
+      if (!(error instanceof ConditionFailedError)) throw error;
+    }
+    return false;
   }
 }

@@ -5,11 +5,12 @@ import type { LeasedRun } from '../../lease.ts';
 import { removeUnchanged, scanPages, type Row } from '../../state_rows.ts';
 import { decodeLocator } from '../locator.ts';
 import type { Membership } from '../ports.ts';
+import { LimitedLog } from './limited_log.ts';
 import { decodeRepairRow, repairPrefix } from './repair_rows.ts';
 import type { Repairer } from './repairer.ts';
 
 export interface RepairQueueOptions {
-  readonly repairer: Pick<Repairer, 'repair' | 'spareShards'>;
+  readonly repairer: Pick<Repairer, 'repair' | 'spareShards'> & Partial<Pick<Repairer, 'room'>>;
   /** Returns the members. */
   readonly nodes?: Membership;
   readonly state: GlobalState;
@@ -50,6 +51,7 @@ const maxPasses = 3;
 export class RepairQueue {
   readonly #options: RepairQueueOptions;
   readonly #atOnce: number;
+  readonly #log: LimitedLog;
   /** Running repairs by the key of their row. */
   readonly #running = new Map<string, Promise<void>>();
   #repaired = 0;
@@ -59,6 +61,7 @@ export class RepairQueue {
   constructor(options: RepairQueueOptions) {
     this.#options = options;
     this.#atOnce = options.atOnce ?? 4;
+    this.#log = new LimitedLog(options);
   }
 
   get progress(): RepairProgress {
@@ -70,6 +73,14 @@ export class RepairQueue {
    * with the most endangered content.
    */
   async pass(pass: RepairPass): Promise<boolean> {
+    const { room } = this.#options.repairer;
+    await room?.refresh();
+    const isPassOver = await this.#pass(pass);
+    await room?.publish({ isPassOver });
+    return isPassOver;
+  }
+
+  async #pass(pass: RepairPass): Promise<boolean> {
     this.#waiting = 0;
     const endMs = this.#options.clock.monotonicMs() + passMs;
     const isOver = (): boolean => pass.outdated.aborted || this.#options.clock.monotonicMs() >= endMs;
@@ -177,7 +188,7 @@ export class RepairQueue {
   }
 
   async #repair(item: Row, signal: AbortSignal): Promise<void> {
-    const { repairer, state, logger } = this.#options;
+    const { repairer, state } = this.#options;
     try {
       const row = decodeRepairRow(item.value);
       const { contentId } = decodeLocator(row.locator);
@@ -193,7 +204,7 @@ export class RepairQueue {
       if (signal.aborted) return;
       this.#failed += 1;
       this.#waiting += 1;
-      logger.warn(
+      this.#log.warn(
         { err: error, row: Buffer.from(item.key.subarray(repairPrefix.length)).toString('hex') },
         'could not repair content; will retry',
       );

@@ -3,6 +3,7 @@ import { decodeList } from '../../../base/cbor_record.ts';
 
 import type { Operation } from '../../../s3db/database.ts';
 import type { Locator } from '../../data_store.ts';
+import type { GlobalState } from '../../global_state.ts';
 import type { ContentLayout } from '../locator.ts';
 
 const version = 1;
@@ -19,6 +20,29 @@ export const repairPrefix: Uint8Array = Buffer.from(prefixText);
  * are apart so that they never delay a rebuild, and so that earlier versions, which can't handle them, don't see them.
  */
 export const crowdedPrefix: Uint8Array = Buffer.from('crowded/');
+
+/** Key prefixes of both parts of the repair queue. */
+export const queuePrefixes: readonly Uint8Array[] = [repairPrefix, crowdedPrefix];
+
+const pausePerRowMs = 2;
+const longestPauseMs = 10 * 60_000;
+
+/**
+ * Returns the minimum pause after a pass that left this number of rows waiting. Each pass reads all rows, and there can
+ * be one for every object while a node is down.
+ */
+export function rereadPauseMs(waiting: number): number {
+  return Math.min(pausePerRowMs * waiting, longestPauseMs);
+}
+
+/** Returns whether any content lacks shards or is crowded in one failure domain. */
+export async function hasRepairs(state: Pick<GlobalState, 'scan'>): Promise<boolean> {
+  // A repair can queue its content as crowded before its own row goes. Read in this order, that is never missed.
+  for (const prefix of queuePrefixes) {
+    if ((await state.scan({ table: 'state', prefix, limit: 1 })).items.length > 0) return true;
+  }
+  return false;
+}
 
 /** Content with missing or damaged shards, as known when the damage was noticed. */
 export interface RepairRow {
@@ -46,7 +70,7 @@ export function crowdedOperation(content: ContentLayout, locator: Locator): Oper
   };
 }
 
-function crowdedKey({ contentId }: ContentLayout): Uint8Array {
+export function crowdedKey({ contentId }: ContentLayout): Uint8Array {
   return Buffer.concat([crowdedPrefix, contentId]);
 }
 
@@ -57,7 +81,7 @@ function repairKey(content: ContentLayout, missing: number): Uint8Array {
 }
 
 /** Encodes the value of a repair row. */
-function encodeRepairRow(row: RepairRow): Uint8Array {
+export function encodeRepairRow(row: RepairRow): Uint8Array {
   return encode([version, row.locator, [...row.missing].sort((a, b) => a - b)]);
 }
 

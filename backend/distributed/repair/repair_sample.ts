@@ -1,7 +1,8 @@
 import { given } from '../../../base/given.ts';
 import type { GlobalState } from '../../global_state.ts';
+import { scanPages } from '../../state_rows.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
-import { decodeRepairRow, repairPrefix, type RepairRow } from './repair_rows.ts';
+import { crowdedPrefix, decodeRepairRow, repairPrefix, type RepairRow } from './repair_rows.ts';
 
 /** Content in the repair queue. */
 export interface QueuedRepair extends Pick<RepairRow, 'missing'> {
@@ -57,6 +58,23 @@ export async function sampleRepairs(
   } while (startAfter !== undefined);
   endGroup(1);
   return repairs;
+}
+
+/** Returns the content that is queued because it is crowded in one failure domain. Of much, it returns a sample. */
+export async function sampleCrowded(
+  state: Pick<GlobalState, 'scan'>,
+  { limit = maxRows }: { readonly limit?: number } = {},
+): Promise<readonly QueuedRepair[]> {
+  const contents: ContentLayout[] = [];
+  let covered = 1;
+  const request = { table: 'state', prefix: crowdedPrefix, limit: Math.min(rowsPerPage, limit) } as const;
+  for await (const { items, next } of scanPages(state, request)) {
+    contents.push(...items.map(({ value }) => decodeLocator(decodeRepairRow(value).locator)));
+    if (next === undefined || contents.length < limit) continue;
+    covered = positionOf(next.subarray(crowdedPrefix.length));
+    break;
+  }
+  return contents.map((content) => ({ content, missing: [], weight: 1 / covered }));
 }
 
 /** Returns the share of all content IDs that are not above this one. It is more than 0. */

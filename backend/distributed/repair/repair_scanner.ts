@@ -6,7 +6,8 @@ import { decodeLocator } from '../locator.ts';
 import type { ContentLayout } from '../locator.ts';
 import type { Pace } from '../../../base/pace.ts';
 import type { ShardNode } from '../ports.ts';
-import { repairOperation } from './repair_rows.ts';
+import { isCrowded } from './crowding.ts';
+import { crowdedOperation, repairOperation } from './repair_rows.ts';
 import {
   advanced,
   cursorKey,
@@ -14,7 +15,9 @@ import {
   decodeWanted,
   encodeCursor,
   notBegun,
+  onePerNode,
   wantedPrefix,
+  withDomains,
   withLap,
   type ScanCursor,
 } from './scan_cursor.ts';
@@ -44,6 +47,8 @@ const operationsPerBatch = 500;
  * Compares the content in the metadata with the shards on the nodes and queues missing shards for repair. This is how a
  * node that came back with an empty or different disk is filled again. Both sides list content in order of ID, so a few
  * pages of each are enough instead of one request per shard. An interrupted scan continues where it stopped.
+ *
+ * A scan also queues content that is crowded in one failure domain, as earlier versions or other members left it.
  */
 export class RepairScanner {
   readonly #options: RepairScannerOptions;
@@ -64,8 +69,8 @@ export class RepairScanner {
   }
 
   /**
-   * Continues the current scan. Starts a new one if it is time, a node came back or a node requested it. Works for
-   * about `turnMs` milliseconds (default: until the scan ends).
+   * Continues the current scan. Starts a new one if it is time, a node came back or requested it, or the failure
+   * domains have changed. Works for about `turnMs` milliseconds (default: until the scan ends).
    * @returns whether the scan should continue at once
    */
   async scanIfDue(run: LeasedRun & { readonly turnMs?: number }): Promise<boolean> {
@@ -77,13 +82,16 @@ export class RepairScanner {
     let cursor = row === undefined ? notBegun : decodeCursor(row);
     if (this.#restart || (cursor.at === undefined && this.#isDue(cursor))) cursor = withLap(cursor);
     this.#restart = false;
+    cursor = withDomains(cursor, this.#options.nodes());
     let found = 0;
+    let crowded = 0;
     while (cursor.at !== undefined) {
       if (run.signal.aborted || !(await run.keep())) return false;
       if (clock.monotonicMs() >= endMs) break;
       const page = await this.#options.contents.list({ startAfter: cursor.at, limit: contentsPerPage });
       const checked = await this.#check(page.contents);
       found += checked.found;
+      crowded += checked.crowded;
       cursor = advanced(cursor, { ...checked, next: page.next, nowMs: clock.nowMs() });
       const next = encodeCursor(cursor);
       // Another process may have had the lease meanwhile. Overwriting its row could lose requests that it took.
@@ -93,6 +101,12 @@ export class RepairScanner {
     }
     if (found > 0)
       logger.warn({ contents: found }, 'a scan found content with missing shards; it is queued for repair');
+    if (crowded > 0) {
+      logger.info(
+        { contents: crowded },
+        'a scan found content with too many shards in one failure domain; it is queued for repair',
+      );
+    }
     return cursor.at !== undefined;
   }
 
@@ -128,14 +142,9 @@ export class RepairScanner {
     if (wanted.items.length === 0) return;
     const row = await state.get('state', cursorKey);
     const cursor = withLap(row === undefined ? notBegun : decodeCursor(row));
-    const asked = wanted.items.map(decodeWanted);
     const members = new Set(nodes().map((node) => node.id));
-    const requests = [
-      ...cursor.requests.filter(
-        ({ node }) => members.has(node) && !asked.some((other) => other.node === node),
-      ),
-      ...asked,
-    ];
+    const earlier = cursor.requests.filter(({ node }) => members.has(node));
+    const requests = onePerNode([...earlier, ...wanted.items.map(decodeWanted)]);
     await state.batch({
       conditions: [
         essential,
@@ -161,20 +170,20 @@ export class RepairScanner {
   }
 
   /**
-   * Queues missing shards of one page of content. Resolves with the number of objects (or parts of multipart objects)
-   * that lack shards, and with the nodes that didn't answer.
+   * Queues the repairs for one page of content. Resolves with the numbers of objects (or parts of multipart objects)
+   * that lack shards and that are crowded, and with the nodes that didn't answer.
    */
   async #check(
     page: readonly { readonly contentId: Uint8Array; readonly locator: Uint8Array }[],
-  ): Promise<{ readonly found: number; readonly silent: readonly number[] }> {
+  ): Promise<{ readonly found: number; readonly crowded: number; readonly silent: readonly number[] }> {
     const contents = page
       .map(({ locator }) => decodeLocator(locator))
       .filter((content) => content.sizeBytes > 0);
     const first = contents[0]?.contentId;
     const last = contents.at(-1)?.contentId;
-    if (first === undefined || last === undefined) return { found: 0, silent: [] };
+    if (first === undefined || last === undefined) return { found: 0, crowded: 0, silent: [] };
     // The rows were read before the nodes are asked. Since a row is written after its shards, its shards must exist.
-    const members = this.#options.nodes();
+    const members = [...this.#options.nodes()];
     const held = new Map<number, ReadonlyMap<string, number> | undefined>();
     await Promise.all(
       members.map(async (node) => {
@@ -187,32 +196,31 @@ export class RepairScanner {
       }),
     );
     const known = new Set(members.map((node) => node.id));
-    const short = contents.flatMap((content) => {
-      const missing = missingOf(content, { held, known });
-      return missing.length === 0 ? [] : [{ content, missing }];
-    });
-    // Deleted content has a row until its garbage collection. It needs no repair.
-    const isLive = await Promise.all(
-      short.map(async ({ content }) => (await this.#options.contents.find(content.contentId)) !== undefined),
+    const short: Operation[] = [];
+    const crowded: Operation[] = [];
+    await Promise.all(
+      contents.map(async (content) => {
+        const missing = missingOf(content, { held, known });
+        if (missing.length === 0 && !isCrowded(members, content)) return;
+        // Deleted content has a row until its garbage collection. It needs no repair.
+        const locator = await this.#options.contents.find(content.contentId);
+        if (locator === undefined) return;
+        // The content may have been moved since the page was read.
+        const now = decodeLocator(locator);
+        if (missing.length > 0) short.push(repairOperation(now, { locator, missing }));
+        if (isCrowded(members, now)) crowded.push(crowdedOperation(now, locator));
+      }),
     );
-    const operations = short.filter((_, i) => isLive[i]);
-    const locators = new Map(
-      page.map(({ contentId, locator }) => [Buffer.from(contentId).toString('hex'), locator]),
-    );
+    const operations = [...short, ...crowded];
     for (let from = 0; from < operations.length; from += operationsPerBatch) {
       await this.#options.state.batch({
         conditions: [essential],
-        operations: operations.slice(from, from + operationsPerBatch).map(({ content, missing }) =>
-          repairOperation(content, {
-            locator: locators.get(Buffer.from(content.contentId).toString('hex')) ?? new Uint8Array(0),
-            missing,
-          }),
-        ),
+        operations: operations.slice(from, from + operationsPerBatch),
       });
     }
-    this.#queued += operations.length;
+    this.#queued += short.length;
     const silent = [...held].flatMap(([id, shards]) => (shards === undefined ? [id] : []));
-    return { found: operations.length, silent };
+    return { found: short.length, crowded: crowded.length, silent };
   }
 
   /**

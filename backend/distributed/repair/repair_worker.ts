@@ -1,17 +1,22 @@
-import { sleep, type Clock } from '../../../base/clock.ts';
+import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/logger.ts';
+import { WorkLoop } from '../../../base/work_loop.ts';
 import type { GlobalState } from '../../global_state.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop } from '../../leased_loop.ts';
 import type { Rebalancer } from './rebalancer.ts';
 import { RepairQueue, type RepairProgress, type RepairQueueOptions } from './repair_queue.ts';
+import { rereadPauseMs } from './repair_rows.ts';
 import type { RepairScanner } from './repair_scanner.ts';
+import type { Spreader } from './spreader.ts';
 
 export interface RepairWorkerOptions extends RepairQueueOptions {
   /** Regularly searches for missing shards that nobody has noticed. */
   readonly scanner?: RepairScanner;
-  /** Moves content to the right nodes once nothing needs repair. */
-  readonly rebalancer?: Pick<Rebalancer, 'turn'>;
+  /** Rebuilds the shards of lost nodes elsewhere, and moves content to the right nodes. */
+  readonly rebalancer?: Pick<Rebalancer, 'turn' | 'isRebuilding' | 'lostNodes'>;
+  /** Moves shards out of failure domains that have too many. */
+  readonly spreader?: Pick<Spreader, 'turn'>;
   readonly state: GlobalState;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -24,35 +29,38 @@ export interface RepairWorkerOptions extends RepairQueueOptions {
   readonly leaseMs?: number;
 }
 
-/** Rebalancing is interrupted after this time, so that new repairs are processed first. */
-const rebalanceTurnMs = 5000;
-const scanTurnMs = 5000;
-/** Interval at which the worker looks for changed nodes and, during a scan, for repairs that the scan has queued. */
+/** Scans and moves are interrupted after this time, so that more urgent work can go first. */
+const turnMs = 5000;
+/** Interval at which the worker looks for changed nodes and for repairs that the scan has queued. */
 const pollMs = 250;
 const defaultIdleMs = 5000;
-/**
- * Minimum pause for each row that waits, when a pass could repair nothing. Each pass reads the whole queue, which can
- * have a row for every object while a node is down.
- */
-const pausePerRowMs = 2;
-const longestPauseMs = 10 * 60_000;
 const leaseKey = Buffer.from('repair-lease');
 
 /**
  * Processes the repair queue, most endangered content first. A lease ensures that only one process does this at a time.
  * All state is in the queue's rows, so another worker can take over at any time and starts at the front.
+ *
+ * The holder of the lease also moves shards and compares the metadata with the nodes. Each of the three has its own loop,
+ * because any of them can take days. Moves and comparisons give way to the rebuilding of lost shards, which never waits
+ * for them.
  */
 export class RepairWorker {
   readonly #options: RepairWorkerOptions;
-  readonly #loop: LeasedLoop;
+  readonly #idleMs: number;
+  readonly #repairs: LeasedLoop;
+  readonly #moves: WorkLoop;
+  readonly #scans: WorkLoop;
   readonly #queue: RepairQueue;
+  readonly #closing = new AbortController();
+  /** Undefined while this process doesn't hold the lease. */
+  #run: LeasedRun | undefined;
+  /** Resolves when the current pass over the queue has ended. */
+  #passing: Promise<unknown> = Promise.resolve();
   #pauseMs: number;
   /** Number of repairs at the last pause. */
   #repairedBefore = 0;
-  /** Whether the last pass reached the end of the queue. */
-  #passed = true;
-  /** Number of repairs that the scanner had queued at the last pass. Undefined if a pass is due anyway. */
-  #queuedBefore: number | undefined;
+  /** Number of repairs that the scanner had queued at the last look. */
+  #queuedBefore = 0;
   #stopPolling: (() => void) | undefined;
   /** States of all members at the last look. */
   #nodeStates = '';
@@ -62,8 +70,9 @@ export class RepairWorker {
   private constructor(options: RepairWorkerOptions) {
     this.#options = options;
     this.#queue = new RepairQueue(options);
-    this.#pauseMs = options.idleMs ?? defaultIdleMs;
-    this.#loop = new LeasedLoop({
+    this.#idleMs = options.idleMs ?? defaultIdleMs;
+    this.#pauseMs = this.#idleMs;
+    this.#repairs = new LeasedLoop({
       state: options.state,
       key: leaseKey,
       leaseMs: options.leaseMs ?? 30_000,
@@ -72,20 +81,20 @@ export class RepairWorker {
       logger: options.logger,
       randomBytes: options.randomBytes,
       name: 'the repair worker',
-      turn: async (run) => {
-        // There is more to do, so skip the pause. A new turn processes new repairs first.
-        if (await this.#turn(run)) this.#loop.wake();
-      },
+      turn: (run) => this.#repair(run),
       pauseMs: () => this.#nextPauseMs(),
+      heldElsewhereMs: this.#idleMs,
       failure: 'a pass over the repair queue failed; will retry',
     });
+    this.#moves = this.#loopOf('moving shards', (run) => this.#move(run));
+    this.#scans = this.#loopOf('comparing objects with the nodes', (run) => this.#scan(run));
   }
 
   /** Starts the worker. */
   static open(options: RepairWorkerOptions): RepairWorker {
     const worker = new RepairWorker(options);
-    worker.#loop.start();
-    worker.#pollNodes();
+    for (const loop of [worker.#repairs, worker.#moves, worker.#scans]) loop.start();
+    worker.#poll();
     return worker;
   }
 
@@ -96,74 +105,99 @@ export class RepairWorker {
   /** Aborts the current work and releases the lease. */
   async close(): Promise<void> {
     this.#stopPolling?.();
-    await this.#loop.close();
+    this.#closing.abort(new Error('the repair worker is closed'));
+    // These end first, because they would take the lease again.
+    await Promise.all([this.#moves.close(), this.#scans.close()]);
+    await this.#repairs.close();
     await this.#queue.settled();
+  }
+
+  /** Returns a loop that works while this process holds the lease. `turn` resolves with the pause after it. */
+  #loopOf(name: string, turn: (run: LeasedRun) => Promise<number>): WorkLoop {
+    const { clock, logger } = this.#options;
+    return new WorkLoop({
+      name,
+      clock,
+      turn: async () => {
+        const run = this.#run;
+        return run !== undefined && (await run.keep()) ? turn(run) : this.#idleMs;
+      },
+      failed: (error) => {
+        logger.warn({ err: error }, `${name} failed; will retry`);
+        return this.#idleMs;
+      },
+    });
   }
 
   /**
    * Begins a new pass when a node comes or goes, because repairs may have become urgent or possible. Doesn't wait for
    * the current pass, which can take long.
    */
-  #pollNodes(): void {
-    const { clock, nodes } = this.#options;
-    if (nodes === undefined) return;
-    const states = nodes()
-      .map((node) => `${node.id} ${node.state()}`)
+  #poll(): void {
+    const { clock, nodes, rebalancer, scanner } = this.#options;
+    // Every process counts how long nodes are down, so that the time doesn't start again when the lease changes hands.
+    const lost = rebalancer?.lostNodes() ?? [];
+    const states = (nodes?.() ?? [])
+      .map((node) => `${node.id} ${node.state()} ${lost.includes(node.id)}`)
       .join();
     if (this.#nodeStates !== '' && states !== this.#nodeStates) {
       this.#outdated.abort();
-      this.#loop.wake();
+      for (const loop of [this.#repairs, this.#moves, this.#scans]) loop.wake();
     }
     this.#nodeStates = states;
-    this.#stopPolling = clock.after(pollMs, () => this.#pollNodes());
-  }
-
-  /** Scans, repairs and rebalances for a limited time. Resolves with whether there is more to do at once. */
-  async #turn(run: LeasedRun): Promise<boolean> {
-    const { scanner, rebalancer } = this.#options;
-    this.#queuedBefore = undefined;
-    // Repair what is queued while the scan looks for more.
-    const scan = scanner?.scanIfDue({ ...run, turnMs: scanTurnMs }) ?? Promise.resolve(false);
-    if (await this.#repairDuring(scan, run)) return true;
-    const move = rebalancer?.turn({ ...run, turnMs: rebalanceTurnMs }) ?? Promise.resolve('settled');
-    const outcome = await this.#repairDuring(move, run);
-    return outcome === 'more' || !this.#passed;
-  }
-
-  /**
-   * Makes a pass over the queue whenever one is due while other work goes on.
-   * @returns the result of that work
-   */
-  async #repairDuring<T>(work: Promise<T>, run: LeasedRun): Promise<T> {
-    const { clock } = this.#options;
-    const ended = new AbortController();
-    const end = (): void => ended.abort();
-    const ending = work.then(end, end);
-    try {
-      do {
-        const signal = AbortSignal.any([ended.signal, run.signal, this.#outdated.signal]);
-        if (this.#isPassDue()) await this.#pass(run);
-        else await sleep(pollMs, { clock, signal });
-      } while (!ended.signal.aborted && !run.signal.aborted);
-    } finally {
-      await ending;
+    if (scanner !== undefined && scanner.queued !== this.#queuedBefore) {
+      this.#queuedBefore = scanner.queued;
+      this.#repairs.wake();
     }
-    return work;
+    this.#stopPolling = clock.after(pollMs, () => this.#poll());
   }
 
-  #isPassDue(): boolean {
-    return this.#outdated.signal.aborted || this.#queuedBefore !== (this.#options.scanner?.queued ?? 0);
-  }
-
-  async #pass(run: LeasedRun): Promise<void> {
+  async #repair(leased: LeasedRun): Promise<void> {
+    const run = this.#run ?? this.#beginToLead(leased);
     if (this.#outdated.signal.aborted) this.#outdated = new AbortController();
-    this.#queuedBefore = this.#options.scanner?.queued ?? 0;
-    this.#passed = await this.#queue.pass({ ...run, outdated: this.#outdated.signal });
+    const pass = this.#queue.pass({ ...run, outdated: this.#outdated.signal });
+    this.#passing = Promise.allSettled([pass]);
+    // There is more to do, so skip the pause. A new pass begins with the most endangered content.
+    if (!(await pass) && !run.signal.aborted) this.#repairs.wake();
+  }
+
+  /** Shares the lease with the other loops. */
+  #beginToLead(leased: LeasedRun): LeasedRun {
+    const keep = async (): Promise<boolean> => {
+      const isMine = await leased.keep();
+      if (!isMine) this.#run = undefined;
+      return isMine;
+    };
+    this.#run = { signal: this.#closing.signal, keep };
+    this.#moves.wake();
+    this.#scans.wake();
+    return this.#run;
+  }
+
+  async #move(run: LeasedRun): Promise<number> {
+    const { rebalancer, spreader } = this.#options;
+    const outcome = await rebalancer?.turn({ ...run, turnMs });
+    if (rebalancer?.isRebuilding === true) return 0;
+    const hasMore = (await spreader?.turn({ ...run, turnMs })) === true || outcome === 'more';
+    return this.#pauseAfter(hasMore);
+  }
+
+  async #scan(run: LeasedRun): Promise<number> {
+    const { rebalancer, scanner } = this.#options;
+    if (rebalancer?.isRebuilding === true) return pollMs;
+    return this.#pauseAfter((await scanner?.scanIfDue({ ...run, turnMs })) === true);
+  }
+
+  /** Returns the pause after a turn. While the queue has much to repair, other work gets one turn for each pass. */
+  async #pauseAfter(hasMore: boolean): Promise<number> {
+    if (!hasMore) return this.#idleMs;
+    await this.#passing;
+    return 0;
   }
 
   /** Returns the pause until the next pass. It grows while rows only wait for nodes to come back. */
   #nextPauseMs(): number {
-    const { idleMs = defaultIdleMs } = this.#options;
+    const idleMs = this.#idleMs;
     const { repaired, waiting } = this.#queue.progress;
     const moved = repaired > this.#repairedBefore;
     this.#repairedBefore = repaired;
@@ -172,6 +206,6 @@ export class RepairWorker {
       return idleMs;
     }
     this.#pauseMs = Math.min(2 * this.#pauseMs, 4 * idleMs);
-    return Math.max(this.#pauseMs, Math.min(pausePerRowMs * waiting, longestPauseMs));
+    return Math.max(this.#pauseMs, rereadPauseMs(waiting));
   }
 }

@@ -8,12 +8,15 @@ import type { Epochs } from '../epochs.ts';
 import type { CodecFactory } from '../erasure/codec_factory.ts';
 import { decodeLocator, encodeLocator } from '../locator.ts';
 import type { ContentLayout } from '../locator.ts';
+import { domainsFor } from '../members/failure_domains.ts';
 import type { Pace } from '../../../base/pace.ts';
 import type { Membership, NodeState, ShardNode, Timing } from '../ports.ts';
+import { crowdingOperation } from './crowding.ts';
 import { findMovedShards, rebuildShards, surveyShards } from './repair_content.ts';
-import type { RepairContext } from './repair_content.ts';
+import type { RepairContext, ShardSurvey, ShardTarget } from './repair_content.ts';
 import type { RepairRow } from './repair_rows.ts';
-import { findRetired, notRetired } from './retired_rows.ts';
+import { findRetired, notRetired, retireOperation } from './retired_rows.ts';
+import { Room } from './room.ts';
 import { shardLength } from '../stripes.ts';
 import { withDeadline } from '../waiting.ts';
 
@@ -41,13 +44,16 @@ type RepairOutcome = 'whole' | 'gone' | 'waiting';
 
 /**
  * Repairs content. It finds the missing shards itself, rebuilds them from any K others and stores them on their node,
- * or on another member if that node was removed. Repeated or simultaneous repairs do no harm.
+ * or on another member if that node was removed or is full. Repeated or simultaneous repairs do no harm.
  */
 export class Repairer {
+  /** Full nodes that repairs pass over. Whoever makes passes over the queue refreshes and publishes it. */
+  readonly room: Room;
   readonly #options: RepairerOptions;
 
   constructor(options: RepairerOptions) {
     this.#options = options;
+    this.room = new Room('repair', options);
   }
 
   /**
@@ -59,8 +65,7 @@ export class Repairer {
     contentId: ContentId,
     options: { readonly suspected: readonly number[]; readonly signal: AbortSignal },
   ): Promise<RepairOutcome> {
-    const { contents, epochs } = this.#options;
-    const locator = await contents.find(contentId);
+    const locator = await this.#options.contents.find(contentId);
     if (locator === undefined) return 'gone';
     const content = decodeLocator(locator);
     if (content.sizeBytes === 0) return 'whole';
@@ -69,6 +74,16 @@ export class Repairer {
     const context = repairContext(this.#options, { content, nodes, signal: options.signal });
     const survey = await surveyShards(context, options.suspected);
     if (survey.lost.length === 0) return survey.unknown.length === 0 ? 'whole' : 'waiting';
+    return this.room.passingOver(() => this.#replaceLost(context, { locator, survey }));
+  }
+
+  async #replaceLost(
+    context: RepairContext,
+    { locator, survey }: { readonly locator: Locator; readonly survey: ShardSurvey },
+  ): Promise<RepairOutcome> {
+    const { contents, epochs } = this.#options;
+    const { content } = context;
+    const { contentId } = content;
     const use = await epochs.acquire();
     try {
       // Choose the targets after acquiring the epoch, because the epoch is valid for the current members, not for those
@@ -108,12 +123,9 @@ export class Repairer {
    */
   async #name(
     before: { readonly locator: Locator; readonly content: ContentLayout },
-    rebuilt: {
-      readonly targets: readonly { readonly index: number; readonly node: ShardNode }[];
-      readonly condition: Condition;
-    },
+    rebuilt: { readonly targets: readonly ShardTarget[]; readonly condition: Condition },
   ): Promise<boolean> {
-    const { contents } = this.#options;
+    const { contents, nodes, clock } = this.#options;
     const { locator, content } = before;
     const { contentId } = content;
     const moved = rebuilt.targets.filter((target) => target.node.id !== content.placement[target.index]);
@@ -121,59 +133,88 @@ export class Repairer {
       const now = await contents.find(contentId);
       return now !== undefined && Buffer.compare(now, locator) === 0;
     }
+    const members = [...nodes()];
+    const after = movedContent(content, moved);
+    // A full node may still have a damaged copy of its shard.
+    const left = moved.flatMap(({ index }) =>
+      members
+        .filter(({ id }) => id === content.placement[index])
+        .map(({ id }) => ({ contentId, index, node: id })),
+    );
     return contents.replace({
       contentId,
       from: locator,
-      to: movedLocator(content, moved),
+      to: encodeLocator(after),
       // A target may still have an old copy of the shard that waits for deletion. Until that is deleted, the metadata
       // must not reference this place.
       conditions: [
         rebuilt.condition,
         ...moved.map(({ index, node }) => notRetired({ contentId, index, node: node.id })),
       ],
+      operations: [
+        crowdingOperation(members, after),
+        ...left.map((shard) => retireOperation(shard, { retiredMs: clock.nowMs(), epoch: undefined })),
+      ],
     });
   }
 
   /**
    * Returns how many more shards the content can lose now and still be read. Shards on nodes that are not up count as
-   * lost. Undefined if these nodes prevent a repair.
+   * lost. Undefined if these nodes, or full ones, prevent a repair.
    */
   spareShards(row: RepairRow): number | undefined {
-    const { placement, data } = decodeLocator(row.locator);
+    const content = decodeLocator(row.locator);
+    const { placement, data } = content;
     const states = new Map(this.#options.nodes().map((node) => [node.id, node.state()]));
     const stateOf = (id: number | null | undefined): NodeState | undefined => states.get(id ?? -1);
-    const isPossible = row.missing.some((index) => (stateOf(placement[index]) ?? 'up') === 'up');
-    if (!isPossible) return undefined;
+    const isPossible = (index: number): boolean => {
+      const id = placement[index] ?? -1;
+      if ((stateOf(id) ?? 'up') !== 'up') return false;
+      return this.room.fits(id, shardLength(content)) || this.#targets(content, { lost: [index] }).length > 0;
+    };
+    if (!row.missing.some(isPossible)) return undefined;
     const present = placement.filter((id, index) => stateOf(id) === 'up' && !row.missing.includes(index));
     return present.length - data;
   }
 
   /**
-   * Returns the target of each lost shard: its own node, or the next member without a shard of this content and without
-   * an old copy that waits for deletion.
+   * Returns the target of each lost shard: its own node, or else the next member that has room, no shard of this content
+   * and no old copy that waits for deletion. The limits for failure domains are kept where that is possible; otherwise
+   * a crowded shard is better than none.
    */
   #targets(
     content: ContentLayout,
-    of: {
-      readonly lost: readonly number[];
-      readonly isRetired: (index: number, node: number) => boolean;
-    },
-  ): { readonly index: number; readonly node: ShardNode }[] {
-    const members = new Map(this.#options.nodes().map((node) => [node.id, node]));
-    const used = new Set(content.placement.filter((id) => id !== null && members.has(id)));
-    const spares = this.#options.order(content).filter((node) => !used.has(node.id) && node.state() === 'up');
-    return of.lost.flatMap((index) => {
-      const own = members.get(content.placement[index] ?? -1);
-      if (own !== undefined) return own.state() === 'up' ? [{ index, node: own }] : [];
-      const at = spares.findIndex((node) => !of.isRetired(index, node.id));
-      return spares.splice(at, at < 0 ? 0 : 1).map((node) => ({ index, node }));
-    });
+    of: { readonly lost: readonly number[]; readonly isRetired?: (index: number, node: number) => boolean },
+  ): ShardTarget[] {
+    const members = [...this.#options.nodes()];
+    const fits = ({ id }: ShardNode): boolean => this.room.fits(id, shardLength(content));
+    const targets: ShardTarget[] = [];
+    const moving = new Map<number, ShardNode | undefined>();
+    for (const index of of.lost) {
+      const own = members.find(({ id }) => id === content.placement[index]);
+      if (own === undefined || (own.state() === 'up' && !fits(own))) moving.set(index, own);
+      else if (own.state() === 'up') targets.push({ index, node: own });
+    }
+    if (moving.size === 0) return targets;
+    const spares = this.#options
+      .order(content)
+      .filter((node) => !content.placement.includes(node.id) && node.state() === 'up');
+    const staying = content.placement.filter((_, index) => !moving.has(index));
+    const domains = domainsFor(members, { ...content, placement: spares.map(({ id }) => id) });
+    for (const [index, own] of moving) {
+      const candidates = spares.filter((node) => fits(node) && of.isRetired?.(index, node.id) !== true);
+      const [node] = domains.choose({ staying, candidates, count: 1 });
+      if (node === undefined) {
+        this.room.waitFor([own ?? [], spares].flat().filter((other) => !fits(other)));
+        continue;
+      }
+      staying.push(node.id);
+      targets.push({ index, node });
+    }
+    return targets;
   }
 
-  async #remove(
-    objectHash: ContentId,
-    shards: readonly { readonly index: number; readonly node: ShardNode }[],
-  ): Promise<void> {
+  async #remove(objectHash: ContentId, shards: readonly ShardTarget[]): Promise<void> {
     const { clock, timing, logger } = this.#options;
     for (const { index, node } of shards) {
       try {
@@ -210,12 +251,9 @@ export function repairContext(
   };
 }
 
-function movedLocator(
-  content: ContentLayout,
-  moved: readonly { readonly index: number; readonly node: ShardNode }[],
-): Locator {
+function movedContent(content: ContentLayout, moved: readonly ShardTarget[]): ContentLayout {
   const placement = content.placement.map(
     (id, index) => moved.find((target) => target.index === index)?.node.id ?? id,
   );
-  return encodeLocator({ ...content, placement, layout: content.layout + 1 });
+  return { ...content, placement, layout: content.layout + 1 };
 }

@@ -11,7 +11,7 @@ import { withDeadline } from '../waiting.ts';
 interface RetiredSweepOptions extends RepairPorts {
   readonly lineage: Pick<NodeLineage, 'confirms'>;
   /** Minimum time between moving a shard and deleting its old copy, because reads may still use the old placement. */
-  readonly delayMs: number;
+  readonly delayMs: number | (() => number);
 }
 
 const rowsPerPage = 200;
@@ -30,7 +30,8 @@ export class RetiredSweep {
 
   /** Deletes the copies that are due. Failed deletions are tried again in the next run. */
   async sweep(run: LeasedRun): Promise<void> {
-    const { state, clock, delayMs } = this.#options;
+    const { state, clock, delayMs: delay } = this.#options;
+    const delayMs = typeof delay === 'number' ? delay : delay();
     if (await state.exists('state', auditHaltedKey)) return;
     for await (const page of scanPages(state, {
       table: 'state',

@@ -4,6 +4,8 @@ import { decodeList } from '../../../base/cbor_record.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../global_state.ts';
 import type { Row } from '../../state_rows.ts';
+import type { DomainNode } from '../members/failure_domains.ts';
+import { domainsName } from './crowding.ts';
 
 /** Request of a node for a scan, because the node may have less data than it acknowledged. */
 interface ScanRequest {
@@ -12,6 +14,8 @@ interface ScanRequest {
   readonly why: string;
   /** Whether the node failed to answer during part of the scan. */
   readonly isMissed: boolean;
+  /** Whether the node is known to have lost shards. Earlier versions don't record it. */
+  readonly isLoss?: true;
 }
 
 /** Progress of the scan that compares the metadata with the nodes. */
@@ -32,6 +36,11 @@ export interface ScanCursor {
    * throughout.
    */
   readonly requests: readonly ScanRequest[];
+  /**
+   * Failure domains by which the scans judge placements (see `domainsName`), and whether a scan has covered all content
+   * with them. Earlier versions drop it when they write the row, as they judge no placement.
+   */
+  readonly domains?: { readonly name: string; readonly isCovered: boolean } | undefined;
 }
 
 const version = 1;
@@ -40,6 +49,7 @@ const version = 1;
 export const cursorKey: Uint8Array = Buffer.from('repair-scan');
 /** Key prefix in table `state` of the rows with which nodes request a scan. */
 export const wantedPrefix: Uint8Array = Buffer.from('scan-wanted/');
+const lossSuffix = '.0';
 /** ID that sorts before all content IDs. */
 const beginning = new Uint8Array(32);
 
@@ -53,20 +63,36 @@ export const notBegun: ScanCursor = {
 
 /**
  * Returns the operation with which a node requests a scan. `nonce` makes each request different, so that a new one
- * isn't deleted together with an older one.
+ * isn't deleted together with an older one. A request after a loss has a key of its own, so that no other replaces it.
+ * Earlier versions read the same node from it.
  */
 export function scanWanted(request: {
   readonly node: number;
   readonly why: string;
+  readonly isLoss?: boolean;
   readonly nonce: Uint8Array;
 }): Operation {
-  const key = Buffer.concat([wantedPrefix, Buffer.from(String(request.node))]);
+  const key = Buffer.concat([
+    wantedPrefix,
+    Buffer.from(`${request.node}${request.isLoss === true ? lossSuffix : ''}`),
+  ]);
   return { type: 'put', table: 'state', key, value: encode([version, request.why, request.nonce]) };
 }
 
 export function decodeWanted({ key, value }: Row): ScanRequest {
-  const node = Number(Buffer.from(key.subarray(wantedPrefix.length)).toString());
-  return { node, why: whyOf(value) ?? 'it asked for it', isMissed: false };
+  const name = Buffer.from(key.subarray(wantedPrefix.length)).toString();
+  const request = { node: Number(name), why: whyOf(value) ?? 'it asked for it', isMissed: false };
+  return name.endsWith(lossSuffix) ? { ...request, isLoss: true } : request;
+}
+
+/** Returns one request for each node: the last one, except that a loss is only replaced by another loss. */
+export function onePerNode(requests: readonly ScanRequest[]): ScanRequest[] {
+  const byNode = new Map<number, ScanRequest>();
+  for (const request of requests) {
+    if (request.isLoss === true || byNode.get(request.node)?.isLoss !== true)
+      byNode.set(request.node, request);
+  }
+  return [...byNode.values()];
 }
 
 /**
@@ -109,7 +135,34 @@ export function advanced(
   }
   const isDone = next === undefined || (until !== undefined && Buffer.compare(next, until) >= 0);
   if (!isDone) return { ...cursor, requests, at: next };
-  return { ...notBegun, finishedMs: nowMs, requests: requests.filter(({ isMissed }) => isMissed) };
+  return {
+    ...notBegun,
+    finishedMs: nowMs,
+    requests: requests.filter(({ isMissed }) => isMissed),
+    domains: cursor.domains && { ...cursor.domains, isCovered: true },
+  };
+}
+
+/** Extends the scan if placements have not been judged by the failure domains of these members yet. */
+export function withDomains(cursor: ScanCursor, members: readonly DomainNode[]): ScanCursor {
+  const name = domainsName(members);
+  if (name === undefined || name === cursor.domains?.name) return cursor;
+  return { ...withLap(cursor), domains: { name, isCovered: false } };
+}
+
+/**
+ * Returns whether a scan has judged all placements by the failure domains of these members. Until then, the repair
+ * queue may lack crowded content.
+ */
+export async function arePlacementsChecked(
+  state: Pick<GlobalState, 'get'>,
+  members: readonly DomainNode[],
+): Promise<boolean> {
+  const name = domainsName(members);
+  if (name === undefined) return true;
+  const row = await state.get('state', cursorKey);
+  const domains = row && decodeCursor(row).domains;
+  return domains?.name === name && domains.isCovered;
 }
 
 /**
@@ -117,19 +170,31 @@ export function advanced(
  * has requested a comparison.
  */
 export async function pendingComparisons(state: GlobalState): Promise<readonly string[]> {
+  const { requests, left } = await readRequests(state);
+  if (requests.length === 0) return [];
+  return [
+    ...requests.map(({ node, why }) => `node ${node}: ${why}`),
+    `${Math.ceil(left * 100)}% of all objects are still to be compared with what the nodes have`,
+  ];
+}
+
+/** Returns the nodes that are known to have lost shards which the repair queue doesn't list yet. */
+export async function nodesWithLosses(state: GlobalState): Promise<number[]> {
+  const { requests } = await readRequests(state);
+  return requests.filter(({ isLoss }) => isLoss).map(({ node }) => node);
+}
+
+async function readRequests(
+  state: GlobalState,
+): Promise<{ readonly requests: readonly ScanRequest[]; readonly left: number }> {
   // Read the requests first, because the scanner moves them from their own rows to the cursor row. So none is missed.
   const wanted = await state.scan({ table: 'state', prefix: wantedPrefix, limit: 1000 });
   const row = await state.get('state', cursorKey);
   const cursor = row === undefined ? notBegun : decodeCursor(row);
-  const reasons = new Map(
-    [...cursor.requests, ...wanted.items.map(decodeWanted)].map(({ node, why }) => [node, why]),
-  );
-  if (reasons.size === 0) return [];
-  const left = wanted.items.length > 0 ? 1 : leftOf(cursor);
-  return [
-    ...[...reasons].map(([node, why]) => `node ${node}: ${why}`),
-    `${Math.ceil(left * 100)}% of all objects are still to be compared with what the nodes have`,
-  ];
+  return {
+    requests: onePerNode([...cursor.requests, ...wanted.items.map(decodeWanted)]),
+    left: wanted.items.length > 0 ? 1 : leftOf(cursor),
+  };
 }
 
 /**
@@ -164,14 +229,15 @@ function placeOf(contentId: Uint8Array | undefined): number {
 }
 
 export function encodeCursor(cursor: ScanCursor): Uint8Array {
-  const { finishedMs, at, again, until, requests } = cursor;
+  const { finishedMs, at, again, until, requests, domains } = cursor;
   return encode([
     version,
     finishedMs,
     at ?? null,
     again ?? null,
     until ?? null,
-    requests.map(({ node, why, isMissed }) => [node, why, isMissed]),
+    requests.map(({ node, why, isMissed, isLoss }) => [node, why, isMissed, ...(isLoss ? [true] : [])]),
+    ...(domains === undefined ? [] : [[[domains.name, domains.isCovered]]]),
   ]);
 }
 
@@ -188,6 +254,8 @@ export function decodeCursor(row: Uint8Array): ScanCursor {
       node: request.number(),
       why: request.text(),
       isMissed: request.optionalBoolean() ?? false,
+      ...(request.optionalBoolean() === true ? { isLoss: true } : {}),
     })),
+    domains: fields.lists((domains) => ({ name: domains.text(), isCovered: domains.boolean() }))[0],
   };
 }

@@ -1,12 +1,15 @@
 import { ShardDamagedError, ShardNotFoundError } from '../../../shards/errors.ts';
 import type { ContentId } from '../../data_store.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../locator.ts';
+import { domainsFor } from '../members/failure_domains.ts';
 import { keepIndexes } from '../members/placement.ts';
 import { setsOf } from '../members/placer.ts';
 import type { ShardNode } from '../ports.ts';
+import { crowdingOperation, isWeaker } from './crowding.ts';
 import { copyShard, rebuildShards, surveyShards, type RepairContext } from './repair_content.ts';
 import { repairContext, type RepairerOptions } from './repairer.ts';
 import { findRetired, notRetired, retireOperation } from './retired_rows.ts';
+import { NodeFullError } from './room.ts';
 import { withDeadline } from '../waiting.ts';
 
 /**
@@ -42,9 +45,27 @@ export function wantedPlacement(
 }
 
 /** Returns whether the content is on the right nodes. */
-export function isPlaced(content: ContentLayout, goal: readonly { readonly id: number }[]): boolean {
+function isPlaced(content: ContentLayout, goal: readonly { readonly id: number }[]): boolean {
   if (content.sizeBytes === 0) return true;
   return wantedPlacement(content, goal).every((id, index) => id === content.placement[index]);
+}
+
+function placementAfter(content: ContentLayout, moves: readonly Move[]): (number | null)[] {
+  return content.placement.map((id, index) => moves.find((move) => move.index === index)?.to.id ?? id);
+}
+
+/** Returns whether the content would survive fewer further failures after the moves than it does now. */
+function weakens(
+  content: ContentLayout,
+  { moves, members }: { readonly moves: readonly Move[]; readonly members: readonly ShardNode[] },
+): boolean {
+  const domains = domainsFor(members, content);
+  const up = new Set(members.flatMap((node) => (node.state() === 'up' ? [node.id] : [])));
+  const reachable = (id: number | null): boolean => id !== null && up.has(id);
+  return isWeaker(
+    domains.toleranceOf(placementAfter(content, moves).filter(reachable)),
+    domains.toleranceOf(content.placement.filter(reachable)),
+  );
 }
 
 /**
@@ -61,7 +82,7 @@ export class ShardMover {
 
   /**
    * Moves the shards of the content to the nodes that `goal` selects.
-   * @throws UnavailableError, ContentDamagedError and errors of the state; the content then stays where it was
+   * @throws NodeFullError, UnavailableError, ContentDamagedError and errors of the state; the content then stays where it was
    */
   async place(
     contentId: ContentId,
@@ -77,38 +98,41 @@ export class ShardMover {
       // Plan after acquiring the epoch, which is valid for the current members.
       const planned = this.#moves(content, options.goal(contentId));
       const isRetired = await findRetired(this.#options.state, contentId);
-      const moves = planned.filter(
+      const possible = planned.filter(
         ({ index, to }) =>
           // The goal may be older than the epoch and contain a member that no longer accepts shards.
           to.emptying !== true && to.state() === 'up' && !isRetired(index, to.id),
       );
+      const members = [...this.#options.nodes()];
+      // Some of the moves alone can crowd a failure domain. Then only the shards of absent nodes move now.
+      const isHarmful = possible.length < planned.length && weakens(content, { moves: possible, members });
+      const moves = isHarmful ? possible.filter(({ from }) => from?.state() !== 'up') : possible;
       if (moves.length === 0) return { state: planned.length === 0 ? 'placed' : 'waiting', movedBytes: 0 };
-      const placement = content.placement.map(
-        (id, index) => moves.find((move) => move.index === index)?.to.id ?? id,
-      );
+      const after = { ...content, placement: placementAfter(content, moves), layout: content.layout + 1 };
       // Content changes its erasure set with all shards or not at all. In two sets, it would suffer the losses of both.
-      if (setsOf(placement, this.#options.nodes()).size > 1) return { state: 'waiting', movedBytes: 0 };
+      if (setsOf(after.placement, members).size > 1) return { state: 'waiting', movedBytes: 0 };
       const context = this.#context(content, options.signal);
       const oldEpochs = await this.#copy(context, { moves, epoch: use.epoch });
       const retiredMs = clock.nowMs();
+      const retired = moves.flatMap(({ index, from }) =>
+        from === undefined
+          ? []
+          : [
+              retireOperation(
+                { contentId, index, node: from.id },
+                { retiredMs, epoch: oldEpochs.get(index) },
+              ),
+            ],
+      );
       const replaced = await contents.replace({
         contentId,
         from: locator,
-        to: encodeLocator({ ...content, placement, layout: content.layout + 1 }),
+        to: encodeLocator(after),
         conditions: [
           use.condition,
           ...moves.map((move) => notRetired({ contentId, index: move.index, node: move.to.id })),
         ],
-        operations: moves.flatMap((move) =>
-          move.from === undefined
-            ? []
-            : [
-                retireOperation(
-                  { contentId, index: move.index, node: move.from.id },
-                  { retiredMs, epoch: oldEpochs.get(move.index) },
-                ),
-              ],
-        ),
+        operations: [...retired, crowdingOperation(members, after)],
       });
       const { shardBytes } = context;
       if (replaced) {
@@ -186,7 +210,7 @@ export class ShardMover {
       if (error instanceof ShardDamagedError || error instanceof ShardNotFoundError) return undefined;
       // If the old node is still up, the target node has probably refused the shard, so rebuilding it there would fail
       // too.
-      if (move.from.state() === 'up') throw error;
+      if (error instanceof NodeFullError || move.from.state() === 'up') throw error;
       return undefined;
     }
   }

@@ -1,0 +1,186 @@
+import { given } from '../../../base/given.ts';
+import type { Pace } from '../../../base/pace.ts';
+import type { LeasedRun } from '../../lease.ts';
+import { removeUnchanged, type Row } from '../../state_rows.ts';
+import { decodeLocator, type ContentLayout } from '../locator.ts';
+import { domainsFor } from '../members/failure_domains.ts';
+import { Placer } from '../members/placer.ts';
+import type { ShardNode } from '../ports.ts';
+import { shardLength } from '../stripes.ts';
+import { isCrowded, isWeaker } from './crowding.ts';
+import { LimitedLog } from './limited_log.ts';
+import type { RepairPorts } from './repair_ports.ts';
+import { crowdedPrefix, decodeRepairRow, rereadPauseMs } from './repair_rows.ts';
+import { findRetired } from './retired_rows.ts';
+import { Room } from './room.ts';
+import type { ShardMover } from './shard_mover.ts';
+
+interface SpreaderOptions extends Omit<RepairPorts, 'timing'> {
+  readonly mover: Pick<ShardMover, 'place'>;
+  /** Limits the number of metadata rows read per second. */
+  readonly pace: Pace;
+}
+
+/** Progress of one pass over the rows. */
+interface Pass {
+  /** States of the members when the pass began. */
+  readonly nodeStates: string;
+  /** Key of the last row that was taken. */
+  at: Uint8Array | undefined;
+  waiting: number;
+}
+
+type IsRetired = (index: number, node: number) => boolean;
+
+const rowsPerPage = 200;
+/** Number of objects (or parts of multipart objects) moved in parallel. */
+const atOnce = 4;
+
+/**
+ * Works off the part of the repair queue that lists crowded content (see crowding.ts). It moves as few shards as
+ * possible, and only if the content survives more failures afterwards. This is repair, so it goes on while an operator
+ * has stopped rebalancing.
+ */
+export class Spreader {
+  readonly #options: SpreaderOptions;
+  readonly #placer: Placer;
+  readonly #room: Room;
+  readonly #log: LimitedLog;
+  #pass: Pass | undefined;
+  /** The next pass begins at this time, or when the states of the members are no longer these. */
+  #rest = { untilMs: -Infinity, nodeStates: '' };
+
+  constructor(options: SpreaderOptions) {
+    this.#options = options;
+    this.#placer = new Placer(options);
+    this.#room = new Room('spread', options);
+    this.#log = new LimitedLog(options);
+  }
+
+  /** Works for about `turnMs` milliseconds. Resolves with whether there is more to do at once. */
+  async turn(run: LeasedRun & { readonly turnMs: number }): Promise<boolean> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + run.turnMs;
+    if (this.#pass === undefined && !this.#isDue()) return false;
+    const pass = (this.#pass ??= { nodeStates: this.#nodeStates(), at: undefined, waiting: 0 });
+    for (;;) {
+      if (run.signal.aborted || !(await run.keep())) return false;
+      const isPassOver = await this.#page(pass, { signal: run.signal, endMs });
+      await this.#room.publish({ isPassOver });
+      if (isPassOver) break;
+      if (clock.monotonicMs() >= endMs) return true;
+    }
+    this.#pass = undefined;
+    this.#rest = { untilMs: clock.monotonicMs() + rereadPauseMs(pass.waiting), nodeStates: pass.nodeStates };
+    return this.#nodeStates() !== pass.nodeStates;
+  }
+
+  #isDue(): boolean {
+    const { untilMs, nodeStates } = this.#rest;
+    return this.#options.clock.monotonicMs() >= untilMs || this.#nodeStates() !== nodeStates;
+  }
+
+  #nodeStates(): string {
+    return this.#options
+      .nodes()
+      .map((node) => `${node.id} ${node.state()} ${node.emptying}`)
+      .join();
+  }
+
+  /** Handles the next rows until the time is over. Resolves with whether these were the last ones. */
+  async #page(pass: Pass, turn: { readonly signal: AbortSignal; readonly endMs: number }): Promise<boolean> {
+    const { state, pace, clock, nodes } = this.#options;
+    const { signal, endMs } = turn;
+    const request = { table: 'state', prefix: crowdedPrefix, limit: rowsPerPage } as const;
+    const { items, next } = await state.scan({ ...request, ...given({ startAfter: pass.at }) });
+    if (items.length === 0) return true;
+    await pace.take(items.length, signal);
+    await this.#room.refresh();
+    const members = [...nodes()];
+    const left = [...items].reverse();
+    const lanes = Array.from({ length: atOnce }, async () => {
+      for (let row = left.pop(); row !== undefined; row = left.pop()) {
+        pass.at = row.key;
+        if (!(await this.#handle(row, { members, signal }))) pass.waiting += 1;
+        if (signal.aborted || clock.monotonicMs() >= endMs) return;
+      }
+    });
+    await Promise.all(lanes);
+    signal.throwIfAborted();
+    return left.length === 0 && next === undefined;
+  }
+
+  /** Resolves with false if the content waits. Never rejects. */
+  async #handle(
+    row: Row,
+    { members, signal }: { readonly members: readonly ShardNode[]; readonly signal: AbortSignal },
+  ): Promise<boolean> {
+    const { contents, state, mover } = this.#options;
+    try {
+      const queued = decodeLocator(decodeRepairRow(row.value).locator);
+      // While a domain is away, its rows cost no request.
+      if (isCrowded(members, queued) && this.#goal(queued, { members }) === undefined) return false;
+      const { contentId } = queued;
+      const locator = await contents.find(contentId);
+      const content = locator && decodeLocator(locator);
+      if (content === undefined || !isCrowded(members, content)) return await removeUnchanged(state, row);
+      const isRetired = await findRetired(state, contentId);
+      return await this.#room.passingOver(async () => {
+        const goal = this.#goal(content, { members, isRetired });
+        if (goal === undefined) return false;
+        // The batch of the move removes the row, or writes it again.
+        return (await mover.place(contentId, { goal: () => goal, signal })).movedBytes > 0;
+      });
+    } catch (error) {
+      const contentId = Buffer.from(row.key.subarray(crowdedPrefix.length)).toString('hex');
+      if (!signal.aborted)
+        this.#log.warn(
+          { err: error, contentId },
+          'could not spread content over failure domains; will retry',
+        );
+      return false;
+    }
+  }
+
+  /** Returns nodes on which the content survives more failures. Undefined if there are none just now. */
+  #goal(
+    content: ContentLayout,
+    now: { readonly members: readonly ShardNode[]; readonly isRetired?: IsRetired },
+  ): readonly ShardNode[] | undefined {
+    const { members, isRetired = () => false } = now;
+    const { placement } = content;
+    const holders = members.filter(({ id }) => placement.includes(id));
+    if (holders.filter(isUp).length < content.data) return undefined;
+    const order = this.#placer.forRepair(members, content);
+    const others = order.filter((node) => isUp(node) && !holders.includes(node));
+    // A shard can't return to a node before its old copy there is deleted. So other shards and nodes are preferred.
+    const hasMoved = ({ id }: ShardNode): boolean =>
+      others.some((to) => isRetired(placement.indexOf(id), to.id));
+    const hasOldCopy = ({ id }: ShardNode): boolean => placement.some((_, index) => isRetired(index, id));
+    const staying = preferring([...order.filter((node) => holders.includes(node)), ...holders], hasMoved);
+    const domains = domainsFor(members, content);
+    const before = domains.toleranceOf(placement);
+    const improve = (targets: readonly ShardNode[]): ShardNode[] | undefined => {
+      const candidates = [...preferring(staying, isUp), ...preferring(targets, (node) => !hasOldCopy(node))];
+      const goal = domains.choose({ staying: [], candidates, count: placement.length });
+      const after = domains.toleranceOf(goal.map(({ id }) => id));
+      return isWeaker(before, after) && !isWeaker(after, before) ? goal : undefined;
+    };
+    const full = others.filter(({ id }) => !this.#room.fits(id, shardLength(content)));
+    const goal = improve(others.filter((node) => !full.includes(node)));
+    if (goal === undefined && full.length > 0) {
+      const blocked = improve(others) ?? [];
+      this.#room.waitFor(full.filter((node) => blocked.includes(node)));
+    }
+    return goal;
+  }
+}
+
+function isUp(node: ShardNode): boolean {
+  return node.state() === 'up';
+}
+
+/** Returns each node once, the preferred ones first, and otherwise in the same order. */
+function preferring(nodes: readonly ShardNode[], isPreferred: (node: ShardNode) => boolean): ShardNode[] {
+  return [...new Set([...nodes.filter(isPreferred), ...nodes])];
+}
