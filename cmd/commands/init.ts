@@ -27,18 +27,16 @@ export async function init(call: Call): Promise<void> {
   const { flags, questions } = given;
   try {
     const hosts = await askHosts(call, given);
-    if (hosts !== undefined)
-      return await initCluster(call, {
-        ...given,
-        hosts,
-        file: newConfigFile(call, { flags, isDistributed: true }),
-      });
-    const disks = await askDisks(call, given);
-    if (disks === undefined) return await initSingleHost(call, given);
-    // This is the file that `s3d` reads without flags.
-    const file = resolve(flags.configFile);
-    requireAbsent(file);
-    await initMachine(call, { ...given, disks, file });
+    const disks = hosts === undefined ? await askDisks(call, given) : undefined;
+    if (hosts !== undefined) {
+      const file = newConfigFile(call, { flags, isDistributed: true });
+      await initCluster(call, { ...given, hosts, file });
+    } else if (disks !== undefined) {
+      // This is the file that `s3d` reads without flags.
+      const file = resolve(flags.configFile);
+      requireAbsent(file);
+      await initMachine(call, { ...given, disks, file });
+    } else await initSingleHost(call, given);
   } finally {
     questions.close();
   }

@@ -17,6 +17,7 @@ test('comments right before a block belong to it alone', () => {
     '<!-- not run: `make test`: CI has done it -->',
     '<!-- run in: store -->',
     '<!-- continues -->',
+    '<!-- disks: /mnt/a,/mnt/b -->',
     '<!-- something else -->',
   ];
   const markdown = `${marks.join('\n')}\n\n${fence}sh\na\n${fence}\n\n${fence}\nb\n${fence}\n<!-- run in: x -->\ntext\n${fence}\nc\n${fence}`;
@@ -24,6 +25,7 @@ test('comments right before a block belong to it alone', () => {
   expect(marked).toMatchObject({
     notRun: [{ reason: 'needs three hosts' }, { command: 'make test', reason: 'CI has done it' }],
     folder: 'store',
+    disks: ['/mnt/a', '/mnt/b'],
     continues: true,
   });
   expect(others).toEqual([

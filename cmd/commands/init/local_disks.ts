@@ -89,7 +89,7 @@ export function deviceWarnings(disks: readonly LocalDisk[], essentials: readonly
     const [first, ...others] = group.map(({ path }) => path);
     const subject = others.length === 0 ? `${first} is` : `${[first, ...others].join(', ')} are`;
     if (device === system)
-      return `${subject} on the system disk, which will do only for a trial; if a disk belongs there, mount it and begin again`;
+      return `${subject} on the system disk, which will do only for a trial; if a disk belongs there, remove what init made, mount the disk and begin again`;
     const together = [first, ...others, ...essentials.filter((path) => locate(path).device === device)];
     return together.length === 1
       ? []
