@@ -7,8 +7,7 @@ import { consoleApplication } from './console/application.ts';
 import { consoleRoutes } from './console/routes.ts';
 import { diagnosticsRoutes } from './diagnostics/routes.ts';
 import { healthRoutes } from './health_routes.ts';
-import { describeNode, describePlacement, describeRepair } from './descriptions.ts';
-import { describeFailedDisks } from './failed_disks.ts';
+import { describeNode, describePlacement, describeRepair, describeRisks } from './descriptions.ts';
 import { knownRepair } from './known_repair.ts';
 import { joinRoutes } from './join_routes.ts';
 import { adminLockRoutes } from './lock_routes.ts';
@@ -68,11 +67,11 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
 }
 
 async function describeCluster(view: ClusterView): Promise<object> {
-  const [databases, nodes, repair, failedDisks] = await Promise.all([
+  const [databases, nodes, repair, risks] = await Promise.all([
     view.databases(),
     view.nodes(),
     knownRepair(view),
-    describeFailedDisks(view),
+    describeRisks(view),
   ]);
   return {
     cluster_id: view.clusterId,
@@ -80,6 +79,6 @@ async function describeCluster(view: ClusterView): Promise<object> {
     nodes: nodes.map(describeNode),
     repair: repair === undefined ? null : describeRepair(repair),
     ...describePlacement(view, repair),
-    ...failedDisks,
+    ...risks,
   };
 }

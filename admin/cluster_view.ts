@@ -1,3 +1,5 @@
+import type { ContentLayout } from '../backend/distributed/locator.ts';
+import type { MayFail, ProtectionView } from './protection.ts';
 import type { MovingView, RingView, SetView } from './ring_view.ts';
 
 /** State of the cluster for the admin listener. `cmd/` collects it from the parts of the system. */
@@ -20,6 +22,18 @@ export interface ClusterView {
   failedDisks?(): Promise<readonly FailedDiskView[]>;
   /** Problems that don't stop requests but need the operator, one line each. */
   warnings?(): Promise<readonly string[]>;
+  /** Weaknesses of the layout that the operator may have chosen, one line each. Only for administrators. */
+  notes?(): Promise<readonly string[]>;
+  /** What may fail now. Absent for the filesystem backend, like `protectionOf`. */
+  protection?(): Promise<ProtectionView>;
+  /** What may fail for some content, of whose shards those with the indexes `usable` were found. */
+  protectionOf?(content: ContentLayout, usable: readonly number[]): Promise<ContentProtection>;
+}
+
+export interface ContentProtection {
+  readonly mayFail: MayFail;
+  /** Whether a failure domain has more of the shards than the members require. */
+  readonly isCrowded: boolean;
 }
 
 export interface DatabaseView {
@@ -62,6 +76,8 @@ export interface NodeView {
   readonly host: string;
   readonly port: number;
   readonly weight: number;
+  readonly zone?: string | undefined;
+  readonly rack?: string | undefined;
   /** Erasure set of the node. Absent on the free ring. */
   readonly set?: number | undefined;
   /**
@@ -112,6 +128,12 @@ export interface RebalanceView {
   readonly movedBytes: number;
   /** Number of objects that the current rebalancing run couldn't move. The next run tries again. */
   readonly waiting: number;
+  /** Number of objects that must move because a failure domain has too many of their shards. */
+  readonly crowded?: number;
+  /** Whether more objects may be crowded, because not all placements have been checked yet. */
+  readonly unchecked?: boolean;
+  /** Full nodes for which repairs or moves wait, because no other node can take the shards. */
+  readonly fullNodes?: readonly number[];
   /** What is being moved. Only meaningful while rebalancing is active. */
   readonly moving?: MovingView;
 }

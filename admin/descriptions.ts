@@ -1,22 +1,38 @@
 import { given } from '../base/given.ts';
 import type { ClusterView, NodeView, RebalanceView, RepairView } from './cluster_view.ts';
-import { describeFailedDisks } from './failed_disks.ts';
-import { knownRepair } from './known_repair.ts';
+import { knownProtection, knownRepair } from './known_repair.ts';
 import { describeRing, describeSets } from './ring_view.ts';
 
 /** Returns the answer to `GET /nodes`. */
 export async function describeNodes(view: ClusterView): Promise<object> {
-  const [nodes, repair, failedDisks] = await Promise.all([
-    view.nodes(),
-    knownRepair(view),
-    describeFailedDisks(view),
-  ]);
+  const [nodes, repair, risks] = await Promise.all([view.nodes(), knownRepair(view), describeRisks(view)]);
   return {
     nodes: nodes.map(describeNode),
     repair: repair === undefined ? null : describeRepair(repair),
     ...describeSets(view.sets?.()),
-    ...failedDisks,
+    ...risks,
   };
+}
+
+/**
+ * Returns the fields `failed_disks`, `protection` and `notes`, which only a cluster has. They name paths and weak points,
+ * so they are for administrators only.
+ */
+export async function describeRisks(view: ClusterView): Promise<object> {
+  const [disks, protection, notes] = await Promise.all([
+    view.failedDisks?.(),
+    knownProtection(view),
+    view.notes?.(),
+  ]);
+  const failed = disks?.map(({ role, id, host, path, state, reason }) => ({
+    role,
+    id,
+    host,
+    path,
+    state,
+    reason,
+  }));
+  return given({ failed_disks: failed, protection, notes });
 }
 
 /** Returns a node as JSON for `/cluster` and `/nodes`. */
@@ -31,7 +47,7 @@ export function describeNode(node: NodeView): object {
     port: node.port,
     weight: node.weight,
     membership: node.membership,
-    ...given({ set: node.set }),
+    ...given({ set: node.set, zone: node.zone, rack: node.rack }),
   };
 }
 
@@ -68,6 +84,7 @@ export function describeRepair(repair: RepairView): object {
 }
 
 export function describeRebalance(rebalance: RebalanceView): object {
+  const { crowded = 0, fullNodes = [] } = rebalance;
   return {
     active: rebalance.active,
     ...(rebalance.counting === true ? { counting: true } : {}),
@@ -78,5 +95,8 @@ export function describeRebalance(rebalance: RebalanceView): object {
     objects_moved: rebalance.movedObjects,
     bytes_moved: rebalance.movedBytes,
     waiting: rebalance.waiting,
+    ...(crowded === 0 ? {} : { crowded }),
+    ...(rebalance.unchecked === true ? { unchecked: true } : {}),
+    ...(fullNodes.length === 0 ? {} : { full_nodes: fullNodes }),
   };
 }

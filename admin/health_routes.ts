@@ -1,8 +1,7 @@
 import { Hono, type Context, type MiddlewareHandler } from 'hono';
 import { BackendError } from '../backend/errors.ts';
 import type { ClusterView } from './cluster_view.ts';
-import { describeNode, describeRepair } from './descriptions.ts';
-import { describeFailedDisks } from './failed_disks.ts';
+import { describeNode, describeRepair, describeRisks } from './descriptions.ts';
 import { knownRepair } from './known_repair.ts';
 import type { AdminEnv } from './options.ts';
 
@@ -66,13 +65,13 @@ async function isAdministrator(
 }
 
 async function describeHealth(view: ClusterView): Promise<object> {
-  const [obstacles, disks, databases, nodes, repair, failedDisks] = await Promise.all([
+  const [obstacles, disks, databases, nodes, repair, risks] = await Promise.all([
     writeObstacles(view),
     view.disks(),
     view.databases(),
     view.nodes(),
     knownRepair(view),
-    describeFailedDisks(view),
+    describeRisks(view),
   ]);
   const leader = databases.find(({ role }) => role === 'leader')?.progress;
   return {
@@ -94,6 +93,6 @@ async function describeHealth(view: ClusterView): Promise<object> {
     })),
     nodes: nodes.map(describeNode),
     repair: repair === undefined ? null : describeRepair(repair),
-    ...failedDisks,
+    ...risks,
   };
 }

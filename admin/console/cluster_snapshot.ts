@@ -1,8 +1,9 @@
 import type { Registry } from 'prom-client';
 import { describeNode, describeRepair } from '../descriptions.ts';
 import { failedDiskText } from '../failed_disks.ts';
-import { knownRepair } from '../known_repair.ts';
+import { knownProtection, knownRepair } from '../known_repair.ts';
 import type { AdminOptions } from '../options.ts';
+import { protectionLines } from '../protection.ts';
 
 type Sources = Pick<AdminOptions, 'view' | 'registry'>;
 
@@ -24,14 +25,17 @@ export function sharedSnapshots(sources: Sources): () => Promise<string> {
 }
 
 async function readSnapshot({ view, registry }: Sources): Promise<string> {
-  const [obstacles, warnings = [], db, nodes, repair, failedDisks = []] = await Promise.all([
-    view.obstacles(),
-    view.warnings?.(),
-    view.databases(),
-    view.nodes(),
-    knownRepair(view),
-    view.failedDisks?.(),
-  ]);
+  const [obstacles, warnings = [], db, nodes, repair, failedDisks = [], protection, notes = []] =
+    await Promise.all([
+      view.obstacles(),
+      view.warnings?.(),
+      view.databases(),
+      view.nodes(),
+      knownRepair(view),
+      view.failedDisks?.(),
+      knownProtection(view),
+      view.notes?.(),
+    ]);
   return JSON.stringify({
     cluster_id: view.clusterId,
     obstacles,
@@ -39,6 +43,7 @@ async function readSnapshot({ view, registry }: Sources): Promise<string> {
     db,
     nodes: nodes.map(describeNode),
     repair: repair === undefined ? null : describeRepair(repair),
+    protection: [...protectionLines(protection), ...notes],
     traffic: {
       uptime_ms: performance.now(),
       requests: await total(registry, { name: 's3d_s3_requests_total' }),

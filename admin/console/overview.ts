@@ -5,7 +5,8 @@ import type { BucketInfo } from '../../backend/backend.ts';
 import type { ClusterView, DatabaseView, NodeView, RepairView } from '../cluster_view.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { failedDiskText } from '../failed_disks.ts';
-import { knownRepair } from '../known_repair.ts';
+import { knownProtection, knownRepair } from '../known_repair.ts';
+import { protectionLines } from '../protection.ts';
 import { page } from './page.ts';
 
 /** Renders the overview: health, nodes, missing shards, database replicas and the administrator's buckets. */
@@ -13,12 +14,13 @@ export async function overviewPage(
   view: ClusterView,
   buckets: readonly BucketInfo[],
 ): Promise<HtmlEscapedString> {
-  const [obstacles, databases, nodes, repair, failedDisks = []] = await Promise.all([
+  const [obstacles, databases, nodes, repair, failedDisks = [], protection] = await Promise.all([
     view.obstacles(),
     view.databases(),
     view.nodes(),
     knownRepair(view),
     view.failedDisks?.(),
+    knownProtection(view),
   ]);
   const health =
     obstacles.length === 0
@@ -35,7 +37,7 @@ export async function overviewPage(
         nodes.length === 0
           ? ''
           : html`<h2>Shard nodes</h2>
-              ${nodeTable(nodes)}${short}`
+              ${nodeTable(nodes)}${short} ${protectionLines(protection).map((line) => html`<p>${line}</p>`)}`
       }
       ${
         databases.length === 0

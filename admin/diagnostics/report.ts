@@ -1,5 +1,6 @@
 import { withTimeout } from '../../base/waiting.ts';
 import { describeNode, describeRepair } from '../descriptions.ts';
+import { knownProtection } from '../known_repair.ts';
 import type { AdminOptions } from '../options.ts';
 import { describeSets } from '../ring_view.ts';
 import type { DiagnosticsSource, LogEntry } from './source.ts';
@@ -35,6 +36,8 @@ export async function makeReport(
     disks: () => view.disks(),
     failed_disks: async () => (await view.failedDisks?.()) ?? [],
     repair: async () => describeRepair(await view.repair()),
+    protection: () => knownProtection(view),
+    notes: async () => view.notes?.(),
     settings: async () => settings?.show(),
   };
   const [described, status, metrics] = await Promise.all([

@@ -3,6 +3,7 @@ import { BackendError } from '../../backend/errors.ts';
 import { ControlRefusedError } from '../cluster_control.ts';
 import type { ClusterView } from '../cluster_view.ts';
 import { describeRebalance, describeRepair } from '../descriptions.ts';
+import { knownProtection } from '../known_repair.ts';
 import { readJson } from '../node_routes.ts';
 import type { AdminEnv } from '../options.ts';
 import type { ClusterMaintenance, Maintenance, ScrubState } from './ports.ts';
@@ -23,15 +24,17 @@ export function backgroundRoutes(view: ClusterView, maintenance: Maintenance): H
   };
 
   app.get('/heal', async (c) => {
-    const [{ left, finishedMs, hasRepairs }, repair] = await Promise.all([
+    const [{ left, finishedMs, hasRepairs }, repair, protection] = await Promise.all([
       cluster('heal').heal(),
       view.repair(),
+      knownProtection(view),
     ]);
     return c.json({
       active: left !== undefined || hasRepairs,
       comparison_left: left ?? null,
       last_comparison: timeText(finishedMs),
       repair: describeRepair(repair),
+      protection,
     });
   });
   app.post('/heal/start', async (c) => {

@@ -1,6 +1,6 @@
 import { withTimeout } from '../../base/waiting.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import { describeNode, describeRepair } from '../descriptions.ts';
+import { describeNode, describeRepair, describeRisks } from '../descriptions.ts';
 import { failedDiskText } from '../failed_disks.ts';
 import { knownRepair } from '../known_repair.ts';
 import type { AdminOptions } from '../options.ts';
@@ -22,6 +22,7 @@ export async function describeStore(options: AdminOptions, maintenance: Maintena
     writeObstacles,
     warnings = [],
     failedDisks = [],
+    risks,
   ] = await Promise.all([
     maintenance.version(),
     view.nodes(),
@@ -33,6 +34,7 @@ export async function describeStore(options: AdminOptions, maintenance: Maintena
     view.writeObstacles(),
     view.warnings?.(),
     view.failedDisks?.(),
+    describeRisks(view),
   ]);
   return {
     version,
@@ -50,6 +52,7 @@ export async function describeStore(options: AdminOptions, maintenance: Maintena
     })),
     usage,
     repair: repair === undefined ? null : describeRepair(repair),
+    ...risks,
     problems: [
       ...new Set([...obstacles, ...writeObstacles, ...failedDisks.map(failedDiskText), ...warnings]),
     ],

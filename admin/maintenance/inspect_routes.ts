@@ -1,12 +1,14 @@
 import { Hono } from 'hono';
 import { ContentDamagedError, ContentMissingError, type Locator } from '../../backend/data_store.ts';
 import { inlineId } from '../../backend/distributed/inline_content.ts';
-import type { InspectOptions, ShardState } from '../../backend/distributed/inspect_shards.ts';
+import type { InspectOptions } from '../../backend/distributed/inspect_shards.ts';
 import { decodeLocator } from '../../backend/distributed/locator.ts';
 import type { InspectedObject } from '../../backend/engine/inspector.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
+import type { ClusterView } from '../cluster_view.ts';
 import type { AdminEnv } from '../options.ts';
+import { describeMayFail } from '../protection.ts';
 import { checkQuery, invalidParameter, pageLimit } from '../rest_query.ts';
 import type { Maintenance } from './ports.ts';
 
@@ -16,8 +18,10 @@ const pageMs = 5000;
 /** Time for one part. Together with `pageMs`, it is below the 30 seconds for which `s3d admin` waits. */
 const partMs = 20_000;
 
+type Sources = Maintenance & { readonly view: ClusterView };
+
 /** Route that shows where the parts of an object are stored, and in what state. */
-export function inspectRoutes(maintenance: Maintenance): Hono<AdminEnv> {
+export function inspectRoutes(view: ClusterView, maintenance: Maintenance): Hono<AdminEnv> {
   const app = new Hono<AdminEnv>();
   app.get('/buckets/:bucket/inspect', async (c) => {
     checkQuery(c, ['key', 'version_id', 'from_part', 'quick']);
@@ -40,7 +44,7 @@ export function inspectRoutes(maintenance: Maintenance): Hono<AdminEnv> {
     const endMs = performance.now() + pageMs;
     for (const part of wanted.slice(0, maxParts)) {
       const signal = AbortSignal.timeout(partMs);
-      parts.push(await describePart(maintenance, { part, reads: quick === 'false', signal }));
+      parts.push(await describePart({ ...maintenance, view }, { part, reads: quick === 'false', signal }));
       if (performance.now() >= endMs || c.req.raw.signal.aborted) break;
     }
     return c.json({
@@ -59,7 +63,7 @@ export function inspectRoutes(maintenance: Maintenance): Hono<AdminEnv> {
 }
 
 async function describePart(
-  maintenance: Maintenance,
+  maintenance: Sources,
   { part, ...options }: InspectOptions & { readonly part: InspectedObject['parts'][number] },
 ): Promise<object> {
   const { locator, storedBytes, isEncrypted, isCompressed } = await maintenance.inspector.content(
@@ -77,7 +81,7 @@ async function describePart(
 }
 
 async function describeStorage(
-  maintenance: Maintenance,
+  maintenance: Sources,
   { locator, ...options }: InspectOptions & { readonly locator: Locator },
 ): Promise<object> {
   const { cluster } = maintenance;
@@ -88,17 +92,20 @@ async function describeStorage(
   const content = decodeLocator(locator);
   if (content.sizeBytes === 0) return { storage: 'inline', state: 'ok' };
   const shards = await cluster.shards(content, options);
-  const count = (...states: ShardState[]): number =>
-    shards.filter(({ state }) => states.includes(state)).length;
-  const mayLose = count('ok', 'present') - content.data;
+  const usable = shards
+    .filter(({ state }) => state === 'ok' || state === 'present')
+    .map(({ index }) => index);
+  const protection = await maintenance.view.protectionOf?.(content, usable);
+  const mayLose = usable.length - content.data;
   const state = mayLose < 0 ? 'unreadable' : 'degraded';
-  const whole = count('present') > 0 ? 'unchecked' : 'ok';
+  const whole = shards.some((shard) => shard.state === 'present') ? 'unchecked' : 'ok';
   return {
     storage: 'shards',
     state: mayLose === content.parity ? whole : state,
     erasure_code: { data: content.data, parity: content.parity },
     may_lose: mayLose,
     shards,
+    ...(protection && { may_fail: describeMayFail(protection.mayFail), crowded: protection.isCrowded }),
   };
 }
 

@@ -23,7 +23,7 @@ export function maintenanceRoutes(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', backgroundRoutes(options.view, maintenance));
   app.route('/', usageRoutes(options, maintenance));
   app.route('/', uploadRoutes(options, maintenance));
-  app.route('/', inspectRoutes(maintenance));
+  app.route('/', inspectRoutes(options.view, maintenance));
 
   app.onError((error, c) => {
     const { message } = error;

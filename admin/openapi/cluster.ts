@@ -24,11 +24,17 @@ const address = { host: text, port: between(1, 65_535) };
 const accepted = { 202: answer('Outcome', 'The change is stored. GET /nodes shows its progress.') };
 const nodeChange = { path: { id: nodeId }, answers: accepted };
 const setChange = { path: { id: setId }, answers: accepted };
+/** Fields that only a cluster has. */
+export const risks = {
+  'failed_disks?': list(ref('FailedDisk')),
+  'protection?': described(nullable(ref('Protection')), 'Null while the database does not answer.'),
+  'notes?': described(list(text), 'Weaknesses of the layout.'),
+};
 const nodes = {
   nodes: list(ref('ShardNode')),
   repair: described(nullable(ref('Repair')), 'Null while the database does not answer.'),
   'sets?': list(ref('ErasureSet')),
-  'failed_disks?': list(ref('FailedDisk')),
+  ...risks,
 };
 
 /** Databases, shard nodes, placement and repair. The filesystem backend has no routes that change nodes. */
@@ -53,6 +59,8 @@ export const cluster: Subject = {
       weight: number,
       membership: oneOf('active', 'draining', 'drained', 'removing', 'removed'),
       'set?': integer,
+      'zone?': text,
+      'rack?': text,
     }),
     FailedDisk: object({
       role: oneOf('node', 'db'),
@@ -61,6 +69,23 @@ export const cluster: Subject = {
       path: text,
       state: oneOf('missing', 'read-only', 'hanging', 'failing', 'opening'),
       reason: text,
+    }),
+    Protection: object({
+      may_fail: described(ref('MayFail'), 'What may fail now with all objects readable.'),
+      may_fail_for_writes: described(ref('MayFail'), 'What may fail now with writes going on.'),
+      at_best: described(ref('MayFail'), 'may_fail once everything is up and in place.'),
+      less_protected_objects: described(integer, 'Objects that lack shards, or have too many in one domain.'),
+      unverified: described(list(text), 'What is not known yet.'),
+    }),
+    MayFail: object({
+      nodes: described(
+        integer,
+        'A lower bound, like the alternatives below. -1 if too much may have failed.',
+      ),
+      hosts: integer,
+      'racks?': integer,
+      'zones?': integer,
+      'databases?': described(integer, 'Absent with PostgreSQL.'),
     }),
     Repair: object({
       objects: described(integer, 'Number of objects with missing shards.'),
@@ -82,6 +107,9 @@ export const cluster: Subject = {
       objects_moved: integer,
       bytes_moved: number,
       waiting: integer,
+      'crowded?': described(integer, 'Objects with too many shards in one host, rack or zone.'),
+      'unchecked?': described(boolean, 'True until all placements have been checked.'),
+      'full_nodes?': described(list(integer), 'Full nodes for which repairs or moves wait.'),
     }),
     Audit: object({
       halted: boolean,

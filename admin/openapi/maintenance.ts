@@ -1,3 +1,4 @@
+import { risks } from './cluster.ts';
 import {
   answer,
   between,
@@ -37,6 +38,7 @@ export const maintenance: Subject = {
       usage: nullable(ref('StoredAmount')),
       repair: nullable(ref('Repair')),
       problems: list(text),
+      ...risks,
     }),
     ErasureCode: object({ data: integer, parity: integer }),
     StoreDisk: object({ name: text, free_bytes: nullable(integer), full: boolean }),
@@ -49,6 +51,7 @@ export const maintenance: Subject = {
       ),
       last_comparison: nullable(time),
       repair: ref('Repair'),
+      'protection?': nullable(ref('Protection')),
     }),
     HealStart: object({
       skipped_nodes: described(list(integer), 'Nodes that are not up. They are compared when they are back.'),
@@ -134,12 +137,20 @@ export const maintenance: Subject = {
       'erasure_code?': ref('ErasureCode'),
       'may_lose?': described(integer, 'Further shards that may be lost. Negative if too few are left.'),
       'shards?': list(ref('ShardPlace')),
+      'may_fail?': ref('MayFail'),
+      'crowded?': described(
+        boolean,
+        'Whether a host, rack or zone has more of the shards than is necessary.',
+      ),
     }),
     ShardPlace: object({
       index: integer,
       node: nullable(integer),
       state: oneOf('ok', 'present', 'missing', 'damaged', 'unreachable'),
       'reason?': text,
+      'host?': text,
+      'zone?': text,
+      'rack?': text,
     }),
   },
   routes: {

@@ -1,3 +1,4 @@
+import { risks } from './cluster.ts';
 import {
   answer,
   anything,
@@ -30,7 +31,7 @@ export const service: Subject = {
       'replication?': list(ref('ReplicaLag')),
       'nodes?': list(ref('ShardNode')),
       'repair?': nullable(ref('Repair')),
-      'failed_disks?': list(ref('FailedDisk')),
+      ...risks,
     }),
     Disk: object({ name: text, free_bytes: nullable(integer), full: boolean }),
     ReplicaLag: object({ id: integer, role: text, up: boolean, lag_entries: nullable(integer) }),

@@ -1,3 +1,4 @@
+import { given } from '../../base/given.ts';
 import { abortable } from '../../base/waiting.ts';
 import { ShardDamagedError, ShardNotFoundError } from '../../shards/errors.ts';
 import type { ContentLayout } from './locator.ts';
@@ -16,6 +17,10 @@ export interface InspectedShard {
   readonly node: number | null;
   readonly state: ShardState;
   readonly reason?: string;
+  /** Failure domains of the node, if it is a member. */
+  readonly host?: string;
+  readonly zone?: string;
+  readonly rack?: string;
 }
 
 export interface InspectOptions {
@@ -38,7 +43,12 @@ export function inspectShards(
         node === undefined
           ? ({ state: 'missing', reason } as const)
           : await askNode(node, { ...options, content, index });
-      return { index, node: id, ...found };
+      return {
+        index,
+        node: id,
+        ...found,
+        ...given({ host: node?.host, zone: node?.zone, rack: node?.rack }),
+      };
     }),
   );
 }

@@ -1,6 +1,6 @@
 import { reusedFor } from '../../base/reused_for.ts';
 import { withTimeout } from '../../base/waiting.ts';
-import { isEmptying, type MemberSet } from '../../backend/distributed/members/members.ts';
+import { isEmptying } from '../../backend/distributed/members/members.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import {
   decodeRebalanceRow,
@@ -9,8 +9,7 @@ import {
   type RebalanceRow,
 } from '../../backend/distributed/repair/rebalance_row.ts';
 import { isRebalanceStopped } from '../../backend/distributed/repair/operator_rows.ts';
-import { sampleRepairs } from '../../backend/distributed/repair/repair_sample.ts';
-import { pendingComparisons } from '../../backend/distributed/repair/scan_cursor.ts';
+import { fullNodesInTheWay } from '../../backend/distributed/repair/room.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { readWarnings, viewAudit } from '../../admin/audit_view.ts';
 import {
@@ -25,19 +24,26 @@ import { clusterDisks, clusterWriteObstacles } from './write_readiness.ts';
 import { ringViewer, viewMoving } from './placement_view.ts';
 import { setWarnings } from '../../admin/ring_view.ts';
 import { setReadObstacles, viewSets } from './set_health.ts';
+import { metadataNote } from './metadata_note.ts';
+import {
+  bestSituation,
+  seenSituation,
+  viewContent,
+  viewProtection,
+  type LayoutSources,
+} from './protection_view.ts';
+import { countOf, placementReader, type StoredPlacements } from './stored_placements.ts';
 
 /** Maximum time to wait for a node's disk usage, so that one slow node doesn't delay the whole answer. */
 const usageMs = 1000;
 /** Time for which a result is reused, because one request for metrics needs it several times. */
 const keptMs = 1000;
 
-export interface ViewSources {
+export interface ViewSources extends LayoutSources {
   readonly clusterId: string;
   readonly nodes: () => readonly ShardNode[];
-  readonly members: () => MemberSet;
   readonly databases: () => Promise<readonly DatabaseView[]>;
   readonly state: GlobalState;
-  readonly rs: { readonly data: number; readonly parity: number };
   /** Returns the maximum speed of repairs in bytes per second. */
   readonly repairRate: () => number;
 }
@@ -49,6 +55,11 @@ export function distributedView(sources: ViewSources): ClusterView {
     const [seen, databases] = await Promise.all([nodes(), sources.databases()]);
     return { nodes: seen, databases, setSize: sources.members().setSize };
   });
+  const readPlacements = placementReader(sources);
+  const metadata = reusedFor(keptMs, async () => {
+    const stored = await readPlacements();
+    return { stored, repair: await viewRepair(sources, stored) };
+  });
   return {
     clusterId: sources.clusterId,
     databases: sources.databases,
@@ -57,7 +68,14 @@ export function distributedView(sources: ViewSources): ClusterView {
     writeObstacles: async () => clusterWriteObstacles(await hosts(), sources.rs),
     ring: ringViewer(sources),
     sets: () => viewSets(sources),
-    repair: reusedFor(keptMs, () => viewRepair(sources)),
+    repair: async () => (await metadata()).repair,
+    protection: async () => {
+      const [seen, { stored }] = await Promise.all([hosts(), metadata()]);
+      return viewProtection(seenSituation(sources, seen), stored);
+    },
+    protectionOf: async (content, usable) =>
+      viewContent(seenSituation(sources, await hosts()), { content, usable }),
+    notes: async () => [metadataNote(bestSituation(sources))].filter((note) => note !== undefined),
     // Everybody may ask for these, and each answer needs a read of the database.
     obstacles: reusedFor(keptMs, () => findObstacles(sources)),
     warnings: reusedFor(keptMs, async () => [
@@ -74,7 +92,7 @@ async function viewNodes(sources: ViewSources): Promise<readonly NodeView[]> {
       const node = nodes.get(id);
       const absent = { state: state === 'removed' ? 'removed' : 'down' } as const;
       const seen = node === undefined ? absent : await viewNode(node);
-      return { id, host, port, weight, set, membership: state, ...seen };
+      return { id, host, port, weight, set, zone: node?.zone, rack: node?.rack, membership: state, ...seen };
     }),
   );
 }
@@ -113,15 +131,12 @@ async function findObstacles(sources: ViewSources): Promise<string[]> {
 /**
  * Summarizes the repair queue and the content that must be moved: how much there is, why, and how long it will take.
  */
-async function viewRepair(sources: ViewSources): Promise<RepairView> {
-  // Read the running comparisons before the repair queue. A comparison fills the queue before it ends, so its findings
-  // are never missed.
-  const comparing = await pendingComparisons(sources.state);
+async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promise<RepairView> {
   const bySpare: number[] = [];
   const shortOn = new Map<string, number>();
   let bytes = 0;
   let movedBytes = 0;
-  for (const { content, missing, weight } of await sampleRepairs(sources.state)) {
+  for (const { content, missing, weight } of stored.short) {
     const spare = Math.max(content.parity - missing.length, 0);
     while (bySpare.length <= spare) bySpare.push(0);
     bySpare[spare] = (bySpare[spare] ?? 0) + weight;
@@ -146,8 +161,14 @@ async function viewRepair(sources: ViewSources): Promise<RepairView> {
     etaSeconds: Math.ceil(movedBytes / sources.repairRate()),
     bySpare: objects,
     reasons,
-    comparing,
-    rebalance: { ...viewRebalance(row, sources), stopped: await isRebalanceStopped(sources.state) },
+    comparing: stored.comparing,
+    rebalance: {
+      ...viewRebalance(row, sources),
+      stopped: await isRebalanceStopped(sources.state),
+      crowded: countOf(stored.crowded),
+      unchecked: !stored.isChecked,
+      fullNodes: await fullNodesInTheWay(sources.state),
+    },
     audit: await viewAudit(sources.state),
   };
 }

@@ -8,6 +8,7 @@ import {
   type MemberSet,
 } from '../../backend/distributed/members/members.ts';
 import type { Membership } from '../../backend/distributed/ports.ts';
+import { writeQuorum } from './write_readiness.ts';
 
 interface SetSources {
   readonly nodes: Membership;
@@ -65,8 +66,4 @@ function whyOffRing(nodes: readonly Member[]): SetView['membership'] {
 function healthWithLosses(up: number, rs: CodeShape): SetView['health'] {
   if (up < rs.data) return 'unavailable';
   return up < writeQuorum(rs) ? 'read_only' : 'degraded';
-}
-
-function writeQuorum({ data, parity }: CodeShape): number {
-  return data + Math.min(parity, 1);
 }

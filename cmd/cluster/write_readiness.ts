@@ -1,4 +1,5 @@
 import type { DatabaseView, DiskView, NodeView } from '../../admin/cluster_view.ts';
+import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 
@@ -20,15 +21,12 @@ export function clusterDisks({ nodes, databases }: Hosts): DiskView[] {
 }
 
 /** Returns the reasons why a cluster that serves reads can't store an object with this erasure code. */
-export function clusterWriteObstacles(
-  { nodes, databases, setSize }: Hosts,
-  rs: { readonly data: number; readonly parity: number },
-): string[] {
+export function clusterWriteObstacles({ nodes, databases, setSize }: Hosts, rs: CodeShape): string[] {
   const obstacles: string[] = [];
   const usable = nodes.filter(
     (node) => node.membership === 'active' && node.state !== 'down' && !isFull(node),
   );
-  const needed = rs.data + Math.min(rs.parity, 1);
+  const needed = writeQuorum(rs);
   if (usable.length < needed)
     obstacles.push(`${usable.length} shard nodes are up and have space; writing needs ${needed}`);
   else if (setSize !== undefined) {
@@ -39,12 +37,24 @@ export function clusterWriteObstacles(
     if (counts.every((count) => count < needed))
       obstacles.push(`no complete erasure set has ${needed} nodes that are up and have space`);
   }
-  if (databases.some(({ role, disk }) => role === 'leader' && disk?.isFull === true)) {
-    obstacles.push("the disk of the database's leader is full");
-  }
-  return obstacles;
+  return [...obstacles, ...databaseWriteObstacles(databases)];
 }
 
-function isFull({ freeBytes = Infinity }: NodeView): boolean {
+/** Returns the reason why the database takes no new objects although it answers, if there is one. */
+export function databaseWriteObstacles(databases: readonly DatabaseView[]): string[] {
+  const voters = databases.filter((db) => db.read_replica !== true && db.role !== 'learner');
+  const full = voters.filter(({ disk }) => disk?.isFull === true);
+  if (full.some(({ role }) => role === 'leader')) return ["the disk of the database's leader is full"];
+  return full.length > 0 && 2 * full.length >= voters.length
+    ? ['the disks of most database replicas are full']
+    : [];
+}
+
+/** Returns the number of nodes that a write needs. */
+export function writeQuorum({ data, parity }: CodeShape): number {
+  return data + Math.min(parity, 1);
+}
+
+export function isFull({ freeBytes = Infinity }: NodeView): boolean {
   return freeBytes < RESERVE_BYTES;
 }

@@ -1,8 +1,10 @@
 import { auditWarnings } from '../../admin/audit_view.ts';
 import type { FailedDiskView } from '../../admin/cluster_view.ts';
 import { failedDiskText } from '../../admin/failed_disks.ts';
+import { protectionLines, type ProtectionAnswer } from '../../admin/protection.ts';
 import { setWarnings, type SetView } from '../../admin/ring_view.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
+import { counted } from '../../base/counted.ts';
 import { columns } from '../cli/columns.ts';
 import { formatAddress } from '../../base/address.ts';
 
@@ -18,13 +20,17 @@ export interface StatusAnswer {
     readonly shards: number | null;
     readonly used_bytes: number | null;
     readonly free_bytes: number | null;
+    readonly zone?: string;
+    readonly rack?: string;
   }[];
   /** Absent on the free ring. */
   readonly sets?: readonly Omit<SetView, 'virtualNodes'>[];
   /** Null if the metadata database doesn't answer. */
   readonly repair: RepairStatus | null;
-  /** Absent for the filesystem backend and in earlier versions. */
+  /** Absent for the filesystem backend and in earlier versions, like the following fields. */
   readonly failed_disks?: readonly FailedDiskView[];
+  readonly protection?: ProtectionAnswer | null;
+  readonly notes?: readonly string[];
 }
 
 export interface RepairStatus {
@@ -45,6 +51,9 @@ export interface RepairStatus {
     readonly eta_s: number;
     readonly objects_moved: number;
     readonly waiting: number;
+    readonly crowded?: number;
+    readonly unchecked?: boolean;
+    readonly full_nodes?: readonly number[];
   };
   readonly audit: {
     readonly halted: boolean;
@@ -61,9 +70,13 @@ export interface RepairStatus {
 }
 
 /** Returns a table of the nodes, and lines about missing or misplaced data with reasons and the estimated time. */
-export function nodeStatus({ nodes, sets, repair, failed_disks: failedDisks = [] }: StatusAnswer): string[] {
+export function nodeStatus(answer: StatusAnswer): string[] {
+  const { nodes, sets, repair, failed_disks: failedDisks = [], notes = [] } = answer;
+  const domains = (['zone', 'rack'] as const).filter((level) =>
+    nodes.some((node) => node[level] !== undefined),
+  );
   const rows = [
-    ['node', 'address', 'state', 'membership', 'weight', 'shards', 'used', 'free'],
+    ['node', 'address', 'state', 'membership', 'weight', 'shards', 'used', 'free', ...domains],
     ...nodes.map((node) => [
       String(node.id),
       formatAddress(node),
@@ -73,6 +86,7 @@ export function nodeStatus({ nodes, sets, repair, failed_disks: failedDisks = []
       node.shards === null ? '-' : String(node.shards),
       sizeOf(node.used_bytes),
       sizeOf(node.free_bytes),
+      ...domains.map((level) => node[level] ?? '-'),
     ]),
   ];
   const table = [...columns(rows), ...setLines(sets), '', ...failedDisks.map(failedDiskText)];
@@ -84,6 +98,8 @@ export function nodeStatus({ nodes, sets, repair, failed_disks: failedDisks = []
     ...table,
     ...shortness(repair, nodes),
     ...moves(repair),
+    ...protectionLines(answer.protection),
+    ...notes,
     ...auditWarnings(audit, { hasNodes: nodes.length > 0 }),
   ];
 }
@@ -127,13 +143,35 @@ export function shortness(repair: RepairStatus, nodes: StatusAnswer['nodes']): s
 export const stoppedText =
   "rebalancing is stopped: new nodes aren't filled, and drains and removals wait, until 's3d admin rebalance start'; repair goes on";
 
-export function moves({
+/** Returns what keeps objects from being where they belong, apart from a running rebalancing. */
+export function misplacement(rebalance: RepairStatus['rebalance']): string[] {
+  const { crowded = 0, unchecked, full_nodes: full = [] } = rebalance;
+  return [
+    ...(crowded === 0
+      ? []
+      : [`${counted(crowded, 'object has', 'objects have')} too many shards in one host, rack or zone`]),
+    ...(unchecked === true ? ['the places of the shards are being checked'] : []),
+    ...(full.length === 0 ? [] : [`${roomText(full)}; add a node or space, or delete objects`]),
+  ];
+}
+
+export function roomText(fullNodes: readonly number[]): string {
+  return `shards wait for room: ${fullNodes.map((id) => `node ${id}`).join(', ')} ${fullNodes.length === 1 ? 'is' : 'are'} full`;
+}
+
+export function moves(repair: Pick<RepairStatus, 'rebalance' | 'reasons' | 'objects'>): string[] {
+  const lines = [...rebalancing(repair), ...misplacement(repair.rebalance)];
+  if (lines.length > 0) return lines;
+  return [repair.objects > 0 ? 'no object is being moved' : 'every object is where it belongs'];
+}
+
+function rebalancing({
   rebalance,
   reasons,
   objects,
 }: Pick<RepairStatus, 'rebalance' | 'reasons' | 'objects'>): string[] {
   if (rebalance.stopped === true) return [stoppedText];
-  if (!rebalance.active) return ['every object is where it belongs'];
+  if (!rebalance.active) return [];
   const waiting = rebalance.waiting === 0 ? '' : `, ${rebalance.waiting} wait for a node`;
   if (rebalance.counting === true) {
     return [`objects are moved: ${rebalance.objects_moved} done, the others are being counted`];

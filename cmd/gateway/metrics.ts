@@ -6,6 +6,7 @@ import type {
   NodeView,
   RepairView,
 } from '../../admin/cluster_view.ts';
+import type { ProtectionView } from '../../admin/protection.ts';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
 import { readCounter, readGauge, type Sample } from '../metrics/instruments.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
@@ -34,7 +35,7 @@ export function filesystemMetrics(
 }
 
 export interface ClusterSources {
-  readonly view: Pick<ClusterView, 'nodes' | 'repair' | 'failedDisks'>;
+  readonly view: Pick<ClusterView, 'nodes' | 'repair' | 'failedDisks' | 'protection'>;
   readonly skewsMs: () => ReadonlyMap<string, number>;
 }
 
@@ -46,8 +47,14 @@ export function clusterMetrics(registry: Registry, { view, skewsMs }: ClusterSou
     registry,
     sharedReading(async () => (await view.failedDisks?.()) ?? []),
   );
-  const repair = sharedReading(() => view.repair(), { keepMs: ({ objects }) => keepMsOfRows(objects) });
+  const repair = sharedReading(() => view.repair(), {
+    keepMs: ({ objects, rebalance }) => keepMsOfRows(objects + (rebalance.crowded ?? 0)),
+  });
   repairMetrics(registry, repair);
+  const protection = sharedReading(async () => view.protection?.(), {
+    keepMs: (known) => keepMsOfRows(known?.lessProtected ?? 0),
+  });
+  protectionMetrics(registry, protection);
   auditMetrics(registry, async () => (await repair())?.audit);
   readGauge(registry, {
     name: 's3d_clock_skew_seconds',
@@ -121,6 +128,11 @@ function repairMetrics(registry: Registry, repair: () => Promise<RepairView | un
   const gauge = gaugeOf(registry, repair);
   gauge('s3d_repair_bytes', 'Bytes of shards to be rebuilt', (view) => view.bytes);
   gauge('s3d_repair_eta_seconds', 'Estimated time until all objects are repaired', (view) => view.etaSeconds);
+  gauge(
+    's3d_crowded_objects',
+    'Objects with too many shards in one host, rack or zone',
+    (view) => view.rebalance.crowded ?? 0,
+  );
   gauge('s3d_rebalance_objects', 'Objects to be moved', (view) => view.rebalance.objectsLeft);
   gauge('s3d_rebalance_bytes', 'Bytes to be moved', (view) => view.rebalance.bytesLeft);
   gauge(
@@ -132,6 +144,32 @@ function repairMetrics(registry: Registry, repair: () => Promise<RepairView | un
     's3d_rebalance_moved_objects',
     'Objects moved since the members changed',
     (view) => view.rebalance.movedObjects,
+  );
+}
+
+function protectionMetrics(registry: Registry, protection: () => Promise<ProtectionView | undefined>): void {
+  readGauge(registry, {
+    name: 's3d_tolerated_failures',
+    help: 'Nodes, hosts, racks, zones or databases that may fail now, with reads or writes going on; -1 if too many may have failed',
+    labelNames: ['kind', 'operation'],
+    read: async () => {
+      const view = await protection();
+      if (view === undefined) return [];
+      return Object.entries({ read: view.reads, write: view.writes }).flatMap(([operation, figures]) =>
+        Object.entries<number>({ ...figures }).map(([kind, figure]): Sample => [{ kind, operation }, figure]),
+      );
+    },
+  });
+  const gauge = gaugeOf(registry, protection);
+  gauge(
+    's3d_less_protected_objects',
+    'Objects that lack shards or are crowded',
+    (view) => view.lessProtected,
+  );
+  gauge(
+    's3d_protection_verified',
+    '0 while a pass or comparison that may find less protected objects has not completed',
+    (view) => (view.unverified.length === 0 ? 1 : 0),
   );
 }
 

@@ -24,7 +24,7 @@ export function Cluster({ session }: { readonly session: Session }): VNode {
         <Alert message={error} />
       </>
     );
-  const { nodes, db, obstacles, warnings, repair } = snapshot;
+  const { nodes, db, obstacles, warnings, repair, protection } = snapshot;
   return (
     <>
       <Heading title="Cluster" hint={snapshot.cluster_id}>
@@ -47,6 +47,14 @@ export function Cluster({ session }: { readonly session: Session }): VNode {
         />
       </div>
       <small>S3 traffic of this gateway in the last two minutes.</small>
+      {protection.length > 0 && (
+        <section class="card">
+          <h2>What may fail</h2>
+          {protection.map((line) => (
+            <p>{line}</p>
+          ))}
+        </section>
+      )}
       {nodes.length > 0 && <Nodes nodes={nodes} />}
       <div class="tiles">
         {db.length > 0 && (
@@ -69,7 +77,9 @@ function healthOf({ obstacles, nodes, db, repair }: Snapshot): string {
   if (obstacles.length > 0) return 'Unavailable';
   const allAnswer =
     db.every(({ up }) => up) && nodes.every(({ state }) => state === 'up' || state === 'removed');
-  return allAnswer && repair?.objects === 0 ? 'Healthy' : 'Degraded';
+  return allAnswer && repair?.objects === 0 && repair.rebalance.crowded === undefined
+    ? 'Healthy'
+    : 'Degraded';
 }
 
 function Badge({ state }: { readonly state: string }): VNode {
@@ -77,6 +87,9 @@ function Badge({ state }: { readonly state: string }): VNode {
 }
 
 function Nodes({ nodes }: Pick<Snapshot, 'nodes'>): VNode {
+  const domains = (['zone', 'rack'] as const).filter((level) =>
+    nodes.some((node) => node[level] !== undefined),
+  );
   const rows = nodes.map(({ used_bytes: used, free_bytes: free, ...node }) => [
     node.id,
     <Badge state={node.state} />,
@@ -93,11 +106,20 @@ function Nodes({ nodes }: Pick<Snapshot, 'nodes'>): VNode {
         <progress aria-label="Used space" max={used + free} value={used} />
       </>
     ),
+    ...domains.map((level) => node[level] ?? '–'),
   ]);
   return (
     <Table
       title="Shard nodes"
-      columns={['Node', 'State', 'Address', 'Membership', 'Shards', 'Space']}
+      columns={[
+        'Node',
+        'State',
+        'Address',
+        'Membership',
+        'Shards',
+        'Space',
+        ...domains.map((level) => (level === 'zone' ? 'Zone' : 'Rack')),
+      ]}
       rows={rows}
     />
   );

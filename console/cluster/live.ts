@@ -25,6 +25,8 @@ export interface Snapshot {
     used_bytes: number | null;
     free_bytes: number | null;
     shards: number | null;
+    zone?: string;
+    rack?: string;
   }[];
   readonly repair: {
     objects: number;
@@ -32,9 +34,11 @@ export interface Snapshot {
     eta_s: number;
     reasons: readonly string[];
     comparing?: readonly string[];
-    rebalance: { active: boolean; objects_left: number };
+    rebalance: { active: boolean; objects_left: number; crowded?: number };
     audit: { halted: boolean; reason?: string; orphans: number };
   } | null;
+  /** What may fail now, one line each. */
+  readonly protection: readonly string[];
   /** Totals since the gateway started. */
   readonly traffic: Rates & { readonly uptime_ms: number };
 }

@@ -74,6 +74,18 @@ tests:
       - { expr: *firing, eval_time: 0m, exp_samples: [] }
       - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="S3dDiskFailed"}', value: 1 }] }
 
+  - name: objects stay crowded
+    interval: 1m
+    input_series:
+      - { series: 's3d_crowded_objects{job="s3d", instance="a"}', values: 30+0x70 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 59m, exp_samples: [] }
+      - {
+          expr: *firing,
+          eval_time: 60m,
+          exp_samples: [{ labels: '{alertname="S3dObjectsCrowded"}', value: 1 }],
+        }
+
   - name: a restart of four minutes
     interval: 1m
     input_series:

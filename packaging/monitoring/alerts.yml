@@ -67,6 +67,16 @@ groups:
           summary: '{{ $value }} objects cannot lose another shard.'
           action: Stop no shard node. Start those that "s3d admin node status" shows as down, and keep their disks.
 
+      - alert: S3dObjectsCrowded
+        expr: max by (job) (s3d_crowded_objects) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} objects have too many shards in one host, rack or zone.'
+          action: >-
+            "s3d admin node status" says what may fail now. Start the nodes that are down, and give space to those that are
+            full.
+
       - alert: S3dDiskNearlyFull
         # A shard node refuses writes below 512 MiB, whatever the size of its disk.
         expr: s3d_disk_available_bytes < 0.1 * s3d_disk_size_bytes or s3d_disk_available_bytes < 2 ^ 30
@@ -74,7 +84,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Disk {{ $labels.disk }} of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free.
-          action: Enlarge the disk, add a node, or delete objects. Deleted objects are freed after [gc] delay.
+          action: Enlarge the disk, add a node, or delete objects. While space is scarce, deleted objects are freed within a minute.
 
       - alert: S3dDiskFailed
         # A disk in the state "opening" works, and only needs time.

@@ -33,10 +33,33 @@ it.each<[object, string[]]>([
     repair({ rebalance: { ...nothingToMove, active: true } }),
     ['note: objects are being moved between nodes'],
   ],
+  [
+    {
+      ...repair({ rebalance: { ...nothingToMove, crowded: 30, fullNodes: [3, 4] } }),
+      notes: ['one replica'],
+    },
+    [
+      'warning: 30 objects or parts are less protected, with too many shards in one host, rack or zone',
+      'warning: shards wait for room: node 3, node 4 are full',
+      'note: one replica',
+    ],
+  ],
 ])('finds in %j: %j', (answer, expected) => {
   expect(
     findingsOf(answer as HealthAnswer).map(({ severity, problem }) => `${severity}: ${problem}`),
   ).toEqual(expected);
+});
+
+it('does not advise deleting objects for the full disk of a database', () => {
+  const answer: object = {
+    write_obstacles: ["the disk of the database's leader is full"],
+    disks: ['db 1', 'node 1'].map((name) => ({ name, free_bytes: 5, full: true })),
+  };
+  expect(findingsOf(answer as HealthAnswer).map(({ remedy }) => remedy?.split(',')[0])).toEqual([
+    'enlarge the disk',
+    'enlarge the disk',
+    'add space',
+  ]);
 });
 
 const failed = { role: 'node', id: 3, host: 'c', path: '/mnt/my disk', state: 'missing', reason: 'no mark' };

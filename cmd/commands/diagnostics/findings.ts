@@ -3,10 +3,10 @@ import { failedDiskText } from '../../../admin/failed_disks.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import { inText, shellQuote } from '../../config/command_line.ts';
-import type { StatusAnswer } from '../node_status.ts';
+import { roomText, type StatusAnswer } from '../node_status.ts';
 
 /** Answer to `GET /health`. Only administrators get the fields after `warnings`. */
-export interface HealthAnswer {
+export interface HealthAnswer extends Partial<StatusAnswer> {
   readonly status: 'ok' | 'unavailable';
   readonly obstacles?: readonly string[];
   readonly warnings?: readonly string[];
@@ -22,13 +22,10 @@ export interface HealthAnswer {
     readonly up: boolean;
     readonly lag_entries: number | null;
   }[];
-  readonly nodes?: StatusAnswer['nodes'];
-  readonly repair?: StatusAnswer['repair'];
-  readonly failed_disks?: readonly FailedDiskView[];
 }
 
 export interface Finding {
-  /** `error`: requests fail. `warning`: they work, but the operator is needed. `note`: the store is busy with something. */
+  /** `error`: requests fail. `warning`: they work, but the operator is needed. `note`: good to know. */
   readonly severity: 'error' | 'warning' | 'note';
   readonly problem: string;
   /** Absent if `problem` says what to do. */
@@ -43,6 +40,12 @@ const maxLagEntries = 10_000;
 
 /** A gateway doesn't know how the other processes are started, and one of them often has several roles. */
 const startHost = 'start s3d on its host as it was started before, by its service or its start script';
+
+/** Deleting an object of a versioned bucket only adds a delete marker. */
+const deleteObjects = 'delete objects, in a versioned bucket with their versions';
+const contentSpace = `add space, or ${deleteObjects}; while space is scarce, it comes back within about a minute`;
+const databaseSpace =
+  'enlarge the disk, or remove other files from it; deletions still work, but free little of the metadata at once';
 
 const nodeStatus = 'admin node status';
 const dbStatus = 'admin db status';
@@ -60,7 +63,9 @@ export function findingsOf(health: HealthAnswer): Finding[] {
     ...nodeFindings(health),
     ...diskFindings(health),
     ...repairFindings(health),
+    ...placementFindings(health),
     ...warnings.map((problem): Finding => ({ severity: 'warning', problem, commands: [] })),
+    ...(health.notes ?? []).map((problem): Finding => ({ severity: 'note', problem, commands: [] })),
   ];
 }
 
@@ -78,6 +83,8 @@ function obstacle(effect: string, text: string): Finding {
       commands: [nodeStatus],
     };
   }
+  if (/^the disks? of .*database.* full$/.test(text))
+    return { ...found, remedy: databaseSpace, commands: [dbStatus] };
   return { ...found, commands: [recentProblems] };
 }
 
@@ -144,8 +151,11 @@ function diskFindings({ disks = [], nodes = [] }: HealthAnswer): Finding[] {
     }
     if (!full && freeBytes >= lowDiskBytes) return [];
     const problem = `the disk of '${name}' is ${full ? 'full' : 'nearly full'}: ${readableBytes(freeBytes)} are free`;
-    const commands = nodes.length > 0 ? [nodeStatus] : [];
-    return [{ severity: 'warning', problem, remedy: 'add space, or delete objects', commands }];
+    if (name.startsWith('db '))
+      return [{ severity: 'warning', problem, remedy: databaseSpace, commands: [dbStatus] }];
+    return [
+      { severity: 'warning', problem, remedy: contentSpace, commands: nodes.length > 0 ? [nodeStatus] : [] },
+    ];
   });
 }
 
@@ -175,5 +185,22 @@ function repairFindings({ repair, nodes = [] }: HealthAnswer): Finding[] {
       commands: [nodeStatus],
     });
   }
+  return findings;
+}
+
+function placementFindings({ repair }: HealthAnswer): Finding[] {
+  const { crowded = 0, full_nodes: full = [] } = repair?.rebalance ?? {};
+  const found = { severity: 'warning', commands: [nodeStatus] } as const;
+  const findings: Finding[] = [];
+  if (crowded > 0) {
+    findings.push({
+      ...found,
+      problem: `${counted(crowded, 'object or part is', 'objects or parts are')} less protected, with too many shards in one host, rack or zone`,
+      remedy:
+        'the shards move by themselves once the other nodes are up and have room; stop no host until then',
+    });
+  }
+  if (full.length > 0)
+    findings.push({ ...found, problem: roomText(full), remedy: `add a node or space, or ${deleteObjects}` });
   return findings;
 }

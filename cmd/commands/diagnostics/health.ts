@@ -1,3 +1,4 @@
+import { protectionLines } from '../../../admin/protection.ts';
 import type { Call } from '../../cli/call.ts';
 import { s3dCommand } from '../../config/command_line.ts';
 import { exitCodes, UsageError } from '../../errors.ts';
@@ -18,9 +19,9 @@ export async function health(call: Call): Promise<number> {
   const mistake = failures.find(({ error }) => error.kind !== 'unreachable' && error.kind !== 'unavailable');
   if (mistake !== undefined && answers.length === 0) throw mistake.error;
   const byProblem = new Map<string, SharedFinding>();
-  const silent = failures.map(({ gateway, error }) => ({ gateway, answer: [noAnswer(error)] }));
+  const silent = failures.map(({ gateway, error }) => ({ gateway, answer: { findings: [noAnswer(error)] } }));
   for (const { gateway, answer } of [...silent, ...answers]) {
-    for (const finding of answer) {
+    for (const finding of answer.findings) {
       const commands = finding.commands.map((words) => commandLine(call, { words, gateway }));
       const known = byProblem.get(finding.problem) ?? { ...finding, commands, gateways: [] };
       byProblem.set(finding.problem, { ...known, gateways: [...known.gateways, gateway.name] });
@@ -31,24 +32,31 @@ export async function health(call: Call): Promise<number> {
   );
   const healthy = findings.every(({ severity }) => severity === 'note');
   const names = gateways.map(({ name }) => name);
-  call.output.result({ healthy, gateways: names, findings }, [
+  // Gateways may not reach the same nodes. The one that sees the least is right for its clients.
+  const [protection] = answers
+    .flatMap(({ answer }) => answer.protection ?? [])
+    .sort((a, b) => a.may_fail.nodes - b.may_fail.nodes || a.may_fail.hosts - b.may_fail.hosts);
+  call.output.result({ healthy, gateways: names, findings, protection }, [
     ...findings.flatMap((finding) => findingText(finding, gateways.length)),
     ...(healthy ? [`ok: nothing is wrong, as seen from ${names.join(', ')}`] : []),
+    ...protectionLines(protection),
   ]);
   return healthy ? exitCodes.ok : exitCodes.failure;
 }
 
-async function examine(gateway: Gateway): Promise<Finding[]> {
+async function examine(
+  gateway: Gateway,
+): Promise<Pick<HealthAnswer, 'protection'> & { readonly findings: Finding[] }> {
   const answer = await gateway.json<HealthAnswer>('/health', { alsoStatus: 503 });
-  if (answer.nodes !== undefined) return findingsOf(answer);
+  if (answer.nodes !== undefined) return { ...answer, findings: findingsOf(answer) };
   // `/health` leaves out its details for a key that it doesn't accept, and in older versions. This route says why.
   try {
-    return findingsOf({ ...answer, ...(await gateway.client.get<StatusAnswer>('/nodes')) });
+    return { findings: findingsOf({ ...answer, ...(await gateway.client.get<StatusAnswer>('/nodes')) }) };
   } catch (error) {
     if (!(error instanceof UsageError) || error.kind !== 'unavailable') throw error;
     const problem = `the gateway gives no details: ${error.message}`;
     const remedy = 'while the database is down, only the keys in the config file work; use one of those';
-    return [...findingsOf(answer), { severity: 'warning', problem, remedy, commands: [] }];
+    return { findings: [...findingsOf(answer), { severity: 'warning', problem, remedy, commands: [] }] };
   }
 }
 

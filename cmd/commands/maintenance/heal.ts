@@ -1,11 +1,12 @@
+import { protectionLines } from '../../../admin/protection.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import type { WorkState } from '../../cli/follow.ts';
 import { AdminClient } from '../admin_client.ts';
-import { shortness, type RepairStatus, type StatusAnswer } from '../node_status.ts';
+import { misplacement, shortness, type RepairStatus, type StatusAnswer } from '../node_status.ts';
 import { watch } from './watch.ts';
 
-interface Heal {
+interface Heal extends Pick<StatusAnswer, 'protection'> {
   readonly active: boolean;
   readonly comparison_left: number | null;
   readonly last_comparison: string | null;
@@ -28,23 +29,28 @@ export async function heal(call: Call): Promise<number | undefined> {
     client,
     name: 'heal',
     state: ({ active, comparison_left: left, repair }): WorkState => {
-      mostObjects = Math.max(mostObjects, repair.objects);
+      const { crowded = 0, unchecked = false } = repair.rebalance;
+      const objects = repair.objects + crowded;
+      mostObjects = Math.max(mostObjects, objects);
       const short = [
         `${counted(repair.objects, 'object is', 'objects are')} short of shards`,
         ...repair.reasons,
+        ...misplacement(repair.rebalance),
       ].join('; ');
       if (left !== null)
         return { isDone: false, text: `comparing objects with the nodes; ${short}`, share: 1 - left };
       // The figures may be a second older than `active`.
-      const isDone = !active && repair.objects === 0 && repair.comparing === undefined;
-      return { isDone, text: short, share: 1 - repair.objects / mostObjects };
+      const isDone = !active && objects === 0 && repair.comparing === undefined && !unchecked;
+      return { isDone, text: short, share: 1 - objects / mostObjects };
     },
-    lines: ({ comparison_left: left, last_comparison: last, repair }) => [
+    lines: ({ comparison_left: left, last_comparison: last, repair, protection }) => [
       left === null
         ? `all objects were last compared with the nodes: ${last ?? 'never'}`
         : `objects are being compared with the nodes: ${Math.floor((1 - left) * 100)}% done`,
       // The states of the nodes are from before the wait.
       ...shortness(repair, call.has('wait') ? [] : nodes),
+      ...misplacement(repair.rebalance),
+      ...protectionLines(protection),
     ],
   });
 }

@@ -1,3 +1,4 @@
+import { protectionLines } from '../../../admin/protection.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
@@ -42,6 +43,8 @@ export async function info(call: Call): Promise<void> {
           : `${readableBytes(usage.bytes)} in ${counted(usage.versions, 'object or old version', 'objects and old versions')}`,
       ],
       ...(code === null ? diskRows(answer) : clusterRows(answer, code)),
+      ...labelled('failures', protectionLines(answer.protection)),
+      ...labelled('notes', answer.notes ?? []),
       ...labelled('problems', problems.length === 0 ? ['none'] : problems),
     ]),
   );

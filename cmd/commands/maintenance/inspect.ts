@@ -1,3 +1,4 @@
+import { mayFailText, type MayFailAnswer } from '../../../admin/protection.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../errors.ts';
@@ -27,11 +28,16 @@ interface Part {
   readonly state: string;
   readonly erasure_code?: { readonly data: number; readonly parity: number };
   readonly may_lose?: number;
+  readonly may_fail?: MayFailAnswer;
+  readonly crowded?: boolean;
   readonly shards?: readonly {
     readonly index: number;
     readonly node: number | null;
     readonly state: string;
     readonly reason?: string;
+    readonly host?: string;
+    readonly zone?: string;
+    readonly rack?: string;
   }[];
 }
 
@@ -52,13 +58,29 @@ export async function inspectObject(call: Call): Promise<number> {
   const spares = parts.flatMap((part) => part.may_lose ?? []);
   const mayLose = spares.length === 0 ? null : Math.min(...spares);
   const isMissing = parts.some(({ shards }) => shards?.some((shard) => shard.state === 'missing'));
-  call.output.result({ ...object, state, may_lose: mayLose, parts }, [
+  const mayFail = weakest(parts.flatMap((part) => part.may_fail ?? []));
+  call.output.result({ ...object, state, may_lose: mayLose, may_fail: mayFail, parts }, [
     `${object.bucket}/${object.key}  version ${object.version_id}  ${readableBytes(object.size)}  ${object.storage_class}  ${object.modified}`,
     ...parts.flatMap(partLines),
     `${verdicts.get(state) ?? state}${mayLose === null || mayLose < 0 ? '' : `; it may lose ${mayLose} more of its shards`}`,
+    ...(mayFail === null || mayFail.nodes < 0
+      ? []
+      : [`${mayFailText(mayFail)} may fail now with it readable`]),
+    ...(parts.some(({ crowded }) => crowded === true)
+      ? ['it is less protected than the nodes allow: one host, rack or zone has too many of its shards']
+      : []),
     ...(isMissing ? ["'s3d admin heal start' rebuilds missing shards from the others"] : []),
   ]);
   return state === 'ok' || state === 'unchecked' ? exitCodes.ok : exitCodes.failure;
+}
+
+/** Returns the lowest figure of each kind. Null for an object without shards. */
+function weakest(ofParts: readonly MayFailAnswer[]): MayFailAnswer | null {
+  const [first] = ofParts;
+  if (first === undefined) return null;
+  const kinds = Object.keys(first) as (keyof MayFailAnswer)[];
+  const lowest = kinds.map((kind) => [kind, Math.min(...ofParts.map((part) => part[kind] ?? 0))] as const);
+  return { ...first, ...Object.fromEntries(lowest) };
 }
 
 /** Reads all pages. An object has at most 10,000 parts. */
@@ -95,9 +117,13 @@ function partLines(part: Part): string[] {
   ];
   return [
     `part ${part.number}  ${part.state}  ${facts.join(', ')}  content ${part.content_id}`,
-    ...shards.map(
-      ({ index, node, state, reason }) =>
+    ...shards.map(({ index, node, state, reason, ...place }) =>
+      [
         `  shard ${index}  node ${node ?? '-'}  ${state}${reason === undefined ? '' : `: ${reason}`}`,
+        ...(['host', 'zone', 'rack'] as const).flatMap((level) =>
+          place[level] === undefined ? [] : `${level} ${place[level]}`,
+        ),
+      ].join('  '),
     ),
   ];
 }

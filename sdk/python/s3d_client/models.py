@@ -197,6 +197,10 @@ Cluster = TypedDict("Cluster", {
     "repair": "Repair | None",
     "sets": NotRequired["list[ErasureSet]"],
     "failed_disks": NotRequired["list[FailedDisk]"],
+    # Null while the database does not answer.
+    "protection": NotRequired["Protection | None"],
+    # Weaknesses of the layout.
+    "notes": NotRequired[list[str]],
     "ring": NotRequired["Ring"],
 })
 
@@ -206,6 +210,10 @@ NodeList = TypedDict("NodeList", {
     "repair": "Repair | None",
     "sets": NotRequired["list[ErasureSet]"],
     "failed_disks": NotRequired["list[FailedDisk]"],
+    # Null while the database does not answer.
+    "protection": NotRequired["Protection | None"],
+    # Weaknesses of the layout.
+    "notes": NotRequired[list[str]],
 })
 
 DatabaseReplica = TypedDict("DatabaseReplica", {
@@ -226,6 +234,8 @@ ShardNode = TypedDict("ShardNode", {
     "weight": float,
     "membership": Literal["active", "draining", "drained", "removing", "removed"],
     "set": NotRequired[int],
+    "zone": NotRequired[str],
+    "rack": NotRequired[str],
 })
 
 FailedDisk = TypedDict("FailedDisk", {
@@ -236,6 +246,29 @@ FailedDisk = TypedDict("FailedDisk", {
     "path": str,
     "state": Literal["missing", "read-only", "hanging", "failing", "opening"],
     "reason": str,
+})
+
+Protection = TypedDict("Protection", {
+    # What may fail now with all objects readable.
+    "may_fail": "MayFail",
+    # What may fail now with writes going on.
+    "may_fail_for_writes": "MayFail",
+    # may_fail once everything is up and in place.
+    "at_best": "MayFail",
+    # Objects that lack shards, or have too many in one domain.
+    "less_protected_objects": int,
+    # What is not known yet.
+    "unverified": list[str],
+})
+
+MayFail = TypedDict("MayFail", {
+    # A lower bound, like the alternatives below. -1 if too much may have failed.
+    "nodes": int,
+    "hosts": int,
+    "racks": NotRequired[int],
+    "zones": NotRequired[int],
+    # Absent with PostgreSQL.
+    "databases": NotRequired[int],
 })
 
 Repair = TypedDict("Repair", {
@@ -263,6 +296,12 @@ Rebalance = TypedDict("Rebalance", {
     "objects_moved": int,
     "bytes_moved": float,
     "waiting": int,
+    # Objects with too many shards in one host, rack or zone.
+    "crowded": NotRequired[int],
+    # True until all placements have been checked.
+    "unchecked": NotRequired[bool],
+    # Full nodes for which repairs or moves wait.
+    "full_nodes": NotRequired[list[int]],
 })
 
 Audit = TypedDict("Audit", {
@@ -345,6 +384,11 @@ StoreInfo = TypedDict("StoreInfo", {
     "usage": "StoredAmount | None",
     "repair": "Repair | None",
     "problems": list[str],
+    "failed_disks": NotRequired["list[FailedDisk]"],
+    # Null while the database does not answer.
+    "protection": NotRequired["Protection | None"],
+    # Weaknesses of the layout.
+    "notes": NotRequired[list[str]],
 })
 
 ErasureCode = TypedDict("ErasureCode", {
@@ -369,6 +413,7 @@ Heal = TypedDict("Heal", {
     "comparison_left": float | None,
     "last_comparison": str | None,
     "repair": "Repair",
+    "protection": NotRequired["Protection | None"],
 })
 
 HealStart = TypedDict("HealStart", {
@@ -484,6 +529,9 @@ PartLayout = TypedDict("PartLayout", {
     # Further shards that may be lost. Negative if too few are left.
     "may_lose": NotRequired[int],
     "shards": NotRequired["list[ShardPlace]"],
+    "may_fail": NotRequired["MayFail"],
+    # Whether a host, rack or zone has more of the shards than is necessary.
+    "crowded": NotRequired[bool],
 })
 
 ShardPlace = TypedDict("ShardPlace", {
@@ -491,6 +539,9 @@ ShardPlace = TypedDict("ShardPlace", {
     "node": int | None,
     "state": Literal["ok", "present", "missing", "damaged", "unreachable"],
     "reason": NotRequired[str],
+    "host": NotRequired[str],
+    "zone": NotRequired[str],
+    "rack": NotRequired[str],
 })
 
 Readiness = TypedDict("Readiness", {
@@ -510,6 +561,10 @@ Health = TypedDict("Health", {
     "nodes": NotRequired["list[ShardNode]"],
     "repair": NotRequired["Repair | None"],
     "failed_disks": NotRequired["list[FailedDisk]"],
+    # Null while the database does not answer.
+    "protection": NotRequired["Protection | None"],
+    # Weaknesses of the layout.
+    "notes": NotRequired[list[str]],
 })
 
 Disk = TypedDict("Disk", {

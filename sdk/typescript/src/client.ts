@@ -198,6 +198,10 @@ export interface Cluster {
   repair: Repair | null;
   sets?: ErasureSet[] | undefined;
   failed_disks?: FailedDisk[] | undefined;
+  /** Null while the database does not answer. */
+  protection?: Protection | null | undefined;
+  /** Weaknesses of the layout. */
+  notes?: string[] | undefined;
   ring?: Ring | undefined;
 }
 
@@ -207,6 +211,10 @@ export interface NodeList {
   repair: Repair | null;
   sets?: ErasureSet[] | undefined;
   failed_disks?: FailedDisk[] | undefined;
+  /** Null while the database does not answer. */
+  protection?: Protection | null | undefined;
+  /** Weaknesses of the layout. */
+  notes?: string[] | undefined;
 }
 
 export interface DatabaseReplica {
@@ -227,6 +235,8 @@ export interface ShardNode {
   weight: number;
   membership: 'active' | 'draining' | 'drained' | 'removing' | 'removed';
   set?: number | undefined;
+  zone?: string | undefined;
+  rack?: string | undefined;
 }
 
 export interface FailedDisk {
@@ -237,6 +247,29 @@ export interface FailedDisk {
   path: string;
   state: 'missing' | 'read-only' | 'hanging' | 'failing' | 'opening';
   reason: string;
+}
+
+export interface Protection {
+  /** What may fail now with all objects readable. */
+  may_fail: MayFail;
+  /** What may fail now with writes going on. */
+  may_fail_for_writes: MayFail;
+  /** may_fail once everything is up and in place. */
+  at_best: MayFail;
+  /** Objects that lack shards, or have too many in one domain. */
+  less_protected_objects: number;
+  /** What is not known yet. */
+  unverified: string[];
+}
+
+export interface MayFail {
+  /** A lower bound, like the alternatives below. -1 if too much may have failed. */
+  nodes: number;
+  hosts: number;
+  racks?: number | undefined;
+  zones?: number | undefined;
+  /** Absent with PostgreSQL. */
+  databases?: number | undefined;
 }
 
 export interface Repair {
@@ -264,6 +297,12 @@ export interface Rebalance {
   objects_moved: number;
   bytes_moved: number;
   waiting: number;
+  /** Objects with too many shards in one host, rack or zone. */
+  crowded?: number | undefined;
+  /** True until all placements have been checked. */
+  unchecked?: boolean | undefined;
+  /** Full nodes for which repairs or moves wait. */
+  full_nodes?: number[] | undefined;
 }
 
 export interface Audit {
@@ -346,6 +385,11 @@ export interface StoreInfo {
   usage: StoredAmount | null;
   repair: Repair | null;
   problems: string[];
+  failed_disks?: FailedDisk[] | undefined;
+  /** Null while the database does not answer. */
+  protection?: Protection | null | undefined;
+  /** Weaknesses of the layout. */
+  notes?: string[] | undefined;
 }
 
 export interface ErasureCode {
@@ -370,6 +414,7 @@ export interface Heal {
   comparison_left: number | null;
   last_comparison: string | null;
   repair: Repair;
+  protection?: Protection | null | undefined;
 }
 
 export interface HealStart {
@@ -485,6 +530,9 @@ export interface PartLayout {
   /** Further shards that may be lost. Negative if too few are left. */
   may_lose?: number | undefined;
   shards?: ShardPlace[] | undefined;
+  may_fail?: MayFail | undefined;
+  /** Whether a host, rack or zone has more of the shards than is necessary. */
+  crowded?: boolean | undefined;
 }
 
 export interface ShardPlace {
@@ -492,6 +540,9 @@ export interface ShardPlace {
   node: number | null;
   state: 'ok' | 'present' | 'missing' | 'damaged' | 'unreachable';
   reason?: string | undefined;
+  host?: string | undefined;
+  zone?: string | undefined;
+  rack?: string | undefined;
 }
 
 export interface Readiness {
@@ -511,6 +562,10 @@ export interface Health {
   nodes?: ShardNode[] | undefined;
   repair?: Repair | null | undefined;
   failed_disks?: FailedDisk[] | undefined;
+  /** Null while the database does not answer. */
+  protection?: Protection | null | undefined;
+  /** Weaknesses of the layout. */
+  notes?: string[] | undefined;
 }
 
 export interface Disk {
