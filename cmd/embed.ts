@@ -84,7 +84,7 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
     loadConfig,
     Settings,
     refuseExampleKeys,
-    requireMarks,
+    OwnDisks,
     openIdentity,
     createRegistry,
     startDatabases,
@@ -99,7 +99,7 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
   const roles = await inTermsOfOptions(async () => chooseRoles(flags, config));
   refuseExampleKeys(config, roles);
   requireMovedMetadata(config, roles);
-  await requireMarks(roles.nodes);
+  const disks = await OwnDisks.check(config, roles);
   const logger = options.logger ?? (await openDefaultLogger());
   const shutdown = new Shutdown(logger);
   try {
@@ -118,9 +118,9 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
       },
       onReload: () => undefined,
     };
-    const registry = createRegistry();
-    const databases = await startDatabases(context, registry);
-    const { backend } = await openDistributed(context, { databases, metrics: registry });
+    const parts = { disks, metrics: createRegistry() };
+    const databases = await startDatabases(context, parts);
+    const { backend } = await openDistributed(context, { ...parts, databases });
     let closing: Promise<boolean> | undefined;
     const close = (): Promise<boolean> => (closing ??= shutdown.close(30_000));
     return { backend: closingAll(backend, close), close };
@@ -156,7 +156,7 @@ async function loadClusterParts() {
   const { loadConfig } = await import('./config/load.ts');
   const { Settings } = await import('./config/settings.ts');
   const { refuseExampleKeys } = await import('./process/credentials.ts');
-  const { requireMarks } = await import('./cluster/required_marks.ts');
+  const { OwnDisks } = await import('./disks/own_disks.ts');
   const { openIdentity } = await import('./certificates/cluster_identity.ts');
   const { createRegistry } = await import('./metrics/registry.ts');
   const { startDatabases } = await import('./cluster/databases.ts');
@@ -166,7 +166,7 @@ async function loadClusterParts() {
     loadConfig,
     Settings,
     refuseExampleKeys,
-    requireMarks,
+    OwnDisks,
     openIdentity,
     createRegistry,
     startDatabases,

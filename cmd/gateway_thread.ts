@@ -3,6 +3,7 @@ import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
 import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
 import { threadDriver } from '../transport/drivers/threads.ts';
 import { openIdentity } from './certificates/cluster_identity.ts';
+import { OwnDisks } from './disks/own_disks.ts';
 import { openDistributed } from './cluster/distributed.ts';
 import { Settings } from './config/settings.ts';
 import { openPublicCertificates } from './gateway/public_certificates.ts';
@@ -59,7 +60,8 @@ const context: ProcessContext = {
   },
 };
 
-const { backend, state } = await openDistributed(context, { databases: [], metrics: meters.registry });
+const disks = await OwnDisks.check(config, roles);
+const { backend, state } = await openDistributed(context, { disks, metrics: meters.registry });
 const { credentials } = openUsers(context, state);
 const server = await serveClients(context, {
   backend,

@@ -2,6 +2,7 @@ import type { Command } from './command.ts';
 import { databaseCommands } from './table/database.ts';
 import { dataCommands } from './table/data.ts';
 import { diagnosticCommands } from './table/diagnostics.ts';
+import { diskCommands } from './table/disks.ts';
 import { lockCommands } from './table/locks.ts';
 import { maintenanceCommands } from './table/maintenance.ts';
 import { nodeCommands } from './table/nodes.ts';
@@ -15,6 +16,7 @@ export const commands: readonly Command[] = [
   ...setupCommands,
   ...diagnosticCommands,
   ...nodeCommands,
+  ...diskCommands,
   ...maintenanceCommands,
   ...settingCommands,
   ...userCommands,

@@ -17,6 +17,7 @@ import { essential } from '../../s3db/database.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { askScrub } from '../../shards/scrub_protocol.ts';
 import { ShardClient } from '../../shards/shard_client.ts';
+import type { InService } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { LiveNodes } from './live_nodes.ts';
 import type { OwnNode } from './shard_nodes.ts';
@@ -24,7 +25,7 @@ import type { OwnNode } from './shard_nodes.ts';
 interface MaintenanceParts {
   readonly state: GlobalState;
   readonly nodes: Pick<LiveNodes, 'members'>;
-  readonly own: ReadonlyMap<number, OwnNode>;
+  readonly own: InService<OwnNode>;
   readonly registry: Pick<MemberRegistry, 'current'>;
 }
 
@@ -33,8 +34,8 @@ export function followScrubOrder(
   { logger }: ProcessContext,
   { state, own }: Pick<MaintenanceParts, 'state' | 'own'>,
 ): void {
-  for (const { scrubber } of own.values()) {
-    scrubber.follow(() =>
+  own.accompany('the order for scrubs', ({ upkeep }) => {
+    upkeep.scrubber.follow(() =>
       readScrubOrder(state).catch((error: unknown) => {
         // Other parts report a database that is away.
         logger[error instanceof UnavailableError ? 'debug' : 'warn'](
@@ -44,7 +45,7 @@ export function followScrubOrder(
         return undefined;
       }),
     );
-  }
+  });
 }
 
 /** Returns the functions with which the admin listener shows and steers the background work of a cluster. */
@@ -56,7 +57,9 @@ export function clusterMaintenance(context: ProcessContext, parts: MaintenancePa
     if (node.state() === 'down') return { id, state: 'unreachable' };
     try {
       const status =
-        storage instanceof ShardClient ? await askScrub(storage.peer) : await own.get(id)?.scrubber.report();
+        storage instanceof ShardClient
+          ? await askScrub(storage.peer)
+          : await own.current.get(id)?.upkeep.scrubber.report();
       return { id, ...(status ?? { state: 'unsupported' }) };
     } catch (error) {
       logger.info({ err: error, node: id }, 'a node did not tell the state of its scrub');

@@ -3,7 +3,7 @@ import type { ReplicaDiscovery } from '../../s3db/client/replica_discovery.ts';
 import { ReplicaFollower } from '../../s3db/client/replica_follower.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import type { Database } from '../../s3db/database.ts';
-import { NearDatabase } from '../../s3db/client/near_database.ts';
+import { NearDatabase, type NearReplica } from '../../s3db/client/near_database.ts';
 import { LaneLink } from '../../s3db/client/lane_link.ts';
 import { selectDriver } from '../../transport/drivers/select.ts';
 import { S3dbServer } from '../../s3db/server/server.ts';
@@ -11,9 +11,13 @@ import type { S3dbServerOptions } from '../../s3db/server/server_options.ts';
 import { observedFileSystem } from '../../base/files/disk_observer.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { formatAddress } from '../../base/address.ts';
+import type { Logger } from '../../base/logger.ts';
 import { metadataMemory } from '../config/metadata.ts';
 import { databaseMetricsReaders } from '../gateway/metrics_token.ts';
 import type { ProcessContext } from '../process/context.ts';
+import { isDiskError } from '../disks/disk_errors.ts';
+import type { InService } from '../disks/in_service.ts';
+import type { DiskContext, OwnDisks } from '../disks/own_disks.ts';
 import { DatabaseStatus } from './database_status.ts';
 import { dial } from './dial.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
@@ -26,6 +30,7 @@ import { trustedAuthority, type TrustedAuthority } from './trusted_authority.ts'
 
 /** Maximum time to wait for a leader at the start. A replica of a new cluster waits for all others. */
 const readyMs = 120_000;
+const degradedReadyMs = 15_000;
 
 /** A gateway's connection to the metadata database, with the status of all replicas. */
 export interface ConnectedDatabase extends Database {
@@ -36,27 +41,60 @@ export interface ConnectedDatabase extends Database {
   readonly replicas: () => readonly DbAddress[];
 }
 
+/** Replica that runs in this process. */
+export interface OwnReplica {
+  readonly server: S3dbServer;
+  readonly database: NearReplica;
+}
+
 /**
  * Starts this process's database replicas in parallel, because none of them becomes ready without a majority. Adds
- * their metrics to `registry`.
+ * their metrics to `metrics`.
  */
 export async function startDatabases(
   context: ProcessContext,
-  registry: Registry,
-): Promise<readonly S3dbServer[]> {
+  { disks, metrics: registry }: { readonly disks: OwnDisks; readonly metrics: Registry },
+): Promise<InService<OwnReplica>> {
   const { config, roles, identity } = context;
   const mayReadMetrics = await databaseMetricsReaders(context);
-  const opened = await Promise.all(
-    roles.dbs.map(async (db) => {
-      const { ca } = await identity.certificate(db.host, [`db-${db.id}`]);
-      const discovery = await discover(context, { config, clusterId: identity.clusterId, ca });
-      if (await isLeftOut(context, { db, discovery })) return undefined;
-      return openReplica(context, { registry, mayReadMetrics, db, discovery });
-    }),
+  const discoverFor = async (db: DbConfig): Promise<ReplicaDiscovery> => {
+    const { ca } = await identity.certificate(db.host, [`db-${db.id}`]);
+    return discover(context, { config, clusterId: identity.clusterId, ca });
+  };
+  const first = new Map(await Promise.all(roles.dbs.map(async (db) => [db, await discoverFor(db)] as const)));
+  const leftOut = await Promise.all(
+    [...first].map(([db, discovery]) => isLeftOut(context, { db, discovery })),
   );
-  const servers = opened.filter((server) => server !== undefined);
-  await Promise.all(servers.map((server) => server.ready(readyMs)));
-  return servers;
+  const replicas = await disks.run(context, {
+    role: 'db',
+    members: roles.dbs.filter((_, at) => leftOut[at] === false),
+    open: async (ofDisk, db): Promise<OwnReplica> => {
+      // The cluster may have changed while the disk was away.
+      const discovery = first.get(db) ?? (await discoverFor(db));
+      first.delete(db);
+      const server = await openReplica(ofDisk, { registry, mayReadMetrics, db, discovery });
+      return { server, database: server.database() };
+    },
+  });
+  await untilReady(replicas, context.logger);
+  return replicas;
+}
+
+/**
+ * Waits until the replicas know a leader. If the disk of one has failed, that may never be. Then the start goes on after
+ * a while, so that the gateway can tell the operator why.
+ */
+async function untilReady(replicas: InService<OwnReplica>, logger: Logger): Promise<void> {
+  const isComplete = (): boolean => replicas.current.size === replicas.ids.length;
+  const ms = isComplete() ? readyMs : degradedReadyMs;
+  await Promise.all(
+    [...replicas.current.values()].map(({ server }) =>
+      server.ready(ms).catch((error: unknown) => {
+        if (isComplete() && replicas.current.get(server.id)?.server === server && ms === readyMs) throw error;
+        logger.warn({ db: server.id, err: error }, 'starting although this database is not ready');
+      }),
+    ),
+  );
 }
 
 /**
@@ -65,7 +103,7 @@ export async function startDatabases(
  */
 export async function connectDatabase(
   context: ProcessContext,
-  local: readonly S3dbServer[],
+  own: InService<OwnReplica> | undefined,
 ): Promise<ConnectedDatabase> {
   const { config, roles, identity, shutdown, logger } = context;
   const authority = await trustedAuthority(context, 'databases');
@@ -76,23 +114,32 @@ export async function connectDatabase(
     (replica) => endpointOptions(access, replica),
   );
   shutdown.add('database status', () => status.close());
+  const local = (): OwnReplica[] => [...(own?.current.values() ?? [])];
+  const [only, ...more] = roles.dbs.filter(({ id }) => own?.ids.includes(id));
   const follower = new ReplicaFollower({
     discovery,
     dial: (replica) => dialReplica(context, { replica, authority }),
-    isOwn: ({ host, port }) => local.some((server) => server.host === host && server.port === port),
+    // Several replicas of one process are also reached by links, for calls that the one in use doesn't answer.
+    isOwn: ({ host, port }) => more.length === 0 && only?.host === host && only.port === port,
     isNear: ({ id, host }) => config.discovery.read_from?.includes(id) ?? host === hostOf(roles, config),
     // The leader sends nothing to a removed replica, so it learns of its removal here.
-    onList: (list) => local.forEach((server) => server.learn(list)),
+    onList: (list) => local().forEach(({ server }) => server.learn(list)),
     logger,
   });
-  const [near] = local;
+  // A replica that was removed may still believe that it has a leader.
+  const isHealthy = ({ server }: OwnReplica): boolean =>
+    server.healthy && discovery.list?.left.includes(server.id) !== true;
   const database =
-    near === undefined
+    only === undefined
       ? follower.client
       : new NearDatabase({
-          near: near.database(),
-          // A replica that was removed may still believe that it has a leader.
-          isHealthy: () => near.healthy && discovery.list?.left.includes(near.id) !== true,
+          near: () => {
+            const all = local();
+            if (!follower.hasLinks) return all[0]?.database;
+            // The leader saves each call a round trip.
+            const leader = all.length > 1 ? all.find(({ server }) => server.leads) : undefined;
+            return (leader ?? all.find(isHealthy))?.database;
+          },
           others: follower.client,
           hasOthers: () => follower.hasLinks,
         });
@@ -130,7 +177,7 @@ function dialReplica(
 }
 
 /** Replica that this process is to run. */
-interface OwnReplica {
+interface ReplicaToRun {
   readonly db: DbConfig;
   readonly discovery: ReplicaDiscovery;
 }
@@ -141,10 +188,11 @@ interface OwnReplica {
  */
 async function isLeftOut(
   { roles, flags, logger }: ProcessContext,
-  { db, discovery }: OwnReplica,
+  { db, discovery }: ReplicaToRun,
 ): Promise<boolean> {
   const hasLeft = (): boolean => discovery.list?.left.includes(db.id) === true;
-  if (!roles.gateway || roles.development || flags.dbNode !== -1 || !hasLeft()) return false;
+  if (!roles.gateway || (roles.development && db.require_mark !== true) || flags.dbNode !== -1 || !hasLeft())
+    return false;
   // It may have been announced again while this process was down.
   await discovery.search();
   if (hasLeft()) logger.warn({ db: db.id }, `db ${db.id} has left the cluster and is not started`);
@@ -152,7 +200,7 @@ async function isLeftOut(
 }
 
 /** Returns the reason why an empty replica must not found a cluster with this config; undefined if it may. */
-function reasonToJoin({ config }: ProcessContext, { db, discovery }: OwnReplica): string | undefined {
+function reasonToJoin({ config }: ProcessContext, { db, discovery }: ReplicaToRun): string | undefined {
   if (hasSeeds(config)) {
     return `a config with [discovery] seeds founds none; check the seeds, and run 's3d admin db join ${db.id}'`;
   }
@@ -162,11 +210,11 @@ function reasonToJoin({ config }: ProcessContext, { db, discovery }: OwnReplica)
 }
 
 async function openReplica(
-  context: ProcessContext,
-  replica: OwnReplica & Required<Pick<S3dbServerOptions, 'registry' | 'mayReadMetrics'>>,
+  context: DiskContext,
+  replica: ReplicaToRun & Required<Pick<S3dbServerOptions, 'registry' | 'mayReadMetrics'>>,
 ): Promise<S3dbServer> {
   const { db, discovery, registry, mayReadMetrics } = replica;
-  const { config, identity, shutdown, logger, fatal, roles, threads, meters } = context;
+  const { config, identity, shutdown, logger, fatal, roles, threads, meters, signal } = context;
   const self = `db-${db.id}`;
   const outer = meters?.traffic.metered(databaseDriver(config)) ?? selectDriver(databaseDriver(config));
   const driver = threads === undefined ? outer : threads.servers.beside(outer);
@@ -204,7 +252,9 @@ async function openReplica(
     { ...own, port: db.raft_port, key: config.embeds_database === true ? added : `raft_port of ${table}` },
   ];
   const server = await openListeners(config, listeners, () => S3dbServer.open(options));
-  shutdown.add(`database ${db.id}`, () => server.close());
+  shutdown.add(`database ${db.id}`, () =>
+    isDiskError(signal.reason) ? server.abandon(signal.reason) : server.close(),
+  );
   reloadListener(context, {
     name: `database ${db.id}`,
     current: tls,

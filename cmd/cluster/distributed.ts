@@ -7,15 +7,17 @@ import type { MemberRegistry } from '../../backend/distributed/members/member_re
 import { openEngine, type Engine } from '../../backend/engine/engine.ts';
 import { given } from '../../base/given.ts';
 import type { Database } from '../../s3db/database.ts';
-import type { S3dbServer } from '../../s3db/server/server.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import { StoredSettings } from '../gateway/stored_settings.ts';
 import { keepForBackupBytes, keepsForBackup } from './backup_space.ts';
 import { clockObstacles, SkewWatch } from './clock_skew.ts';
 import type { Config } from '../config/config.ts';
+import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
+import type { InService } from '../disks/in_service.ts';
+import type { OwnDisks } from '../disks/own_disks.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
-import { connectDatabase, type ConnectedDatabase } from './databases.ts';
+import { connectDatabase, type ConnectedDatabase, type OwnReplica } from './databases.ts';
 import { clusterControl } from './cluster_control.ts';
 import { clusterMaintenance, followScrubOrder } from './cluster_maintenance.ts';
 import { joinEndpoint } from './join_endpoint.ts';
@@ -28,6 +30,7 @@ import { metadataMetrics } from '../metrics/backlogs.ts';
 import { changeObservers } from '../gateway/change_observers.ts';
 import type { ReadUsages } from '../gateway/quotas.ts';
 import { startRepair } from './repair.ts';
+import { viewFailedDisks, watchDamage } from './node_reports.ts';
 import { keepPositions } from './node_positions.ts';
 import { openOwnNodes, type OwnNode } from './shard_nodes.ts';
 import { LiveNodes } from './live_nodes.ts';
@@ -38,7 +41,7 @@ import { toleranceLine } from './tolerance_line.ts';
 export interface DistributedParts {
   readonly backend: Engine;
   readonly nodes: LiveNodes;
-  readonly own: ReadonlyMap<number, OwnNode>;
+  readonly own: InService<OwnNode>;
   readonly registry: MemberRegistry;
   readonly database: ConnectedDatabase;
   readonly state: DistributedState;
@@ -46,16 +49,24 @@ export interface DistributedParts {
   readonly storedSettings: StoredSettings;
 }
 
+/** Parts of the process that exist before the backend. */
+interface ProcessParts {
+  readonly disks: OwnDisks;
+  /** Absent in a thread that runs only a gateway. */
+  readonly databases?: InService<OwnReplica>;
+  readonly metrics: Registry;
+}
+
 /**
  * Opens the shard nodes of this process, the connections to the others, and the object engine that uses all of them.
  */
 export async function openDistributed(
   context: ProcessContext,
-  process: { readonly databases: readonly S3dbServer[]; readonly metrics: Registry },
+  process: ProcessParts,
 ): Promise<DistributedParts> {
-  const { databases, metrics } = process;
+  const { disks, databases, metrics } = process;
   const { config, settings, roles, shutdown, logger, clock } = context;
-  const own = await openOwnNodes(context);
+  const own = await openOwnNodes(context, disks);
   const nodes = await LiveNodes.open(context, own);
   const database = usesPostgres(config)
     ? await import('./postgres.ts').then((module) => module.connectPostgres(context, metrics))
@@ -66,6 +77,7 @@ export async function openDistributed(
   );
   keepPositions(context, { state, own });
   followScrubOrder(context, { state, own });
+  publishFailedDisks(context, { state, disks });
   const [first] = roles.nodes;
   const holder = roles.development || first === undefined ? 'gateway' : `gateway-${first.id}`;
   const membership: { registry?: MemberRegistry } = {};
@@ -117,7 +129,8 @@ export async function openDistributed(
   const registry = await openMembership(context, { state, nodes });
   membership.registry = registry;
   const storedSettings = await StoredSettings.open(context, state);
-  if (context.mainThread === undefined) startRepair(context, { data, state, nodes, own, registry, holder });
+  if (context.mainThread === undefined) startRepair(context, { data, state, nodes, registry, holder });
+  watchDamage(context, { state, own });
   return { backend, nodes, own, database, state, registry, usages, storedSettings };
 }
 
@@ -152,10 +165,10 @@ function epochTimes(config: Config): { rollMs: number; leaseMs: number; lingerMs
 /** Opens the distributed backend and starts the gateway. */
 export async function startDistributed(
   context: ProcessContext,
-  databases: readonly S3dbServer[],
-  registry: Registry,
+  process: ProcessParts,
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, shutdown, logger, clock, identity } = context;
+  const { disks, metrics: registry } = process;
   const {
     backend,
     nodes,
@@ -165,7 +178,7 @@ export async function startDistributed(
     usages,
     storedSettings,
     registry: members,
-  } = await openDistributed(context, { databases, metrics: registry });
+  } = await openDistributed(context, process);
   const skew = new SkewWatch({ peers: () => nodes.peers, clock, logger });
   shutdown.add('clock watch', async () => skew.close());
   void skew.check();
@@ -180,6 +193,7 @@ export async function startDistributed(
   });
   const view = {
     ...cluster,
+    failedDisks: viewFailedDisks({ state, disks, nodes, database }),
     writeObstacles: async () => [
       ...(await cluster.writeObstacles()),
       ...(database.isFailing === true

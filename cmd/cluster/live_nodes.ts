@@ -2,6 +2,10 @@ import { takesShards, type Member, type MemberSet } from '../../backend/distribu
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import type { DialedPeer } from '../../transport/peer.ts';
 import { ShardClient } from '../../shards/shard_client.ts';
+import { StoreClosedError } from '../../shards/errors.ts';
+import type { ShardStorage } from '../../shards/shard_storage.ts';
+import type { ShardStore } from '../../shards/store/shard_store.ts';
+import type { InService } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedStorage } from '../process/tracing/traced_ports.ts';
 import { dial } from './dial.ts';
@@ -28,7 +32,7 @@ interface Connection {
  */
 export class LiveNodes {
   readonly #context: ProcessContext;
-  readonly #own: ReadonlyMap<number, OwnNode>;
+  readonly #own: InService<OwnNode>;
   readonly #authority: TrustedAuthority;
   readonly #connections = new Map<number, Connection>();
   #nodes: readonly ShardNode[] = [];
@@ -36,14 +40,14 @@ export class LiveNodes {
 
   private constructor(
     context: ProcessContext,
-    parts: { readonly own: ReadonlyMap<number, OwnNode>; readonly authority: TrustedAuthority },
+    parts: { readonly own: InService<OwnNode>; readonly authority: TrustedAuthority },
   ) {
     this.#context = context;
     this.#own = parts.own;
     this.#authority = parts.authority;
   }
 
-  static async open(context: ProcessContext, own: ReadonlyMap<number, OwnNode>): Promise<LiveNodes> {
+  static async open(context: ProcessContext, own: InService<OwnNode>): Promise<LiveNodes> {
     const authority = await trustedAuthority(context, 'shard nodes');
     const nodes = new LiveNodes(context, { own, authority });
     context.shutdown.add('connections to shard nodes', () => nodes.close());
@@ -87,14 +91,14 @@ export class LiveNodes {
   #node(member: Member): ShardNode {
     const { id, host, weight } = member;
     const shown = { id, host, weight, emptying: !takesShards(member) };
-    const own = this.#own.get(id);
-    if (own !== undefined) {
-      const { store } = own;
+    if (this.#own.ids.includes(id)) {
+      const store = (): ShardStore | undefined => this.#own.current.get(id)?.store;
+      const storage = currentStorage(store);
       return {
         ...shown,
         isLocal: true,
-        storage: this.#context.tracer === undefined ? store : tracedStorage(store, id),
-        state: () => (store.failure === undefined ? 'up' : 'down'),
+        storage: this.#context.tracer === undefined ? storage : tracedStorage(storage, id),
+        state: () => (isWorking(store()) ? 'up' : 'down'),
       };
     }
     const { peer, storage } = this.#connections.get(id) ?? this.#dial(member);
@@ -130,6 +134,25 @@ export class LiveNodes {
       );
     }
   }
+}
+
+/** Returns a storage that passes each call to the store that is open at the time. A node gets a new one when its disk returns. */
+function currentStorage(store: () => ShardStorage | undefined): ShardStorage {
+  const closed = (): Promise<never> => Promise.reject(new StoreClosedError());
+  return {
+    put: (...args) => store()?.put(...args) ?? closed(),
+    get: (...args) => store()?.get(...args) ?? closed(),
+    stat: (...args) => store()?.stat(...args) ?? closed(),
+    delete: (...args) => store()?.delete(...args) ?? closed(),
+    scan: (...args) => store()?.scan(...args) ?? closed(),
+    scanRecent: (...args) => store()?.scanRecent(...args) ?? closed(),
+    usage: () => store()?.usage() ?? closed(),
+    mark: (...args) => store()?.mark(...args) ?? closed(),
+  };
+}
+
+function isWorking(store: ShardStore | undefined): boolean {
+  return store !== undefined && store.failure === undefined;
 }
 
 function addressOf(member: Member): string {

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { systemClock } from '../../base/clock.ts';
 import { PositionKeeper } from '../../backend/distributed/repair/position_keeper.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
+import type { InService } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { diskOf, type OwnNode } from './shard_nodes.ts';
 
@@ -12,11 +13,10 @@ import { diskOf, type OwnNode } from './shard_nodes.ts';
  */
 export function keepPositions(
   context: ProcessContext,
-  parts: { readonly state: GlobalState; readonly own: ReadonlyMap<number, OwnNode> },
+  parts: { readonly state: GlobalState; readonly own: InService<OwnNode> },
 ): void {
-  const { shutdown, logger } = context;
-  for (const [id, node] of parts.own) {
-    const { store, opened } = node;
+  const { logger } = context;
+  parts.own.accompany('positions of the shard nodes', ({ node: { id }, store, opened, stop }) => {
     const damaged = store.recovery.log.damaged.length;
     const keeper = PositionKeeper.open({
       node: id,
@@ -28,9 +28,9 @@ export function keepPositions(
       logger,
       randomBytes,
     });
-    shutdown.add(`position of node ${id}`, async () => {
+    return async () => {
       await keeper.close();
-      await node.stop();
+      await stop();
       if (store.failure !== undefined) return;
       try {
         await keeper.noteStop();
@@ -40,6 +40,6 @@ export function keepPositions(
           'could not record where the log ended: the next start compares all objects',
         );
       }
-    });
-  }
+    };
+  });
 }

@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto';
 import { systemClock } from '../../base/clock.ts';
 import { AuditWorker } from '../../backend/distributed/repair/audit_worker.ts';
 import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
-import { DamageWatch } from '../../backend/distributed/repair/damage_watch.ts';
 import type { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import { finishEmptying } from '../../backend/distributed/members/members.ts';
@@ -22,7 +21,6 @@ import { Lineage } from '../../backend/lineage.ts';
 import type { Config } from '../config/config.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { LiveNodes } from './live_nodes.ts';
-import type { OwnNode } from './shard_nodes.ts';
 
 /** Number of metadata rows per second that the scan for unnoticed damage reads, in the whole cluster. */
 const scannedRowsPerSecond = 2000;
@@ -43,7 +41,6 @@ interface KeptParts {
   readonly data: DistributedDataStore;
   readonly state: GlobalState;
   readonly nodes: Pick<LiveNodes, 'members'>;
-  readonly own: ReadonlyMap<number, OwnNode>;
   readonly registry: Pick<MemberRegistry, 'current' | 'change'>;
   readonly holder: string;
 }
@@ -127,9 +124,4 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     intervalMs: Math.max(1000, Math.min(longestAuditIntervalMs, config.gc.delay / 2, config.gc.epoch / 8)),
   });
   shutdown.add('audit worker', () => auditor.close());
-
-  for (const [node, { store }] of parts.own) {
-    const watch = DamageWatch.open({ node, damaged: () => store.damaged(), contents, state, clock, logger });
-    shutdown.add(`damage watch of node ${node}`, () => watch.close());
-  }
 }

@@ -15,6 +15,9 @@ import { Upkeep, type UpkeepTuning } from '../../shards/store/upkeep.ts';
 import { clockHandlers } from './clock_skew.ts';
 import { shardStoreMetrics } from '../metrics/shard_stores.ts';
 import type { ProcessContext } from '../process/context.ts';
+import { DiskFailedError } from '../disks/disk_errors.ts';
+import type { InService } from '../disks/in_service.ts';
+import type { DiskContext, OwnDisks } from '../disks/own_disks.ts';
 import { UsageError } from '../errors.ts';
 import { openListeners } from '../process/listener_failure.ts';
 import { reloadListener } from '../process/reload_listener.ts';
@@ -23,8 +26,8 @@ import type { Config } from '../config/config.ts';
 import type { NodeConfig } from '../config/roles.ts';
 
 const watchMs = 500;
-/** Memory limit for data that isn't on disk yet, for each of the stores that share one process in development mode. */
-const developmentUnsyncedBytes = 2 * 1024 * 1024;
+/** Memory limit for data that isn't on disk yet, for each of the stores that share a process and probably a disk. */
+const sharedUnsyncedBytes = 2 * 1024 * 1024;
 /** Interval of progress messages while an index is rebuilt. */
 const reindexReportMs = 10_000;
 
@@ -32,7 +35,7 @@ const reindexReportMs = 10_000;
 export interface OwnNode {
   readonly node: NodeConfig;
   readonly store: ShardStore;
-  readonly scrubber: Scrubber;
+  readonly upkeep: Upkeep;
   /** ID and end of the node's log when it was opened, before any write. */
   readonly opened: NodeDisk;
   /** Closes the node, so that its log doesn't change any more until the next start. */
@@ -40,19 +43,19 @@ export interface OwnNode {
 }
 
 /**
- * Opens this process's shard stores and listens for other processes. In development mode, all nodes are in this process
- * and need no port.
+ * Opens this process's shard stores and listens for other processes. A process that runs all nodes of the config needs
+ * no ports for them.
  */
-export async function openOwnNodes(context: ProcessContext): Promise<ReadonlyMap<number, OwnNode>> {
-  const own = new Map<number, OwnNode>();
-  for (const node of context.roles.nodes) {
-    own.set(node.id, await openOwnNode(context, node));
-  }
-  if (context.meters !== undefined) shardStoreMetrics(context.meters.registry, own);
+export async function openOwnNodes(context: ProcessContext, disks: OwnDisks): Promise<InService<OwnNode>> {
+  const own = await disks.run(context, { role: 'node', members: context.roles.nodes, open: openOwnNode });
+  const tune = ({ upkeep }: OwnNode): undefined => void upkeep.tune(upkeepTuning(context.settings.current));
+  context.settings.onChange(() => own.current.forEach(tune));
+  own.accompany('settings of the shard nodes', tune);
+  if (context.meters !== undefined) shardStoreMetrics(context.meters.registry, own.current);
   return own;
 }
 
-async function openOwnNode(context: ProcessContext, node: NodeConfig): Promise<OwnNode> {
+async function openOwnNode(context: DiskContext, node: NodeConfig): Promise<OwnNode> {
   const closers: (() => Promise<void>)[] = [];
   /** Registers a part so that it is closed only once, by `stop` or at the end of the process. */
   const add = (name: string, close: () => Promise<void>): void => {
@@ -73,7 +76,7 @@ async function openOwnNode(context: ProcessContext, node: NodeConfig): Promise<O
   return {
     node,
     store,
-    scrubber: upkeep.scrubber,
+    upkeep,
     opened,
     stop: async () => {
       for (const close of closers) await close();
@@ -102,13 +105,13 @@ export async function openStampedStore(
       error instanceof StampMismatchError ||
       error instanceof StampMissingError ||
       error instanceof DirectoryLockedError;
-    throw refused ? new UsageError(error.message) : error;
+    throw refused ? new UsageError(error.message, { cause: error }) : error;
   }
 }
 
 /** Opens a node's directory. An empty directory is marked as belonging to this node. */
-async function openStore(context: ProcessContext, node: NodeConfig): Promise<ShardStore> {
-  const { identity, logger, fatal, roles } = context;
+async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardStore> {
+  const { identity, logger, fatal, roles, signal } = context;
   const stamp = { clusterId: identity.clusterId, nodeId: node.id, setSize: context.config.sets?.size };
   const disk = context.meters?.disks.watch(`node-${node.id}`, node.path);
   const fileSystem = new NodeFileSystem({
@@ -119,8 +122,9 @@ async function openStore(context: ProcessContext, node: NodeConfig): Promise<Sha
       ),
   });
   let reportedAt = -Infinity;
+  const hasOwnDisk = node.require_mark === true;
   const store = await openStampedStore(node.path, stamp, {
-    ...(roles.development ? { maxUnsyncedBytes: developmentUnsyncedBytes } : {}),
+    ...(roles.development && !hasOwnDisk ? { maxUnsyncedBytes: sharedUnsyncedBytes } : {}),
     fileSystem: observedFileSystem(fileSystem, disk),
     onDamage: () => disk?.foundDamage(),
     onReindex: (read) => {
@@ -131,6 +135,10 @@ async function openStore(context: ProcessContext, node: NodeConfig): Promise<Sha
         'rebuilding the index from all segments; the node serves requests afterwards',
       );
     },
+  }).catch((error: unknown) => {
+    // Where disks are mounted, the wrong one in a place is a fault of that place, not of the config.
+    const isWrongDisk = error instanceof UsageError && error.cause instanceof StampMismatchError;
+    throw isWrongDisk && hasOwnDisk && !context.isEssential ? error.cause : error;
   });
   const { log } = store.recovery;
   logger.info(
@@ -141,12 +149,16 @@ async function openStore(context: ProcessContext, node: NodeConfig): Promise<Sha
     if (store.failure === undefined) return;
     clearInterval(watch);
     fatal(
-      new Error(`the shard store of node ${node.id} in ${node.path} failed and is not used any more`, {
-        cause: store.failure,
-      }),
+      new DiskFailedError(
+        `the shard store of node ${node.id} in ${node.path} failed and is not used any more`,
+        {
+          cause: store.failure,
+        },
+      ),
     );
   }, watchMs);
   watch.unref();
+  signal.addEventListener('abort', () => clearInterval(watch));
   return store;
 }
 
@@ -154,7 +166,7 @@ function startUpkeep(
   { config, settings, logger }: ProcessContext,
   { node, store }: { readonly node: NodeConfig; readonly store: ShardStore },
 ): Upkeep {
-  const upkeep = Upkeep.start(store, {
+  return Upkeep.start(store, {
     directory: node.path,
     awaitsScrubOrder: true,
     ...given({ compactionIntervalMs: config.gc.interval }),
@@ -166,8 +178,6 @@ function startUpkeep(
     },
     onError: (error) => logger.error({ node: node.id, err: error }, 'maintenance of the shard store failed'),
   });
-  settings.onChange((changed) => upkeep.tune(upkeepTuning(changed)));
-  return upkeep;
 }
 
 function upkeepTuning({ gc, compaction, scrub }: Config): UpkeepTuning {

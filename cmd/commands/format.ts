@@ -1,9 +1,9 @@
-import { stat } from 'node:fs/promises';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { describeSetSize, type Stamp } from '../../shards/errors.ts';
 import { readStamp, replaceStamp } from '../../shards/store/stamp.ts';
 import { loadClusterSecret } from '../certificates/cluster_secret.ts';
 import { loadConfig } from '../config/load.ts';
+import { isOnSystemDisk } from '../disks/marks.ts';
 import { UsageError } from '../errors.ts';
 import { openStampedStore } from '../cluster/shard_nodes.ts';
 import type { Call } from '../cli/call.ts';
@@ -49,13 +49,4 @@ async function reformatIfUnused(directory: string, stamp: Stamp): Promise<void> 
   } finally {
     await store.close();
   }
-}
-
-/**
- * Returns whether the directory is on the disk of `/`. Then its own disk may not have been mounted when the mark was
- * written, and the mark would let the node start without its disk.
- */
-async function isOnSystemDisk(directory: string): Promise<boolean> {
-  const [own, system] = await Promise.all([stat(directory), stat('/')]);
-  return own.dev === system.dev;
 }

@@ -11,7 +11,7 @@ import { loadConfig } from '../config/load.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { configWarnings } from '../process/config_warnings.ts';
 import { refuseExampleKeys } from '../process/credentials.ts';
-import { requireMarks } from '../cluster/required_marks.ts';
+import { OwnDisks } from '../disks/own_disks.ts';
 import { withEmbeddedDatabase } from '../config/embedded_database.ts';
 import { exitCodes, UsageError } from '../errors.ts';
 import { clientEnvironment } from './env.ts';
@@ -29,7 +29,7 @@ import { ProcessDiagnostics } from '../process/diagnostics/process_diagnostics.t
 import { openTracer } from '../process/tracing/open_tracer.ts';
 import { openLogger } from '../process/logger.ts';
 import { processMeters, type Meters } from '../metrics/meters.ts';
-import { chooseRoles, isLoopback, type Roles } from '../config/roles.ts';
+import { chooseRoles, isLoopback } from '../config/roles.ts';
 
 /** Maximum time to close all parts. It includes the time for running requests to finish. */
 const closeMs = 30_000;
@@ -46,7 +46,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   const roles = chooseRoles(flags, config);
   refuseExampleKeys(config, roles);
   requireMovedMetadata(config, roles);
-  await requireMarks(roles.nodes);
+  const disks = await OwnDisks.check(config, roles);
   const unused = requireUsedTables(config, roles);
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: config.gateways > 1, history: log });
@@ -63,7 +63,9 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   const reloads = new Reloads(logger);
   const stopSignals = watchSignals(ending.resolve, logger);
   const stopReleasing = releaseIdleMemory();
-  const ballast = new Ballast(dataDirectories(config, roles), logger);
+  const ballast = new Ballast(() => dataDirectories(config, disks), logger);
+  // A disk may have failed because it is full.
+  disks.beforeReopening = () => ballast.drop(disks.directories.map(({ path }) => path));
   // A signal to reload must not end the process while it starts or stops.
   const stopReload = watchReload(reloads);
   try {
@@ -89,7 +91,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
         onReload: (name, reload) => reloads.add(name, reload),
         threads: flags.shardsOnly ? undefined : GatewayThreads.of(config, roles),
       };
-      const addresses = await start(context, meters);
+      const addresses = await start(context, { disks, metrics: meters.registry });
       const stopWatching = watchExpiry(context.identity.used, context);
       shutdown.add('certificate watch', async () => stopWatching());
       return addresses;
@@ -99,7 +101,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
     if (started === undefined) {
       starting.catch((error: unknown) => logger.debug({ err: error }, 'the start was aborted'));
     } else {
-      [...startLines({ config, roles }, started.databases ?? []), ...started.lines].forEach(print);
+      [...startLines({ config, roles }, disks), ...started.lines].forEach(print);
       if (roles.gateway) (await firstSteps({ config, roles, flags }, started.url)).forEach(print);
       print(`s3d ready ${started.url}`);
       ballast.keep();
@@ -130,10 +132,11 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   }
 }
 
-/** Returns the directories in which this process stores data. */
-function dataDirectories(config: Config, { nodes, dbs }: Roles): string[] {
-  const users = [...(config.backend === 'filesystem' ? [config.metadata] : []), ...nodes, ...dbs];
-  return [...new Set([config.base_path, ...users.map(({ path }) => path)])];
+/** Returns the directories in which this process stores data, without those that are out of service. */
+function dataDirectories(config: Config, { directories, failed }: OwnDisks): string[] {
+  const users = [...(config.backend === 'filesystem' ? [config.metadata] : []), ...directories];
+  const paths = new Set([config.base_path, ...users.map(({ path }) => path)]);
+  return [...paths].filter((path) => !failed.some((disk) => disk.path === path));
 }
 
 /**
@@ -142,9 +145,10 @@ function dataDirectories(config: Config, { nodes, dbs }: Roles): string[] {
  */
 async function start(
   context: ProcessContext,
-  { registry }: Meters,
-): Promise<{ url: string; lines: readonly string[]; databases?: readonly number[] }> {
+  parts: { readonly disks: OwnDisks; readonly metrics: Meters['registry'] },
+): Promise<{ url: string; lines: readonly string[] }> {
   const { roles, config } = context;
+  const { metrics: registry } = parts;
   if (roles.gateway && config.backend === 'filesystem') {
     return import('../gateway/filesystem.ts').then(({ startFilesystem }) =>
       startFilesystem(context, registry),
@@ -152,15 +156,14 @@ async function start(
   }
   if (!roles.gateway) expiryMetric(registry, context.identity.used);
   const databases = await import('../cluster/databases.ts').then(({ startDatabases }) =>
-    startDatabases(context, registry),
+    startDatabases(context, parts),
   );
   if (roles.gateway) {
-    const started = await import('../cluster/distributed.ts').then(({ startDistributed }) =>
-      startDistributed(context, databases, registry),
+    return import('../cluster/distributed.ts').then(({ startDistributed }) =>
+      startDistributed(context, { ...parts, databases }),
     );
-    return { ...started, databases: databases.map(({ id }) => id) };
   }
-  const [database] = databases;
+  const database = [...databases.current.values()][0]?.server;
   if (database === undefined) throw new Error('no database was chosen');
   const url = `https://${formatAddress(database)}`;
   const count = database.status().replica_list?.replicas.length ?? config.db.length;
@@ -178,8 +181,9 @@ async function firstSteps(
 ): Promise<string[]> {
   const [auth] = config.auth;
   const isOneProcess = roles.development || roles.nodes.length === 0;
-  if (auth === undefined || !isOneProcess || !isLoopback(config.host)) return [];
+  if (auth === undefined || !isOneProcess) return [];
   const isPublic = isExampleKey({ accessKeyId: auth.access_key_id, secretAccessKey: auth.secret_access_key });
+  if (isPublic && !isLoopback(config.host)) return [];
   const lines = isPublic
     ? await clientEnvironment(config, url)
     : [`eval "$(${s3dCommandAnywhere('env', ...configFlag(config.file), ...overrides(flags))})"`];

@@ -1,22 +1,30 @@
+import { visibleText } from '../../base/visible_text.ts';
 import type { Config } from '../config/config.ts';
 import type { Roles } from '../config/roles.ts';
+import { nameOf } from '../disks/directories.ts';
+import type { OwnDisks } from '../disks/own_disks.ts';
 
-/**
- * Returns the lines that say where a process keeps its data and which members of the cluster it runs.
- * @param databases IDs of the replicas that were started. One that has left the cluster is in the roles, but isn't started.
- */
+/** Returns the lines that say where a process keeps its data, which members of the cluster it runs, and which of them can't serve. */
 export function startLines(
   { config, roles }: { readonly config: Config; readonly roles: Roles },
-  databases: readonly number[],
+  { directories, failed }: Pick<OwnDisks, 'directories' | 'failed'>,
 ): string[] {
   const folder = `base path ${config.base_path}`;
-  if (roles.development || roles.nodes.length === 0) return [folder];
-  const dbs = roles.dbs.filter(({ id }) => databases.includes(id));
+  const problems = failed.map((disk) =>
+    visibleText(
+      `warning: ${nameOf(disk)} is out of service; its disk, ${disk.path}, is ${disk.state}: ${disk.reason}`,
+    ),
+  );
+  const isInOneFolder = roles.development && !directories.some(({ requiresMark }) => requiresMark);
+  if (isInOneFolder || roles.nodes.length === 0) return [folder, ...problems];
+  // A replica that has left the cluster is in the roles, but not among the directories.
+  const dbs = directories.filter(({ role }) => role === 'db');
   return [
     folder,
     ...roles.nodes.map(({ id, path }) => `runs shard node ${id} in ${path}`),
     ...(dbs.length === 0
       ? ['runs no database']
       : dbs.map(({ id, path }) => `also runs database ${id} in ${path}`)),
+    ...problems,
   ];
 }

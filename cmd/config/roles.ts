@@ -169,7 +169,7 @@ function hostRoles(flags: Flags, config: Config, host: string): Roles {
  * Returns whether the address is a loopback or wildcard address, or belongs to an interface of this machine. Host names
  * other than localhost are not resolved and count as other machines.
  */
-function isLocalAddress(host: string): boolean {
+export function isLocalAddress(host: string): boolean {
   if (isLoopback(host) || host === '0.0.0.0' || host === '::') return true;
   return Object.values(networkInterfaces()).some(
     (addresses) => addresses?.some((entry) => entry.address === host) ?? false,

@@ -1,3 +1,4 @@
+import { stat } from 'node:fs/promises';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { mintIdentity, saveIdentity } from '../../s3db/replica/replica_identity.ts';
@@ -26,4 +27,13 @@ export async function markReplica(db: DbConfig, { mayFound }: { readonly mayFoun
   const joinsOnly = mayFound ? undefined : { clusterId: undefined };
   await makeDirectory(db.path);
   await saveIdentity(db.path, mintIdentity(db.id, { joinsOnly, setAside: undefined }));
+}
+
+/**
+ * Returns whether the directory is on the disk of `/`. Then its own disk may not have been mounted when the mark was
+ * written, and the mark would let the node start without its disk.
+ */
+export async function isOnSystemDisk(directory: string): Promise<boolean> {
+  const [own, system] = await Promise.all([stat(directory), stat('/')]);
+  return own.dev === system.dev;
 }

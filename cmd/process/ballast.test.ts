@@ -30,7 +30,7 @@ test('a store on a disk without a free byte can be opened and read again', async
     const state = await LocalState.open(directory);
     await state.set('objects', key, Buffer.from('value'));
     await state.close();
-    const ballast = new Ballast([disk, join(disk, 'missing')], logger, sizes);
+    const ballast = new Ballast(() => [disk, join(disk, 'missing')], logger, sizes);
     await ballast.create();
     await ballast.drop();
     expect(await readdir(disk)).toEqual(['ballast', 'state']);

@@ -1,6 +1,7 @@
 import { rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from '../../base/logger.ts';
+import { withTimeout } from '../../base/waiting.ts';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
 import { hasCode, isNoSpace } from '../../base/files/system_errors.ts';
 
@@ -17,6 +18,8 @@ interface BallastSizes {
 const defaultSizes: BallastSizes = { ballastBytes: 64 * 1024 * 1024, roomyBytes: 1024 * 1024 * 1024 };
 /** Time after the start. Until then, processes of a short test leave nothing behind. */
 const delayMs = 60_000;
+/** Time for which the other directories wait for one whose disk is slow. */
+const waitMs = 3000;
 const pieceBytes = 256 * 1024;
 const name = 'ballast';
 
@@ -26,67 +29,84 @@ const name = 'ballast';
  * the reserve of free space is not there.
  */
 export class Ballast {
-  readonly #directories: readonly string[];
+  readonly #directories: () => readonly string[];
   readonly #logger: Logger;
   readonly #sizes: BallastSizes;
+  /** Directories with a call under way. One whose disk hangs gets no second call. */
+  readonly #busy = new Set<string>();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(directories: readonly string[], logger: Logger, sizes: BallastSizes = defaultSizes) {
+  /** @param directories returns the directories that are in use at present */
+  constructor(directories: () => readonly string[], logger: Logger, sizes: BallastSizes = defaultSizes) {
     this.#directories = directories;
     this.#logger = logger;
     this.#sizes = sizes;
   }
 
   /** Deletes the ballast of disks that are full. Call this before anything is opened. */
-  async drop(): Promise<void> {
-    for (const directory of this.#directories) {
-      const free = await freeBytes(directory);
-      if (free === undefined || free >= this.#sizes.ballastBytes) continue;
-      const path = join(directory, name);
-      const size = await sizeOf(path);
-      if (size === 0) continue;
-      await rm(path);
-      this.#logger.warn(
-        { directory, freeBytes: free },
-        'the disk is full: it serves reads and deletions, and refuses writes until there is free space',
-      );
-    }
+  async drop(directories = this.#directories()): Promise<void> {
+    await Promise.all(directories.map((directory) => this.#visit(directory, () => this.#dropIn(directory))));
   }
 
   /** Creates the missing ballasts after a while, and then checks again from time to time. */
   keep(): void {
-    this.#timer = setTimeout(() => {
-      this.create().then(
-        () => this.keep(),
-        (error: unknown) => this.#logger.warn({ err: error }, 'could not create a ballast for a full disk'),
-      );
-    }, delayMs).unref();
+    this.#timer = setTimeout(() => void this.create().then(() => this.keep()), delayMs).unref();
   }
 
   /** Creates the missing ballasts on disks with much free space. */
   async create(): Promise<void> {
-    const { ballastBytes, roomyBytes } = this.#sizes;
     const devices = new Set<number>();
-    for (const directory of this.#directories) {
-      const free = await freeBytes(directory);
-      if (free === undefined) continue;
-      const { dev } = await stat(directory);
-      // One ballast is enough for a disk.
-      if (devices.has(dev)) continue;
-      devices.add(dev);
-      const path = join(directory, name);
-      if (free < roomyBytes || (await sizeOf(path)) === ballastBytes) continue;
-      try {
-        await writeFile(path, zeros(ballastBytes), { flush: true, mode: 0o600 });
-      } catch (error) {
-        await rm(path, { force: true });
-        if (!isNoSpace(error)) throw error;
-      }
-    }
+    for (const directory of this.#directories())
+      await this.#visit(directory, () => this.#createIn(directory, devices));
   }
 
   close(): void {
     clearTimeout(this.#timer);
+  }
+
+  /** Works in one directory. A disk that fails or hangs must not hold up the others. */
+  async #visit(directory: string, work: () => Promise<void>): Promise<void> {
+    if (this.#busy.has(directory)) return;
+    this.#busy.add(directory);
+    const done = work()
+      .catch((error: unknown) =>
+        this.#logger.warn(
+          { directory, err: error },
+          'could not create or delete the ballast for a full disk',
+        ),
+      )
+      .finally(() => this.#busy.delete(directory));
+    await withTimeout(done, { ms: waitMs, late: () => undefined });
+  }
+
+  async #dropIn(directory: string): Promise<void> {
+    const free = await freeBytes(directory);
+    if (free === undefined || free >= this.#sizes.ballastBytes) return;
+    const path = join(directory, name);
+    if ((await sizeOf(path)) === 0) return;
+    await rm(path);
+    this.#logger.warn(
+      { directory, freeBytes: free },
+      'the disk is full: it serves reads and deletions, and refuses writes until there is free space',
+    );
+  }
+
+  async #createIn(directory: string, devices: Set<number>): Promise<void> {
+    const { ballastBytes, roomyBytes } = this.#sizes;
+    const free = await freeBytes(directory);
+    if (free === undefined) return;
+    const { dev } = await stat(directory);
+    // One ballast is enough for a disk.
+    if (devices.has(dev)) return;
+    devices.add(dev);
+    const path = join(directory, name);
+    if (free < roomyBytes || (await sizeOf(path)) === ballastBytes) return;
+    try {
+      await writeFile(path, zeros(ballastBytes), { flush: true, mode: 0o600 });
+    } catch (error) {
+      await rm(path, { force: true });
+      if (!isNoSpace(error)) throw error;
+    }
   }
 }
 

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import type { Database } from '../database.ts';
+import { ReplicaFailedError } from '../driver/driver_errors.ts';
 import { ConditionFailedError, StorageFullError, UnavailableError, UnknownOutcomeError } from '../errors.ts';
 import { until } from '../testing/driver_cluster.ts';
 import { TestCluster } from '../testing/test_cluster.ts';
@@ -21,8 +21,7 @@ it('uses the other replicas while the near one has no leader', async () => {
   const asked = vi.spyOn(own, 'batch');
   let isConnected = true;
   const database = new NearDatabase({
-    near: own,
-    isHealthy: () => isConnected && near.healthy,
+    near: () => (isConnected && near.healthy ? own : undefined),
     others: cluster.laneClient([2, 3]),
   });
   await database.batch(put('1'));
@@ -37,26 +36,55 @@ it('uses the other replicas while the near one has no leader', async () => {
   await database.close();
 });
 
-it('repeats elsewhere only what was certainly not applied', async () => {
+it('repeats a write elsewhere under the same request ID, unless it was refused', async () => {
   cluster = await TestCluster.start({ size: 1 });
   const others = cluster.laneClient([1]);
-  const failing = (error: Error): Database => ({
-    get: () => Promise.reject(error),
-    scan: () => Promise.reject(error),
-    batch: () => Promise.reject(error),
-    timeMs: () => undefined,
-    close: () => Promise.resolve(),
-  });
-  const open = (error: Error): NearDatabase =>
-    new NearDatabase({ near: failing(error), isHealthy: () => true, others });
-  expect((await open(new UnavailableError('no leader')).batch(put('1'))).index).toBeGreaterThan(0);
-  for (const error of [
-    new UnknownOutcomeError('no answer'),
-    new ConditionFailedError(0),
-    new StorageFullError('full'),
-  ]) {
-    await expect(open(error).batch(put('2'))).rejects.toBe(error);
+  const own = cluster.servers.get(1)!.database();
+  const realBatch = own.batch.bind(own);
+  const batch = vi.spyOn(own, 'batch');
+  const open = (): NearDatabase => new NearDatabase({ near: () => own, others });
+  for (const error of [new UnavailableError('no leader'), new ReplicaFailedError('the disk has failed')]) {
+    batch.mockRejectedValueOnce(error);
+    expect((await open().batch(put('1'))).index).toBeGreaterThan(0);
+  }
+  for (const error of [new ConditionFailedError(0), new StorageFullError('full')]) {
+    batch.mockRejectedValueOnce(error);
+    await expect(open().batch(put('2'))).rejects.toBe(error);
   }
   expect(Buffer.from((await others.get('t', key))!).toString()).toBe('1');
+
+  batch.mockImplementationOnce(async (...args) => {
+    await realBatch(...args);
+    throw new UnknownOutcomeError('no answer');
+  });
+  // Applied a second time, this batch would fail its condition.
+  await open().batch({ ...put('3'), conditions: [{ table: 't', key, equals: Buffer.from('1') }] });
+  expect(Buffer.from((await others.get('t', key))!).toString()).toBe('3');
+  await others.close();
+});
+
+it('does not call a write unapplied that the near replica may have applied', async () => {
+  cluster = await TestCluster.start({ size: 1 });
+  const others = cluster.laneClient([1]);
+  const own = cluster.servers.get(1)!.database();
+  vi.spyOn(own, 'batch').mockRejectedValue(new UnknownOutcomeError('no answer'));
+  vi.spyOn(others, 'batch').mockRejectedValue(new UnavailableError('no leader'));
+  await expect(new NearDatabase({ near: () => own, others }).batch(put('1'))).rejects.toThrow(
+    UnknownOutcomeError,
+  );
+  await others.close();
+});
+
+it('goes on without a near replica that hangs, and does not ask it again meanwhile', async () => {
+  cluster = await TestCluster.start({ size: 1 });
+  const others = cluster.laneClient([1]);
+  await others.batch(put('1'));
+  const own = cluster.servers.get(1)!.database();
+  const get = vi.spyOn(own, 'get').mockReturnValue(new Promise(() => undefined));
+  const database = new NearDatabase({ near: () => own, others });
+  for (const _ of [1, 2, 3]) {
+    expect(Buffer.from((await database.get('t', key, { deadlineMs: 60_000 }))!).toString()).toBe('1');
+  }
+  expect(get).toHaveBeenCalledOnce();
   await others.close();
 });

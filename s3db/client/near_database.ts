@@ -1,32 +1,41 @@
+import { given } from '../../base/given.ts';
+import { withTimeout } from '../../base/waiting.ts';
 import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
-import { StorageFullError, UnavailableError, UnknownOutcomeError } from '../errors.ts';
+import { ReplicaFailedError } from '../driver/driver_errors.ts';
+import { ConditionFailedError, StorageFullError, UnavailableError, UnknownOutcomeError } from '../errors.ts';
+
+/** Database of a replica in this process. */
+export interface NearReplica extends Database {
+  /** Returns an ID for a write, made from the database's time. */
+  newRequestId(timeoutMs?: number): Promise<string>;
+}
 
 interface NearDatabaseOptions {
-  /** The replica in this process. */
-  readonly near: Database;
-  /** Whether that replica takes part and knows a leader. */
-  readonly isHealthy: () => boolean;
-  /** Client for the replicas in other processes. */
+  /** Returns a replica in this process that takes part and knows a leader; undefined if there is none at present. */
+  readonly near: () => NearReplica | undefined;
+  /** Client for the other replicas. */
   readonly others: Database;
   /** Whether there are such replicas at present. Default: there are. */
   readonly hasOthers?: () => boolean;
 }
 
 const defaultDeadlineMs = 5000;
-/** Maximum time for an attempt with the near replica, so that another one can still answer before the deadline. */
-const nearMs = 1500;
+/** Time without an answer from the near replica after which the others are asked too. */
+const hedgeMs = 400;
 /** Time for which the near replica is not asked after it has failed. */
 const avoidMs = 1000;
 const minAttemptMs = 100;
 
 /**
  * `Database` for a gateway with a replica in its process. It uses that replica, because a call in the process is cheaper
- * than one over the network. While the replica can't reach a leader, for example because the network between two hosts
- * is cut, it uses the other replicas.
+ * than one over the network. While the replica fails or is late, for example because its disk hangs or the network between
+ * two hosts is cut, it uses the other replicas.
  */
 export class NearDatabase implements Database {
   readonly #options: NearDatabaseOptions;
   #avoidUntilMs = 0;
+  /** The near replica that was used last. Its time stays valid when it goes out of service. */
+  #last: Database | undefined;
 
   constructor(options: NearDatabaseOptions) {
     this.#options = options;
@@ -41,37 +50,78 @@ export class NearDatabase implements Database {
   }
 
   batch(batch: Batch, options: WriteOptions = {}): Promise<{ readonly index: number }> {
-    return this.#run(options, (database, left) => database.batch(batch, left));
+    // A write may only be sent twice under one request ID.
+    let { requestId } = options;
+    let isSent = false;
+    const write = async (
+      database: Database | NearReplica,
+      left: WriteOptions,
+    ): Promise<{ readonly index: number }> => {
+      if (requestId === undefined && 'newRequestId' in database) {
+        const minted = await database.newRequestId(left.deadlineMs);
+        if (isSent) throw new UnavailableError('another replica was asked meanwhile');
+        requestId = minted;
+      }
+      isSent = true;
+      return database.batch(batch, { ...left, ...given({ requestId }) });
+    };
+    return this.#run(options, write, { isWrite: true });
   }
 
   timeMs(): number | undefined {
-    return this.#options.near.timeMs() ?? this.#options.others.timeMs();
+    return this.#last?.timeMs() ?? this.#options.others.timeMs();
   }
 
   async close(): Promise<void> {
-    await this.#options.near.close();
     await this.#options.others.close();
   }
 
   async #run<Options extends { readonly deadlineMs?: number }, T>(
     options: Options,
     call: (database: Database, options: Options) => Promise<T>,
+    { isWrite } = { isWrite: false },
   ): Promise<T> {
-    const { near, others, isHealthy, hasOthers } = this.#options;
+    const { others, hasOthers } = this.#options;
+    const near = this.#options.near();
+    if (near === undefined) return call(others, options);
+    if (near !== this.#last && (this.#last === undefined || near.timeMs() !== undefined)) this.#last = near;
     if (hasOthers?.() === false) return call(near, options);
-    const endMs = performance.now() + (options.deadlineMs ?? defaultDeadlineMs);
-    const leftMs = (): number => endMs - performance.now();
-    if (isHealthy() && performance.now() >= this.#avoidUntilMs) {
-      try {
-        return await call(near, { ...options, deadlineMs: Math.min(nearMs, leftMs()) });
-      } catch (error) {
-        if (!(error instanceof UnavailableError || error instanceof UnknownOutcomeError)) throw error;
-        if (error instanceof StorageFullError) throw error;
-        this.#avoidUntilMs = performance.now() + avoidMs;
-        // A write that may be applied must not be sent again under another request ID.
-        if (error instanceof UnknownOutcomeError || leftMs() < minAttemptMs) throw error;
-      }
+    const startMs = performance.now();
+    if (startMs < this.#avoidUntilMs) return call(others, options);
+    const endMs = startMs + (options.deadlineMs ?? defaultDeadlineMs);
+    const attempt = call(near, options);
+    let mayBeApplied = isWrite;
+    try {
+      const answer = await withTimeout(attempt, { ms: hedgeMs, late: () => late });
+      if (answer !== late) return answer as T;
+      // A replica whose disk hangs would delay each call as long. So it isn't asked until it has answered this one.
+      this.#avoidUntilMs = endMs + avoidMs;
+    } catch (error) {
+      if (!isWorthRepeating(error)) throw error;
+      this.#avoidUntilMs = performance.now() + avoidMs;
+      mayBeApplied &&= !(error instanceof UnavailableError);
+      if (endMs - performance.now() < minAttemptMs) throw error;
     }
-    return call(others, { ...options, deadlineMs: leftMs() });
+    const deadlineMs = Math.max(endMs - performance.now(), minAttemptMs);
+    const ofOthers = call(others, { ...options, deadlineMs }).catch((error: unknown) => {
+      if (!mayBeApplied || error instanceof ConditionFailedError) throw error;
+      throw new UnknownOutcomeError(`an earlier attempt may be applied; then: ${String(error)}`);
+    });
+    const ofNear = attempt.then(
+      (answer) => {
+        this.#avoidUntilMs = 0;
+        return answer;
+      },
+      () => ofOthers,
+    );
+    return Promise.race([ofNear, ofOthers]);
   }
+}
+
+const late = Symbol('late');
+
+/** Returns whether another replica may have a better answer. */
+function isWorthRepeating(error: unknown): boolean {
+  if (error instanceof StorageFullError) return false;
+  return [UnavailableError, UnknownOutcomeError, ReplicaFailedError].some((kind) => error instanceof kind);
 }

@@ -19,7 +19,7 @@ export class NoReadIndexError extends Error {
   override readonly name = 'NoReadIndexError';
 }
 
-/** Thrown when the replica's log or state has failed. It serves nothing any more, and its process must exit. */
+/** Thrown when the replica's log or state has failed. It serves nothing any more, and must be closed. */
 export class ReplicaFailedError extends Error {
   override readonly name = 'ReplicaFailedError';
 }

@@ -31,6 +31,7 @@ export class PeerMemoryFile {
   readonly memory: PeerMemory;
   readonly #path: string;
   readonly #logger: Logger;
+  #beforeSave: (() => Promise<void>) | undefined;
   #changed = false;
   #savedMs = 0;
   #saving: Promise<void> | undefined;
@@ -43,7 +44,12 @@ export class PeerMemoryFile {
     this.#logger = logger;
   }
 
-  static async open(directory: string, logger: Logger): Promise<PeerMemoryFile> {
+  /** Reads the file. A save fails if `beforeSave` rejects. */
+  static async open(
+    directory: string,
+    logger: Logger,
+    { beforeSave }: { readonly beforeSave?: () => Promise<void> } = {},
+  ): Promise<PeerMemoryFile> {
     const path = join(directory, fileName);
     let positions: [ReplicaId, KnownPosition][] = [];
     try {
@@ -56,7 +62,9 @@ export class PeerMemoryFile {
         );
       }
     }
-    return new PeerMemoryFile(path, new PeerMemory(positions), logger);
+    const file = new PeerMemoryFile(path, new PeerMemory(positions), logger);
+    file.#beforeSave = beforeSave;
+    return file;
   }
 
   observe(message: Message): void {
@@ -84,6 +92,7 @@ export class PeerMemoryFile {
     this.#changed = false;
     try {
       const content = serialize(this.memory.entries());
+      await this.#beforeSave?.();
       await replaceFile(this.#path, { temporary: `${this.#path}.tmp`, content });
       this.#isFailing = false;
     } catch (error) {

@@ -1,7 +1,7 @@
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { given } from '../../base/given.ts';
 import { createHash, randomBytes } from 'node:crypto';
-import { readdir, readFile } from 'node:fs/promises';
+import { access, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceFile } from '../../base/files/durable_files.ts';
 import type { ReplicaId } from '../raft/types.ts';
@@ -99,6 +99,15 @@ export async function loadIdentity(
     );
   }
   return identity;
+}
+
+/**
+ * Checks that the directory still has an identity. Call it before a file is created there: if the disk was unmounted, the
+ * path leads to an empty mount point.
+ * @throws the system's error
+ */
+export function requireIdentity(directory: string): Promise<void> {
+  return access(join(directory, fileName));
 }
 
 /** Creates an identity with a new random ID. */

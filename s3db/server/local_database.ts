@@ -1,10 +1,11 @@
 import { abortable } from '../../base/waiting.ts';
-import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
+import type { NearReplica } from '../client/near_database.ts';
+import type { Batch, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
 import { ConditionFailedError, InvalidRequestError, UnknownOutcomeError } from '../errors.ts';
 import { GatheredReads } from '../gathered_reads.ts';
 import { checkKey, checkTableName } from '../tables/level_tables.ts';
 import { LearnedTime } from '../time/learned_time.ts';
-import { mintRequestId, parseRequestId } from '../request_id.ts';
+import { formatRequestId, mintRequestId, parseRequestId } from '../request_id.ts';
 import type { DatabaseService } from './database_service.ts';
 import type { LaneService } from './lane_handlers.ts';
 
@@ -13,7 +14,7 @@ type LocalService = DatabaseService & Pick<LaneService, 'getMany'>;
 const defaultDeadlineMs = 5000;
 
 /** `Database` that uses a replica in the same process. */
-export class LocalDatabase implements Database {
+export class LocalDatabase implements NearReplica {
   readonly #service: LocalService;
   readonly #time: LearnedTime;
   readonly #gets = new GatheredReads((rows, options) =>
@@ -57,6 +58,10 @@ export class LocalDatabase implements Database {
       case 'idReused':
         throw new InvalidRequestError('the request id belongs to another batch');
     }
+  }
+
+  async newRequestId(timeoutMs = defaultDeadlineMs): Promise<string> {
+    return formatRequestId(mintRequestId(await this.#time.forRequestId(timeoutMs)));
   }
 
   timeMs(): number | undefined {

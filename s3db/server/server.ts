@@ -17,7 +17,6 @@ import {
 import { ClusterReplica } from '../cluster/cluster_replica.ts';
 import { describeOutdated, returnToCluster } from '../cluster/cluster_return.ts';
 import { isDamage } from '../replica/damage.ts';
-import type { Database } from '../database.ts';
 import { patienceMs } from '../driver/driver.ts';
 import type { ReplicaFailedError } from '../driver/driver_errors.ts';
 import { UnavailableError } from '../errors.ts';
@@ -41,6 +40,7 @@ import {
 } from '../replica/replica_files.ts';
 import {
   configurationDigest,
+  requireIdentity,
   saveIdentity,
   type ClusterIdentity,
   type SlotHolder,
@@ -95,6 +95,7 @@ export class S3dbServer {
   #maintenanceTimer: NodeJS.Timeout | undefined;
   #maintaining: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
+  #isAbandoned = false;
 
   private constructor(options: S3dbServerOptions, files: ReplicaFiles, peerMemory: PeerMemoryFile) {
     this.#options = options;
@@ -136,7 +137,7 @@ export class S3dbServer {
    */
   static async open(options: S3dbServerOptions): Promise<S3dbServer> {
     const files = await openFiles(options);
-    const peerMemory = await PeerMemoryFile.open(options.directory, options.logger);
+    const peerMemory = await openPeerMemory(options);
     const server = new S3dbServer(options, files, peerMemory);
     try {
       await server.#start();
@@ -171,6 +172,11 @@ export class S3dbServer {
     return this.#service.healthy();
   }
 
+  /** Whether the replica runs and is the leader. */
+  get leads(): boolean {
+    return this.healthy && this.#member?.driver.status().role === 'leader';
+  }
+
   /**
    * Resolves once the replica knows a leader.
    * @throws UnavailableError; ReplicaFailedError as soon as the replica has failed
@@ -191,7 +197,7 @@ export class S3dbServer {
   }
 
   /** Returns the database through this replica, without HTTP, for gateways in the same process. */
-  database(): Database {
+  database(): LocalDatabase {
     return new LocalDatabase(this.#service);
   }
 
@@ -213,6 +219,13 @@ export class S3dbServer {
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
+  }
+
+  /** Closes a replica whose disk has failed. It refuses requests at once, and leaves the network before it waits for the disk. */
+  abandon(reason: unknown): Promise<void> {
+    this.#isAbandoned = true;
+    this.#service.fail(reason);
+    return this.close();
   }
 
   #status(failure: Error | undefined): StatusInfo {
@@ -375,7 +388,7 @@ export class S3dbServer {
     await this.#files.state.close();
     await this.#files.storage.close();
     this.#files = await openFiles(this.#options);
-    this.#peerMemory = await PeerMemoryFile.open(directory, this.#options.logger);
+    this.#peerMemory = await openPeerMemory(this.#options);
     this.#identity = this.#files.identity;
     this.#members = new SlotHolders([this.#identity]);
     this.#obstacle = undefined;
@@ -566,7 +579,10 @@ export class S3dbServer {
     if (this.#identity.cluster === undefined) return;
     this.#identity = { ...this.#identity, members: this.#members.list() };
     const saved = this.#identity;
-    this.#saving = this.#saving.then(() => saveIdentity(this.#options.directory, saved));
+    this.#saving = this.#saving.then(async () => {
+      await requireIdentity(this.#options.directory);
+      await saveIdentity(this.#options.directory, saved);
+    });
     this.#saving.catch((error: unknown) => this.#service.fail(error));
   }
 
@@ -600,6 +616,7 @@ export class S3dbServer {
       return;
     }
     this.#saving = this.#saving.then(async () => {
+      await requireIdentity(directory);
       await noteDamage(directory, error.message, Date.now());
     });
     this.#saving.then(
@@ -654,18 +671,29 @@ export class S3dbServer {
     this.#closing.abort();
     this.#metrics.remove();
     clearInterval(this.#maintenanceTimer);
-    await this.#entering;
+    if (!this.#isAbandoned) await this.#entering;
     await this.#member?.handOver();
     await this.#rest?.close();
-    await this.#member?.close();
-    await this.#maintaining;
+    if (this.#isAbandoned) {
+      await this.#leaveNetwork();
+      await this.#entering;
+    }
+    try {
+      await this.#member?.close();
+      await this.#maintaining;
+    } finally {
+      if (!this.#isAbandoned) await this.#leaveNetwork();
+      // A failure to save was already reported as fatal. Only wait for the end here.
+      await this.#saving.catch(() => undefined);
+      await this.#peerMemory.close();
+      // The directory can only be opened again if both have released their locks.
+      await this.#files.state.close().finally(() => this.#files.storage.close());
+    }
+  }
+
+  async #leaveNetwork(): Promise<void> {
     await this.#peers.close();
     await this.#transport?.close();
-    // A failure to save was already reported as fatal. Only wait for the end here.
-    await this.#saving.catch(() => undefined);
-    await this.#peerMemory.close();
-    await this.#files.state.close();
-    await this.#files.storage.close();
   }
 }
 
@@ -685,6 +713,10 @@ function openFiles(options: S3dbServerOptions): Promise<ReplicaFiles> {
     nowMs: Date.now(),
     ...given({ logSegmentBytes, commandForms, memory, fileSystem }),
   });
+}
+
+function openPeerMemory({ directory, logger }: S3dbServerOptions): Promise<PeerMemoryFile> {
+  return PeerMemoryFile.open(directory, logger, { beforeSave: () => requireIdentity(directory) });
 }
 
 const readyStepMs = 500;

@@ -131,7 +131,7 @@ function startJobs(): Shutdown {
   const shutdown = new Shutdown(quietLogger);
   startRepair(
     { settings: { current: config }, shutdown, logger: quietLogger },
-    { data, state, nodes: { members: nodes }, own: new Map(), registry, holder: 'bench' },
+    { data, state, nodes: { members: nodes }, registry, holder: 'bench' },
   );
   return shutdown;
 }

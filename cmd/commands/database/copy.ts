@@ -9,6 +9,7 @@ import { formatAddress, loopbackOf } from '../../../base/address.ts';
 import { openIdentity } from '../../certificates/cluster_identity.ts';
 import { loadClusterSecret } from '../../certificates/cluster_secret.ts';
 import { startDatabases } from '../../cluster/databases.ts';
+import { OwnDisks } from '../../disks/own_disks.ts';
 import { shellQuote } from '../../config/command_line.ts';
 import type { Config } from '../../config/config.ts';
 import { withEmbeddedDatabase } from '../../config/embedded_database.ts';
@@ -149,5 +150,6 @@ async function startEmbedded(config: Config, shutdown: Shutdown): Promise<void> 
     fatal: (error: Error) => logger.error({ err: error }, 'the database failed'),
     onReload: () => undefined,
   };
-  await startDatabases(context, new Registry());
+  const disks = await OwnDisks.check(config, { nodes: [], dbs: context.roles.dbs });
+  await startDatabases(context, { disks, metrics: new Registry() });
 }

@@ -1,0 +1,64 @@
+import type { FailedDiskView } from '../../admin/cluster_view.ts';
+import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
+import { DamageWatch } from '../../backend/distributed/repair/damage_watch.ts';
+import type { GlobalState } from '../../backend/global_state.ts';
+import { systemClock } from '../../base/clock.ts';
+import { reusedFor } from '../../base/reused_for.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
+import { isSame, readFailedDisks } from '../disks/failed_disk_rows.ts';
+import type { InService } from '../disks/in_service.ts';
+import type { OwnDisks } from '../disks/own_disks.ts';
+import type { ProcessContext } from '../process/context.ts';
+import type { ConnectedDatabase } from './databases.ts';
+import type { LiveNodes } from './live_nodes.ts';
+import type { OwnNode } from './shard_nodes.ts';
+
+/** Time for which a result is reused, because one request for metrics needs it several times. */
+const keptMs = 1000;
+
+/** Queues the shards for repair that this process's nodes find damaged. */
+export function watchDamage(
+  { logger }: ProcessContext,
+  { state, own }: { readonly state: GlobalState; readonly own: InService<OwnNode> },
+): void {
+  const ports = { contents: new EngineContentIndex(state), state, clock: systemClock, logger };
+  own.accompany('damage watch', ({ node, store }) => {
+    const watch = DamageWatch.open({ ...ports, node: node.id, damaged: () => store.damaged() });
+    return () => watch.close();
+  });
+}
+
+interface DiskSources {
+  readonly state: GlobalState;
+  readonly disks: OwnDisks;
+  readonly nodes: Pick<LiveNodes, 'members'>;
+  readonly database: Pick<ConnectedDatabase, 'status' | 'replicas'>;
+}
+
+/** Returns a function that lists the failed disks of all processes. Without the metadata, it knows only this one's. */
+export function viewFailedDisks({
+  state,
+  disks,
+  nodes,
+  database,
+}: DiskSources): () => Promise<FailedDiskView[]> {
+  const ofOthers = reusedFor(keptMs, async () => {
+    const recorded = await readFailedDisks(state).catch((error: unknown) => {
+      // The obstacles of `/health` report a database that is away.
+      if (error instanceof UnavailableError) return [];
+      throw error;
+    });
+    const others = recorded.filter((disk) => !disks.directories.some((own) => isSame(own, disk)));
+    const replicas = others.some(({ role }) => role === 'db') ? await database.status.read() : [];
+    // A row is outdated if its process couldn't delete it yet, or was replaced by a version that doesn't know such rows.
+    return others.filter(({ role, id }) =>
+      role === 'db'
+        ? !replicas.some((replica) => replica.id === id && replica.up)
+        : !nodes.members.some((node) => node.id === id && node.state() === 'up'),
+    );
+  });
+  /** Nobody needs the disk of a member that was removed. */
+  const isMember = ({ role, id }: FailedDiskView): boolean =>
+    (role === 'db' ? database.replicas() : nodes.members).some((member) => member.id === id);
+  return async () => [...disks.failed, ...(await ofOthers())].filter(isMember);
+}

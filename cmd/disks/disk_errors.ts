@@ -1,0 +1,60 @@
+import { hasCode } from '../../base/files/system_errors.ts';
+import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
+import { isDamage } from '../../s3db/replica/damage.ts';
+import { ShardStoreError } from '../../shards/errors.ts';
+import { WalError } from '../../wal/errors.ts';
+import { CertificateError } from '../certificates/errors.ts';
+import { UsageError } from '../errors.ts';
+import { nameOf, type DataDirectory, type DiskProblem } from './directories.ts';
+
+/** A directory can't be used because of its disk. */
+export class DiskFailedError extends Error {
+  override readonly name: string = 'DiskFailedError';
+}
+
+/** A probe has found something wrong with a directory. */
+export class ProbeFailedError extends DiskFailedError {
+  override readonly name = 'ProbeFailedError';
+  readonly problem: DiskProblem;
+
+  constructor(directory: DataDirectory, problem: DiskProblem) {
+    super(`the disk of ${nameOf(directory)}, ${directory.path}, is ${problem.state}: ${problem.reason}`);
+    this.problem = problem;
+  }
+}
+
+/**
+ * Returns whether an error concerns only one directory. Wrong settings, ports, certificates and failed assertions concern
+ * the whole process, which then ends.
+ */
+export function isDiskError(error: unknown): boolean {
+  const chain = causesOf(error);
+  const has = (...kinds: readonly (abstract new (...args: never[]) => Error)[]): boolean =>
+    chain.some((one) => kinds.some((kind) => one instanceof kind));
+  if (has(UsageError, CertificateError, DirectoryLockedError)) return false;
+  return has(DiskFailedError, WalError, ShardStoreError) || isDamage(error) || chain.some(isFileError);
+}
+
+/** Describes the error with which a directory failed. */
+export function problemOf(error: unknown): DiskProblem {
+  if (error instanceof ProbeFailedError) return error.problem;
+  const chain = causesOf(error);
+  const texts = chain.map(({ message }) => message);
+  const reason = texts
+    .filter((text, at) => !texts.slice(0, at).some((outer) => outer.includes(text)))
+    .join(': ');
+  const isReadOnly = chain.some((one) => hasCode(one, 'EROFS') || /read-only file system/i.test(one.message));
+  return { state: isReadOnly ? 'read-only' : 'failing', reason };
+}
+
+/** Returns an error and its causes, from the outermost. */
+function causesOf(error: unknown): Error[] {
+  const chain: Error[] = [];
+  for (let cause = error; cause instanceof Error && chain.length < 8; cause = cause.cause) chain.push(cause);
+  return chain;
+}
+
+function isFileError(error: Error): boolean {
+  if ('code' in error && typeof error.code === 'string' && error.code.startsWith('LEVEL_')) return true;
+  return 'syscall' in error && !('address' in error) && !('hostname' in error);
+}

@@ -1,0 +1,91 @@
+import type { FailedDiskView } from '../../admin/cluster_view.ts';
+import type { GlobalState } from '../../backend/global_state.ts';
+import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import { WorkLoop } from '../../base/work_loop.ts';
+import { essential, type Operation } from '../../s3db/database.ts';
+import type { ProcessContext } from '../process/context.ts';
+import type { DataDirectory } from './directories.ts';
+import type { OwnDisks } from './own_disks.ts';
+
+/** Key prefix of the rows in table `state` by which each gateway learns of the failed disks of other processes. */
+const prefix = 'failed-disk/';
+const version = 1;
+const states: readonly FailedDiskView['state'][] = ['missing', 'read-only', 'hanging', 'failing', 'opening'];
+/** More than a cluster can have shard nodes and replicas that run beside them. */
+const maxRows = 1000;
+const readMs = 1000;
+const retryMs = 2000;
+/** Interval at which the rows are compared with the disks without a change. A restore brings back old rows. */
+const refreshMs = 60_000;
+
+/** Keeps the rows of this process's directories up to date. */
+export function publishFailedDisks(
+  { shutdown, logger }: Pick<ProcessContext, 'shutdown' | 'logger'>,
+  { state, disks }: { readonly state: GlobalState; readonly disks: OwnDisks },
+): void {
+  if (disks.directories.length === 0) return;
+  const loop = new WorkLoop({
+    name: 'the record of failed disks',
+    turn: async (signal) => {
+      const { failed } = disks;
+      const stored = await readFailedDisks(state, signal);
+      const operations = disks.directories.flatMap((directory) =>
+        change(directory, {
+          from: stored.find((disk) => isSame(disk, directory)),
+          to: failed.find((disk) => isSame(disk, directory)),
+        }),
+      );
+      if (operations.length > 0) await state.batch({ conditions: [essential], operations });
+      return refreshMs;
+    },
+    failed: (error) => {
+      logger.debug({ err: error }, 'could not record which disks have failed; will retry');
+      return retryMs;
+    },
+  });
+  disks.onChange(() => loop.wake());
+  shutdown.add('record of failed disks', () => loop.close());
+  loop.start();
+}
+
+/** Returns the failed disks as their processes last recorded them. */
+export async function readFailedDisks(state: GlobalState, signal?: AbortSignal): Promise<FailedDiskView[]> {
+  const request = { table: 'state', prefix: Buffer.from(prefix), limit: maxRows } as const;
+  const { items } = await state.scan(request, { deadlineMs: readMs, ...(signal && { signal }) });
+  return items.map(({ value }) => decode(value));
+}
+
+export function isSame(
+  a: Pick<DataDirectory, 'role' | 'id'>,
+  b: Pick<DataDirectory, 'role' | 'id'>,
+): boolean {
+  return a.role === b.role && a.id === b.id;
+}
+
+function change(
+  { role, id }: DataDirectory,
+  { from, to }: { readonly from: FailedDiskView | undefined; readonly to: FailedDiskView | undefined },
+): Operation[] {
+  if (from?.state === to?.state && from?.reason === to?.reason && from?.path === to?.path) return [];
+  const row = { table: 'state', key: Buffer.from(`${prefix}${role}/${id}`) };
+  return [
+    to === undefined
+      ? { type: 'delete', ...row }
+      : { type: 'put', ...row, value: encodeRecord(version, { ...to }) },
+  ];
+}
+
+function decode(value: Uint8Array): FailedDiskView {
+  const fields = decodeRecord(value, { kind: 'failed disk', newest: version });
+  const role = fields.text('role');
+  if (role !== 'node' && role !== 'db') throw new CorruptRecordError(`a failed disk has the role '${role}'`);
+  return {
+    role,
+    id: fields.number('id'),
+    host: fields.text('host'),
+    path: fields.text('path'),
+    // A later version may know more states.
+    state: states.find((state) => state === fields.text('state')) ?? 'failing',
+    reason: fields.text('reason'),
+  };
+}

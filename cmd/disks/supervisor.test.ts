@@ -1,0 +1,159 @@
+import { describe, expect, test, vi } from 'vitest';
+import { ManualClock } from '../../base/testing/manual_clock.ts';
+import { quietLogger } from '../../base/testing/quiet_logger.ts';
+import { LogFailedError } from '../../wal/errors.ts';
+import { UsageError } from '../errors.ts';
+import { noMark, type Probed } from './probe.ts';
+import { Supervisor, type Session } from './supervisor.ts';
+
+const ioError = Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO', syscall: 'read' });
+
+/** Supervises a directory whose disk and clock the test controls. */
+function rig({ requiresMark = true, isEssential = false, found = { volume: 'a' } as Probed } = {}) {
+  const clock = new ManualClock();
+  const sessions: Session[] = [];
+  const closed = vi.fn(async () => undefined);
+  const disk = { serving: 0 };
+  const probe = vi.fn(async (): Promise<Probed> => found);
+  const open = vi.fn(async (session: Session) => {
+    sessions.push(session);
+    session.shutdown.add('store', closed);
+  });
+  const fatal = vi.fn();
+  const supervisor = new Supervisor({
+    directory: { role: 'node', id: 3, host: 'a', path: '/mnt/d', requiresMark },
+    isEssential,
+    open,
+    enter: () => {
+      disk.serving++;
+      return async () => void disk.serving--;
+    },
+    onChange: () => undefined,
+    fatal,
+    logger: quietLogger,
+    clock,
+    probe,
+  });
+  const pass = async (seconds: number): Promise<void> => {
+    await clock.advance(0);
+    await clock.advance(seconds * 1000);
+  };
+  return { supervisor, pass, sessions, closed, disk, probe, open, fatal };
+}
+
+test('a directory without its mark is not opened until the mark is there', async () => {
+  const { supervisor, pass, probe, open, disk } = rig({ found: noMark });
+  await supervisor.start();
+  await pass(60);
+  expect(supervisor.problem).toBe(noMark);
+  expect(open).not.toHaveBeenCalled();
+  probe.mockResolvedValue({ volume: 'b' });
+  await pass(2);
+  expect([supervisor.problem, disk.serving]).toEqual([undefined, 1]);
+});
+
+test('without require_mark, an empty directory is a new disk at the start, but never later', async () => {
+  const { supervisor, pass, open, closed, disk } = rig({ requiresMark: false, found: noMark });
+  await supervisor.start();
+  expect(disk.serving).toBe(1);
+  await pass(60);
+  expect([supervisor.problem?.state, disk.serving]).toEqual(['missing', 0]);
+  expect(open).toHaveBeenCalledOnce();
+  expect(closed).toHaveBeenCalledOnce();
+});
+
+test('a disk that is exchanged between two probes is opened anew', async () => {
+  const { supervisor, pass, probe, open, closed } = rig();
+  await supervisor.start();
+  probe.mockResolvedValue({ volume: 'b' });
+  await pass(5);
+  expect([open.mock.calls.length, closed.mock.calls.length, supervisor.problem]).toEqual([2, 1, undefined]);
+});
+
+test('a disk that hangs gets no second probe, and is used again when it answers', async () => {
+  const { supervisor, pass, probe, disk } = rig();
+  await supervisor.start();
+  const hung = Promise.withResolvers<Probed>();
+  probe.mockClear().mockReturnValueOnce(hung.promise);
+  await pass(10);
+  expect(disk.serving).toBe(1);
+  await pass(100);
+  expect([supervisor.problem?.state, disk.serving]).toEqual(['hanging', 0]);
+  expect(probe).toHaveBeenCalledOnce();
+  hung.resolve({ volume: 'a' });
+  await pass(3);
+  expect([supervisor.problem, disk.serving]).toEqual([undefined, 1]);
+});
+
+test('a disk that hangs while it is opened lets the start go on', async () => {
+  const { supervisor, pass, probe, open } = rig();
+  open.mockImplementation(() => {
+    probe.mockReturnValue(new Promise(() => undefined));
+    return new Promise(() => undefined);
+  });
+  const started = supervisor.start();
+  await pass(12);
+  await started;
+  expect(supervisor.problem?.state).toBe('hanging');
+  await supervisor.close();
+});
+
+test('a lack of file descriptors takes no disk out', async () => {
+  const { supervisor, pass, probe, closed } = rig();
+  await supervisor.start();
+  probe.mockRejectedValue(Object.assign(new Error('too many open files'), { code: 'EMFILE' }));
+  await pass(60);
+  expect(closed).not.toHaveBeenCalled();
+});
+
+test('a disk that passes the probe but cannot be opened is tried ever more rarely, and a new one at once', async () => {
+  const { supervisor, pass, probe, open, fatal, disk } = rig();
+  const working = open.getMockImplementation()!;
+  open.mockRejectedValue(ioError);
+  await supervisor.start();
+  await pass(1200);
+  expect(supervisor.problem).toEqual({ state: 'failing', reason: 'EIO: i/o error, read' });
+  expect(open.mock.calls.length).toBeGreaterThan(8);
+  expect(open.mock.calls.length).toBeLessThan(14);
+  open.mockImplementation(working);
+  probe.mockResolvedValue({ volume: 'b' });
+  await pass(2);
+  expect(disk.serving).toBe(1);
+  expect(fatal).not.toHaveBeenCalled();
+});
+
+test('a store that fails is closed and opened again', async () => {
+  const { supervisor, pass, sessions, closed, disk } = rig();
+  await supervisor.start();
+  const cause = Object.assign(new Error('EROFS: read-only file system'), { code: 'EROFS' });
+  sessions[0]!.fail(new LogFailedError('a write failed', { cause }));
+  await pass(0);
+  expect(supervisor.problem).toEqual({
+    state: 'read-only',
+    reason: 'a write failed: EROFS: read-only file system',
+  });
+  expect([sessions[0]!.signal.aborted, closed.mock.calls.length]).toEqual([true, 1]);
+  await pass(3);
+  expect([sessions.length, disk.serving]).toEqual([2, 1]);
+});
+
+describe('the process ends', () => {
+  test.each([new UsageError('a wrong setting'), new TypeError('a bug')])('by %s', async (error) => {
+    const { supervisor, open, fatal } = rig();
+    open.mockRejectedValue(error);
+    await supervisor.start();
+    expect(fatal).toHaveBeenCalledExactlyOnceWith(error);
+  });
+
+  test('if its only disk vanishes, but not if it hangs', async () => {
+    const { supervisor, pass, probe, fatal } = rig({ isEssential: true });
+    await supervisor.start();
+    const hung = Promise.withResolvers<Probed>();
+    probe.mockReturnValueOnce(hung.promise);
+    await pass(100);
+    expect(fatal).not.toHaveBeenCalled();
+    hung.resolve(noMark);
+    await pass(1);
+    expect(String(fatal.mock.calls[0]?.[0])).toContain('the disk of shard node 3, /mnt/d, is missing');
+  });
+});
