@@ -20,7 +20,10 @@ export interface Proposal<Result> {
   readonly contentConditions?: readonly Condition[];
   /** Changes that the operations make to objects. Observers add their rows to the batch, or reject it. */
   readonly changes?: readonly ObjectChange[];
-  /** Whether the change frees space, although it has no `changes` that show this (default false). */
+  /**
+   * Whether the change must succeed on a nearly full disk, because it deletes something or leads to a deletion (default
+   * false). An overwrite doesn't, even by something smaller: what it replaces stays until it is collected.
+   */
   readonly freesSpace?: boolean;
   readonly result: Result;
 }
@@ -79,7 +82,8 @@ async function send(
   more: Required<ChangeRows>,
 ): Promise<'applied' | 'overtaken' | 'content refused'> {
   const expected = [...proposal.conditions, ...more.conditions];
-  const marks = freesSpace(proposal) ? [essential] : [];
+  const marks = proposal.freesSpace === true ? [essential] : [];
+  if (marks.length === 0) await context.requireMetadataRoom?.();
   try {
     await context.state.batch({
       conditions: [...expected, ...(proposal.contentConditions ?? []), ...marks],
@@ -95,14 +99,6 @@ async function send(
     context.logger.error({ err: error }, 'the outcome of a metadata batch is unknown');
     throw new CommitUnknownError();
   }
-}
-
-/** Returns whether a change must succeed on a nearly full disk: it deletes something, and nothing grows. */
-function freesSpace({ freesSpace: isDeletion = false, changes = [] }: Proposal<unknown>): boolean {
-  return (
-    isDeletion ||
-    (changes.length > 0 && changes.every(({ growth }) => growth.bytes <= 0 && growth.versions <= 0))
-  );
 }
 
 /** Returns a random pause up to a limit that doubles with each round (exponential backoff with full jitter). */

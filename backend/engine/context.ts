@@ -52,11 +52,15 @@ export interface EngineContext {
   readonly logger: Logger;
   /** Returns milliseconds since 1970. */
   readonly clock: () => number;
+  /** Returns milliseconds of a clock that nobody can set. */
+  readonly monotonicMs: () => number;
   readonly randomBytes: (length: number) => Uint8Array;
   /** Resolves after this many milliseconds. Rejects early if the signal aborts. */
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<void>;
   /** Returns the operator's limit for the size of a new object, or Infinity. */
   readonly maxObjectBytes: () => number;
+  /** Rejects with UnavailableError if the metadata must not grow, for a state that doesn't refuse that itself. */
+  readonly requireMetadataRoom?: (() => Promise<void>) | undefined;
   /** Tells the garbage worker that there may be new garbage. */
   readonly wakeGarbage: () => void;
   /** Storage classes that new objects can use besides S3's usual ones. */

@@ -31,12 +31,14 @@ import { updateBucketSettings } from './buckets/update_bucket_settings.ts';
 import { completeMultipartUpload } from './uploads/complete_upload.ts';
 import { contentControl, type ContentControl } from './content/content_control.ts';
 import { RunningReads } from './content/running_reads.ts';
+import { SharedReads } from './content/shared_reads.ts';
 import { ContentRowCache } from './rows/content_row_cache.ts';
 import type { EngineContext } from './context.ts';
 import { copyObject } from './objects/copy_object.ts';
 import { createMultipartUpload } from './uploads/create_upload.ts';
 import { deleteObject } from './objects/delete_object.ts';
 import { GarbageWorker } from './background/garbage.ts';
+import type { IsSpaceScarce } from './background/scarce_space.ts';
 import { getObject, headObject } from './objects/get_object.ts';
 import { LifecycleRules } from '../lifecycle/rules.ts';
 import { LifecycleWorker, type LifecycleOptions } from './background/lifecycle_worker.ts';
@@ -67,6 +69,11 @@ export interface EngineOptions {
   /** Minimum time between the deletion of content and the removal of its bytes. 0: remove them at once. */
   readonly gcDelayMs: number;
   /**
+   * Reads a delay that can change while the engine runs. It takes the place of `gcDelayMs`, and is read before each
+   * garbage collection, so that none uses an outdated value.
+   */
+  readonly readGcDelayMs?: (state: GlobalState) => Promise<number>;
+  /**
    * Returns the maximum number of bytes of deleted content that are kept because the last metadata backup still
    * references them. Absent: nothing is kept for backups.
    */
@@ -91,10 +98,12 @@ export interface EngineOptions {
   readonly monotonicClock?: () => number;
   readonly randomBytes?: (length: number) => Uint8Array;
   /**
-   * Returns whether free space is so scarce that deleted content is freed before `gcDelayMs` has passed, as soon as no
-   * read that is under way in this process can need it. Only for a store with a single gateway. Absent: never.
+   * While free space is scarce, deleted content is freed before `gcDelayMs` has passed: the oldest first, and none that a
+   * running read or the last backup needs. Absent: never.
    */
-  readonly isSpaceScarce?: () => Promise<boolean>;
+  readonly isSpaceScarce?: IsSpaceScarce;
+  /** Rejects with UnavailableError if the metadata must not grow. Absent: the state refuses such batches itself. */
+  readonly requireMetadataRoom?: () => Promise<void>;
   /** Time after which other gateways take over from a garbage collector that no longer answers. */
   readonly garbageLeaseMs?: number;
   /**
@@ -214,7 +223,10 @@ export async function openEngineAndContext(
   const workers = [garbage, lifecycle, ...rotating, ...more];
   await context.cache.connect();
   if (options.runsBackgroundJobs !== false) for (const worker of workers) worker.start();
-  const behind = { garbage, lifecycle, rotation, workers };
+  // Also an engine without background jobs serves downloads, whose content another gateway's garbage worker must keep.
+  const reads = options.type === 'distributed' ? [new SharedReads(context)] : [];
+  reads[0]?.start();
+  const behind = { garbage, lifecycle, rotation, workers: [...workers, ...reads] };
   return { engine: new ObjectEngine(options.type, context, behind), context };
 }
 
@@ -224,7 +236,7 @@ async function openContext(
   const random = options.randomBytes ?? randomBytes;
   const sleep: EngineContext['sleep'] = async (ms, signal) =>
     delay(ms, undefined, signal === undefined ? {} : { signal });
-  const { encryption, state, logger } = options;
+  const { encryption, state, logger, readGcDelayMs, monotonicClock = () => performance.now() } = options;
   const { keys, verify } = await openKeys(encryption ?? {}, { state, logger, randomBytes: random });
   const context: EngineContext = {
     state: options.state,
@@ -246,21 +258,23 @@ async function openContext(
     ),
     cache: new ObjectCache(options.cache ?? {}, { logger, clock: systemClock }),
     integrity: { verifyObjects: options.verifyObjects ?? false, mismatches: 0 },
-    reads: new RunningReads(options.monotonicClock ?? (() => performance.now())),
+    reads: new RunningReads(monotonicClock),
     settingTexts: new LRUCache<string, string>({
       maxSize: settingTextsBytes,
       sizeCalculation: (text, name) => 2 * (name.length + text.length),
     }),
     lockClock: new LockClock({
       wall: options.clock ?? Date.now,
-      monotonic: options.monotonicClock ?? (() => performance.now()),
+      monotonic: monotonicClock,
       store: () => options.state.timeMs(),
     }),
     region: options.region,
     logger: options.logger,
     clock: options.clock ?? Date.now,
+    monotonicMs: monotonicClock,
     randomBytes: random,
     sleep,
+    requireMetadataRoom: options.requireMetadataRoom,
     maxObjectBytes: () => options.maxObjectBytes?.() || Infinity,
     wakeGarbage: () => garbage.wake(),
     lifecycleRules: new LifecycleRules(),
@@ -277,6 +291,7 @@ async function openContext(
   const garbage = new GarbageWorker({
     context,
     delayMs: options.gcDelayMs,
+    readDelayMs: readGcDelayMs && (() => readGcDelayMs(state)),
     keepForBackupBytes: options.keepForBackupBytes,
     isSpaceScarce: options.isSpaceScarce,
     leaseMs: options.garbageLeaseMs ?? defaultGarbageLeaseMs,

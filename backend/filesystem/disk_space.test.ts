@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Disk } from '../../base/files/free_space.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
-import { anyone, newBucket, patternOf, put, region } from '../../tests/contract/requests.ts';
+import { anyone, newBucket, patternOf, put, region, startUpload } from '../../tests/contract/requests.ts';
 import { openAuditedBackend } from './filesystem_backend.ts';
 
 const gib = 1024 ** 3;
@@ -26,6 +26,15 @@ describe('a full disk', () => {
   afterEach(async () => {
     await opened.engine.close();
     await rm(basePath, { recursive: true });
+  });
+
+  test('refuses changes that only add metadata, which would use up the reserve', async () => {
+    const { engine, warnings } = opened;
+    const bucket = await newBucket(engine);
+    disk = { ...disk, freeBytes: 1000 };
+    await expect.poll(warnings).toHaveLength(1);
+    await expect(startUpload(engine, { bucket, key: 'k' })).rejects.toThrow('unable to handle');
+    await engine.deleteBucket({ bucket, authorize: anyone });
   });
 
   test('refuses new content, says so, and goes on deleting', async () => {

@@ -67,6 +67,16 @@ export class DiskSpace {
     this.#logger.info({ directory: this.#directory, ...disk }, 'the disk has free space again');
   }
 
+  /**
+   * Refuses changes that only add metadata, such as tags or new uploads, when half of the reserve is used. Uploads that were
+   * accepted can still be committed in the first half, and the second one stays for deletions.
+   * @throws UnavailableError
+   */
+  async requireMetadataRoom(): Promise<void> {
+    const disk = await this.#current();
+    if (disk.freeBytes < reserveOf(disk) / 2) throw this.refuse(undefined, disk);
+  }
+
   /** Counts and logs a write that found no space, and returns the error for its caller. */
   refuse(cause: unknown, disk?: Disk): UnavailableError {
     this.#refusals += 1;

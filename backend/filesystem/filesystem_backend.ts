@@ -23,7 +23,7 @@ const defaultGcDelayMs = 60_000;
 
 export interface FilesystemBackendOptions extends Pick<
   EngineOptions,
-  'compression' | 'cache' | 'verifyObjects'
+  'compression' | 'cache' | 'verifyObjects' | 'readGcDelayMs'
 > {
   /** Directory for all data of the backend: `state/` (LevelDB) and `fs/` (content). */
   readonly basePath: string;
@@ -114,6 +114,7 @@ export async function openAuditedBackend(
     const lineage = new Lineage({ state, clock: { nowMs: clock }, randomBytes, logger });
     const audit = new FileAudit({ state, data, lineage, logger, clock });
     await audit.prepare();
+    let isOpen = false;
     const { engine, context } = await openEngineAndContext({
       type: 'filesystem',
       state,
@@ -122,7 +123,10 @@ export async function openAuditedBackend(
       logger: options.logger,
       gcDelayMs: options.gcDelayMs ?? defaultGcDelayMs,
       ...given({ garbageIntervalMs: options.garbageIntervalMs, maxObjectBytes: options.maxObjectBytes }),
-      isSpaceScarce: () => space.isScarce(),
+      ...given({ readGcDelayMs: options.readGcDelayMs }),
+      isSpaceScarce: (kind) => (kind === 'content' ? space : (metadata ?? space)).isScarce(),
+      // The start must work on a full disk, also if the config has new buckets.
+      requireMetadataRoom: async () => (isOpen ? (metadata ?? space).requireMetadataRoom() : undefined),
       buckets: options.buckets ?? [],
       storageClasses: options.storageClasses ?? [],
       ...given({ encryption: options.encryption, compression: compressionOf(options) }),
@@ -134,6 +138,7 @@ export async function openAuditedBackend(
     closing[0] = () => engine.close();
     const trees = await openTrees(context, options.buckets ?? []);
     audit.start();
+    isOpen = true;
     return {
       engine: trees.size === 0 ? engine : new ServedBuckets(engine, context, trees),
       audit,

@@ -33,7 +33,7 @@ export async function keepForBackupBytes(options: {
 }
 
 /** Returns the size and free space of a node's disk. Undefined if the node doesn't answer. */
-async function diskOf(
+export async function diskOf(
   node: ShardNode,
 ): Promise<{ readonly freeBytes: number; readonly sizeBytes: number } | undefined> {
   if (node.state() !== 'up') return undefined;

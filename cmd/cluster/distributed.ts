@@ -5,11 +5,10 @@ import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import { openEngine, type Engine } from '../../backend/engine/engine.ts';
-import { given } from '../../base/given.ts';
 import type { Database } from '../../s3db/database.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import { StoredSettings } from '../gateway/stored_settings.ts';
-import { keepForBackupBytes, keepsForBackup } from './backup_space.ts';
+import { garbageOptions } from './garbage_options.ts';
 import { clockObstacles, SkewWatch } from './clock_skew.ts';
 import type { Config } from '../config/config.ts';
 import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
@@ -105,15 +104,12 @@ export async function openDistributed(
       data,
       region: config.region,
       logger,
-      gcDelayMs: config.gc.delay,
-      ...given({ garbageIntervalMs: config.gc.interval }),
+      ...garbageOptions(config, {
+        nodes: () => nodes.members,
+        databases: () => database.status.read(),
+        shards: mostShards(config),
+      }),
       maxObjectBytes: () => settings.current.objects.max_object_size,
-      ...(keepsForBackup(config)
-        ? {
-            keepForBackupBytes: () =>
-              keepForBackupBytes({ nodes: nodes.members, rs: config.rs, keep: config.gc.keep_for_backup }),
-          }
-        : {}),
       lifecycle: { debugDayMs: config.lifecycle.debug_day },
       runsBackgroundJobs: context.mainThread === undefined,
       storageClasses: config.storage_classes.map(({ name }) => name),
@@ -203,7 +199,7 @@ export async function startDistributed(
     obstacles: async () => [...(await cluster.obstacles()), ...clockObstacles(skew.skewsMs)],
   };
   clusterMetrics(registry, { view, skewsMs: () => skew.skewsMs });
-  metadataMetrics(registry, { state, gcDelayMs: config.gc.delay, clock });
+  metadataMetrics(registry, { state, gcDelayMs: () => context.settings.current.gc.delay, clock });
   const control = clusterControl({
     registry: members,
     state,

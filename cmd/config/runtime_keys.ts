@@ -18,7 +18,7 @@ const timeUnits: Units = [
 
 const size = (bytes: number): string => (bytes === 0 ? '0' : withUnit(bytes, byteUnits));
 const rate = (bytes: number): string => `${withUnit(bytes, byteUnits)}/s`;
-const duration = (ms: number): string => withUnit(ms, timeUnits);
+const duration = (ms: number): string => (ms === 0 ? '0s' : withUnit(ms, timeUnits));
 
 /**
  * Keys that may change while s3d runs, as `table.key`. Each function returns the value as it is written in a file. Code
@@ -28,6 +28,7 @@ export const runtimeKeys: Readonly<Record<string, (config: Config) => unknown>> 
   'cache.size': ({ cache }) => size(cache.size),
   'cache.ttl': ({ cache }) => duration(cache.ttl),
   'compaction.rate': ({ compaction }) => rate(compaction.rate),
+  'gc.delay': ({ gc }) => duration(gc.delay),
   'gc.ratio': ({ gc }) => gc.ratio,
   'integrity.verify_objects': ({ integrity }) => integrity.verify_objects,
   'logging.body_size': ({ logging }) => size(logging.body_size),
@@ -42,6 +43,6 @@ export const runtimeKeys: Readonly<Record<string, (config: Config) => unknown>> 
 
 /** Writes a value with the largest unit that needs no rounding. */
 function withUnit(value: number, units: Units): string {
-  const [name, factor] = units.find((unit) => value % unit[1] === 0) ?? ['', 1];
+  const [name, factor] = units.find((unit) => value % unit[1] === 0) ?? units.at(-1) ?? ['', 1];
   return `${value / factor}${name}`;
 }

@@ -12,16 +12,13 @@ export function contentOptions(
   const config = context.settings.current;
   const { cache, compression } = config;
   const redis = { url: cache.redis_url, timeoutMs: cache.redis_timeout, secret: context.identity.secret };
-  // The old copy of a moved shard is deleted after the garbage collection delay. Cached locators must expire before that.
-  const locationTtlMs =
-    cache.location_ttl ?? (config.backend === 'distributed' ? config.gc.delay / 2 : undefined);
   return {
     cache: {
       sizeBytes: cacheBytesPerThread(config),
       ttlMs: cache.ttl,
       maxEntryBytes: cache.max_entry_size,
       locationBytes: cache.location_size,
-      ...given({ locationTtlMs, redis: redis.url === '' ? undefined : redis }),
+      ...given({ locationTtlMs: locationTtlMs(config), redis: redis.url === '' ? undefined : redis }),
     },
     compression: {
       ...compression,
@@ -40,6 +37,7 @@ export function superviseContent(
     backend.content.configure({
       cacheBytes: cacheBytesPerThread(config),
       cacheTtlMs: config.cache.ttl,
+      ...given({ locationTtlMs: locationTtlMs(config) }),
       verifyObjects: config.integrity.verify_objects,
     }),
   );
@@ -47,6 +45,11 @@ export function superviseContent(
     const all = [backend.content.stats(), ...(context.threads?.contentStats.values() ?? [])];
     return all.reduce((sum, stats) => sum + stats[name], 0);
   });
+}
+
+/** The old copy of a moved shard is deleted after the garbage collection delay. Cached locators must expire before that. */
+function locationTtlMs({ backend, cache, gc }: Config): number | undefined {
+  return cache.location_ttl ?? (backend === 'distributed' ? gc.delay / 2 : undefined);
 }
 
 function cacheBytesPerThread({ cache, gateways }: Config): number {

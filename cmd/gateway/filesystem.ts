@@ -9,6 +9,7 @@ import type { GlobalState } from '../../backend/global_state.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import type { Config } from '../config/config.ts';
 import { metadataMemory } from '../config/metadata.ts';
+import { readGcDelayMs } from '../config/stored_values.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { AuditControl } from '../../admin/cluster_control.ts';
 import { nothingToRepair, type ClusterView } from '../../admin/cluster_view.ts';
@@ -45,6 +46,7 @@ export async function startFilesystem(
       ...given({ pathname }),
     })),
     gcDelayMs: config.gc.delay,
+    readGcDelayMs: (state) => readGcDelayMs(config, state),
     ...given({ garbageIntervalMs: config.gc.interval }),
     maxObjectBytes: () => context.settings.current.objects.max_object_size,
     lifecycle: { debugDayMs: config.lifecycle.debug_day },
@@ -61,7 +63,7 @@ export async function startFilesystem(
     refusals: () => space.refusals,
     audit: () => viewAudit(metadata),
   });
-  metadataMetrics(registry, { state: metadata, gcDelayMs: config.gc.delay, clock });
+  metadataMetrics(registry, { state: metadata, gcDelayMs: () => context.settings.current.gc.delay, clock });
   shutdown.add('filesystem backend', () => backend.close());
   superviseContent(context, { backend, registry });
   const view: ClusterView = {

@@ -3,6 +3,7 @@ import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { loadConfig } from '../config/load.ts';
 import { Settings } from '../config/settings.ts';
+import { readGcDelayMs } from '../config/stored_values.ts';
 import { Shutdown } from '../process/shutdown.ts';
 import { StoredSettings } from './stored_settings.ts';
 
@@ -42,6 +43,17 @@ test('changes by two gateways at once are both kept, also on a full disk', async
   });
 });
 
+test('the delay of garbage collection can be set, and is known before the settings are open', async () => {
+  const { stored, state } = await open();
+  expect(await readGcDelayMs(config, state)).toBe(3_600_000);
+  await stored.change({ 'gc.delay': '2d' });
+  expect(await readGcDelayMs(config, state)).toBe(2 * 86_400_000);
+  await stored.change({ 'gc.delay': '0s' });
+  expect((await stored.show())['gc.delay']).toEqual({ value: '0s', source: 'runtime' });
+  await stored.change({ 'gc.delay': null });
+  expect(await readGcDelayMs(config, state)).toBe(3_600_000);
+});
+
 test('a key of a later version is ignored and kept', async () => {
   const state = new MemoryState();
   const key = Buffer.from('runtime-config');
@@ -62,6 +74,7 @@ test.each([
   ['compaction.rate', '1KB/s', 'at least "64KiB/s"'],
   ['scrub.rate', 'fast', 'a rate such as'],
   ['scrub.interval', '1s', 'from "1m" to "365d"'],
+  ['gc.delay', '-1s', 'a duration such as'],
   ['gc.ratio', 50, '<=1'],
   ['objects.chunk_size', '9MiB', 'from "64KiB" to "8MiB"'],
   ['objects.max_object_size', -1, 'from "1B" to "48TiB"'],

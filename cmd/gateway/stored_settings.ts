@@ -8,11 +8,10 @@ import { essential, type Condition } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
 import { runtimeKeys } from '../config/runtime_keys.ts';
 import { requireRuntimeKey, withValue, type Settings } from '../config/settings.ts';
+import { decodeValues, valuesRow as row, withValues } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
 
-/** Row with the values that were set at run time: a JSON object, by `table.key`. */
-const row = { table: 'state', key: Buffer.from('runtime-config') } as const;
 const pollMs = 5000;
 const readMs = 2000;
 const maxAttempts = 20;
@@ -68,7 +67,9 @@ export class StoredSettings implements ConfigControl {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const before = await this.#state.get(row.table, row.key);
       // Keys of later versions stay in the row.
-      const values = Object.entries({ ...decode(before), ...changes }).filter(([, value]) => value !== null);
+      const values = Object.entries({ ...decodeValues(before), ...changes }).filter(
+        ([, value]) => value !== null,
+      );
       const unchanged: Condition =
         before === undefined ? { ...row, exists: false } : { ...row, equals: before };
       try {
@@ -100,7 +101,7 @@ export class StoredSettings implements ConfigControl {
 
   async #refresh(): Promise<void> {
     const read = ++this.#reads.begun;
-    const values = decode(await this.#state.get(row.table, row.key, { deadlineMs: readMs }));
+    const values = decodeValues(await this.#state.get(row.table, row.key, { deadlineMs: readMs }));
     if (read < this.#reads.applied) return;
     this.#reads.applied = read;
     if (!isDeepStrictEqual(values, this.#values)) this.#apply(values);
@@ -108,19 +109,10 @@ export class StoredSettings implements ConfigControl {
 
   #apply(values: ConfigValues): void {
     this.#values = values;
-    this.#used = new Set();
-    let config = this.#settings.fromFile;
-    for (const [key, value] of Object.entries(values)) {
-      try {
-        config = withValue(config, [key, value]);
-        this.#used.add(key);
-      } catch (error) {
-        if (!(error instanceof UsageError)) throw error;
-        this.#logger.warn(
-          { key, reason: error.message },
-          'this process ignores a value of the runtime config',
-        );
-      }
+    const { config, ignored } = withValues(this.#settings.fromFile, values);
+    this.#used = new Set(Object.keys(values).filter((key) => !ignored.has(key)));
+    for (const [key, reason] of ignored) {
+      this.#logger.warn({ key, reason }, 'this process ignores a value of the runtime config');
     }
     for (const [key, valueOf] of Object.entries(runtimeKeys)) {
       const [from, to] = [this.#settings.current, config].map(valueOf);
@@ -128,8 +120,4 @@ export class StoredSettings implements ConfigControl {
     }
     this.#settings.use(config);
   }
-}
-
-function decode(value: Uint8Array | undefined): ConfigValues {
-  return value === undefined ? {} : (JSON.parse(Buffer.from(value).toString()) as ConfigValues);
 }

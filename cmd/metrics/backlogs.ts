@@ -12,7 +12,7 @@ export function metadataMetrics(
   registry: Registry,
   sources: {
     readonly state: Pick<GlobalState, 'scan' | 'exists'>;
-    readonly gcDelayMs: number;
+    readonly gcDelayMs: number | (() => number);
     readonly clock: () => number;
   },
 ): void {
@@ -23,7 +23,8 @@ export function metadataMetrics(
     help: 'Whether this gateway can read the metadata, with any engine',
     read: async () => [[{}, (await probe()) === undefined ? 0 : 1]],
   });
-  const garbage = sharedReading(() => countGarbage(state, clock() - gcDelayMs), {
+  const delayMs = typeof gcDelayMs === 'number' ? () => gcDelayMs : gcDelayMs;
+  const garbage = sharedReading(() => countGarbage(state, clock() - delayMs()), {
     keepMs: ({ pending }) => keepMsOfRows(pending),
   });
   readGauge(registry, {

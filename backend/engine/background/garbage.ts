@@ -1,4 +1,5 @@
-import { systemClock } from '../../../base/clock.ts';
+import { WorkLoop } from '../../../base/work_loop.ts';
+import { UnavailableError } from '../../../s3db/errors.ts';
 import { missedBackup, readBackups } from '../../backup_rows.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop } from '../../leased_loop.ts';
@@ -7,21 +8,21 @@ import { CleanupPass, CompletedUploads } from './garbage_uploads.ts';
 import type { EngineContext } from '../context.ts';
 import { ContentSweep, type GarbageHold } from './garbage_contents.ts';
 import { engineLease } from './engine_lease.ts';
-import { STATE_KEYS } from '../rows/row_keys.ts';
+import { scarceDelayMs, ScarceSpace, type IsSpaceScarce } from './scarce_space.ts';
+import { deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
 
 const shortestPauseMs = 5000;
 const longestPauseMs = 60_000;
 const retryMs = 5000;
+/** Interval of the checks whether space has become scarce, or the delay has changed. */
+const watchMs = 5000;
 /**
- * Minimum time between a deletion and the removal of the bytes while space is scarce. A read that found the object
- * before it was deleted has begun by then, and counts as running.
+ * Minimum pause after a pass, as a multiple of the time in which it achieved nothing. Each pass reads all garbage that is
+ * kept, which must not keep the database busy. Time in which it freed something causes no pause.
  */
-const scarceDelayMs = 10_000;
-/**
- * Minimum pause after a pass, as a multiple of the duration of the pass. Each pass reads all garbage that is kept, so
- * long passes must be rare.
- */
-const pausePerPass = 20;
+const pausePerFruitless = 20;
+/** Limit of that pause while space is scarce. */
+const longestScarcePauseMs = 30_000;
 /**
  * Tolerance for clock differences. If a gateway's clock is behind, content that was deleted after a backup seems to
  * have been deleted before the backup.
@@ -38,6 +39,8 @@ interface GarbageOptions {
   readonly context: EngineContext;
   /** Minimum time between the deletion of content and the removal of its bytes. */
   readonly delayMs: number;
+  /** Reads the delay that is in effect now, in place of `delayMs`. */
+  readonly readDelayMs?: (() => Promise<number>) | undefined;
   /** Time after which other gateways can take a lease that is no longer renewed. */
   readonly leaseMs: number;
   /** Interval between two passes. */
@@ -47,8 +50,8 @@ interface GarbageOptions {
    * references them. Absent: nothing is kept for backups.
    */
   readonly keepForBackupBytes?: (() => Promise<number>) | undefined;
-  /** Returns whether deleted content is freed as soon as no running read can need it. Absent: never. */
-  readonly isSpaceScarce?: (() => Promise<boolean>) | undefined;
+  /** While space is scarce, the oldest garbage is freed before the delay has passed. Absent: never. */
+  readonly isSpaceScarce?: IsSpaceScarce | undefined;
 }
 
 /**
@@ -58,39 +61,58 @@ interface GarbageOptions {
  */
 export class GarbageWorker {
   readonly #context: EngineContext;
-  readonly #delayMs: number;
+  /** Delay at its last reading. */
+  #delayMs: number;
+  readonly #readDelayMs: () => Promise<number>;
   readonly #keepForBackupBytes: GarbageOptions['keepForBackupBytes'];
-  readonly #isSpaceScarce: () => Promise<boolean>;
-  #wasScarce = false;
+  readonly #space: ScarceSpace | undefined;
   #warnedMs = -Infinity;
   /** Time of the monotonic clock until which no deleted content is due. */
   #restsUntilMs = -Infinity;
   /** Whether the next pass must read the deleted content in any case. */
   #isRequested = false;
+  /** Pause that the fruitless work of the last pass asks for. */
+  #backoffMs = 0;
+  /** Time of the monotonic clock before which scarce space starts no pass. */
+  #calmUntilMs = -Infinity;
   readonly #completed: CompletedUploads;
   readonly #loop: LeasedLoop;
+  readonly #watch: WorkLoop;
 
   constructor(options: GarbageOptions) {
     this.#context = options.context;
     this.#completed = new CompletedUploads(options.context);
     this.#delayMs = options.delayMs;
     this.#keepForBackupBytes = options.keepForBackupBytes;
-    this.#isSpaceScarce = options.isSpaceScarce ?? (async () => false);
-    const intervalMs =
-      options.intervalMs ?? Math.min(Math.max(options.delayMs / 10, shortestPauseMs), longestPauseMs);
+    const { context, isSpaceScarce } = options;
+    this.#readDelayMs = options.readDelayMs ?? (async () => options.delayMs);
+    this.#space = isSpaceScarce === undefined ? undefined : new ScarceSpace(context, isSpaceScarce);
+    const intervalMs = (): number =>
+      options.intervalMs ?? Math.min(Math.max(this.#delayMs / 10, shortestPauseMs), longestPauseMs);
     this.#loop = new LeasedLoop({
-      ...engineLease(options.context, { key: STATE_KEYS.garbageLease(), leaseMs: options.leaseMs }),
+      ...engineLease(context, { key: STATE_KEYS.garbageLease(), leaseMs: options.leaseMs }),
       name: 'the garbage worker',
-      turn: (run) => this.#collect(run),
-      pauseMs: (runMs) => Math.max(this.#wasScarce ? shortestPauseMs : intervalMs, pausePerPass * runMs),
+      turn: (run) => this.#pass(run),
+      pauseMs: () => Math.max(intervalMs(), this.#backoffMs),
       retryMs,
       failure: 'garbage collection failed; will retry',
-      logger: options.context.logger,
+      logger: context.logger,
+    });
+    this.#watch = new WorkLoop({
+      name: 'the watch of the garbage worker',
+      turn: () => this.#wakeIfUrgent().then(() => watchMs),
+      failed: (error) => {
+        // The passes report a database that is away.
+        const level = error instanceof UnavailableError ? 'debug' : 'warn';
+        context.logger[level]({ err: error }, 'could not check whether space is scarce; will retry');
+        return watchMs;
+      },
     });
   }
 
   start(): void {
     this.#loop.start();
+    this.#watch.start();
   }
 
   /**
@@ -109,8 +131,39 @@ export class GarbageWorker {
   }
 
   /** Stops after the current step and releases the lease. */
-  close(): Promise<void> {
-    return this.#loop.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#watch.close(), this.#loop.close()]);
+  }
+
+  /** Ends the pause, which may last a minute or more, if the delay has changed or garbage takes scarce space. */
+  async #wakeIfUrgent(): Promise<void> {
+    const { state, monotonicMs } = this.#context;
+    if (await this.#followDelay()) this.#loop.wake();
+    const space = this.#delayMs > scarceDelayMs ? this.#space : undefined;
+    if (space === undefined || space.isSettling || monotonicMs() < this.#calmUntilMs) return;
+    // Without garbage, the disks need not be asked.
+    const { items } = await state.scan({ table: 'objects', prefix: deletedPrefix(), limit: 1 });
+    if (items.length === 0) space.reset();
+    else if ((await space.check()).size > 0) this.#loop.wake();
+  }
+
+  /** Reads the delay. Returns whether it has changed. */
+  async #followDelay(): Promise<boolean> {
+    const delayMs = await this.#readDelayMs();
+    if (delayMs === this.#delayMs) return false;
+    this.#delayMs = delayMs;
+    this.#restsUntilMs = -Infinity;
+    return true;
+  }
+
+  async #pass(run: LeasedRun): Promise<void> {
+    this.#backoffMs = 0;
+    this.#calmUntilMs = Infinity;
+    try {
+      await this.#collect(run);
+    } finally {
+      this.#calmUntilMs = this.#context.monotonicMs() + Math.min(this.#backoffMs, longestScarcePauseMs);
+    }
   }
 
   async #collect(run: LeasedRun): Promise<void> {
@@ -121,26 +174,18 @@ export class GarbageWorker {
     // If deletion is halted, this may be the wrong metadata: the right one may still reference content that is garbage
     // here.
     if (await this.#context.state.exists('state', auditHaltedKey)) return;
-    const startMs = systemClock.monotonicMs();
-    const delayMs = await this.#currentDelayMs();
-    if (startMs < this.#restsUntilMs && !isRequested && delayMs === this.#delayMs) return;
+    const startMs = this.#context.monotonicMs();
+    await this.#followDelay();
+    const delayMs = this.#delayMs;
+    const mayStep = delayMs > scarceDelayMs && (isRequested || this.#space?.isSettling === false);
+    const early = mayStep ? await this.#space?.nextStep() : undefined;
+    if (startMs < this.#restsUntilMs && !isRequested && early === undefined) return;
     const hold = await this.#hold();
-    const restMs = await new ContentSweep(this.#context, { ...run, delayMs, hold }).run();
-    this.#restsUntilMs = startMs + Math.min(restMs, delayMs * longestRest);
-  }
-
-  /** Returns the minimum time since the deletion of content that may be removed now. */
-  async #currentDelayMs(): Promise<number> {
-    const isScarce = await this.#isSpaceScarce();
-    const delayMs = Math.min(this.#delayMs, scarceDelayMs + this.#context.reads.longestMs());
-    if (isScarce && !this.#wasScarce && delayMs < this.#delayMs) {
-      this.#context.logger.warn(
-        { delayMs },
-        'free space is scarce: deleted content is freed as soon as no download needs it',
-      );
-    }
-    this.#wasScarce = isScarce;
-    return isScarce ? delayMs : this.#delayMs;
+    const result = await new ContentSweep(this.#context, { ...run, delayMs, hold, early }).run();
+    if (result.hasFreedEarly) this.#space?.stepTaken();
+    this.#backoffMs = pausePerFruitless * result.fruitlessMs;
+    if (delayMs === this.#delayMs)
+      this.#restsUntilMs = startMs + Math.min(result.restMs, delayMs * longestRest);
   }
 
   /**

@@ -88,6 +88,7 @@ export async function carryOut(context: EngineContext, due: DueVersion): Promise
           growth: change.growth,
         },
       ],
+      freesSpace: true,
       result: true,
     };
   });

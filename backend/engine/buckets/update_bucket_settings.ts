@@ -22,6 +22,8 @@ export async function updateBucketSettings(
     return {
       conditions: [bucketUnchanged(bucket)],
       operations: [...operations, { type: 'put', table: 'buckets', key: bucket.key, value }],
+      // Lifecycle rules delete objects, and a setting such as a policy may be what forbids their deletion.
+      freesSpace: changes.every(([name, text]) => name === 'lifecycle' || text === undefined),
       result: undefined,
     };
   });

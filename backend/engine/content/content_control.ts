@@ -12,6 +12,8 @@ export interface ContentStats extends CacheStats {
 export interface ContentSettings {
   readonly cacheBytes?: number;
   readonly cacheTtlMs?: number;
+  /** Maximum age of a cached location. */
+  readonly locationTtlMs?: number;
   readonly verifyObjects?: boolean;
 }
 
@@ -22,12 +24,13 @@ export interface ContentControl {
   configure(settings: ContentSettings): void;
 }
 
-export function contentControl({ cache, integrity }: EngineContext): ContentControl {
+export function contentControl({ cache, contents, integrity }: EngineContext): ContentControl {
   return {
     stats: () => ({ ...cache.stats, mismatches: integrity.mismatches }),
     configure: (settings) => {
       checkSettings(settings);
       cache.setLimits(given({ sizeBytes: settings.cacheBytes, ttlMs: settings.cacheTtlMs }));
+      contents.keepMs = settings.locationTtlMs ?? contents.keepMs;
       integrity.verifyObjects = settings.verifyObjects ?? integrity.verifyObjects;
     },
   };
@@ -42,6 +45,10 @@ function checkSettings(settings: ContentSettings): void {
     const value = settings[name];
     if (value === undefined || (Number.isInteger(value) && value >= least && value <= most)) continue;
     throw new RangeError(`${name} must be a whole number from ${least} to ${most}, not ${value}`);
+  }
+  const { locationTtlMs = 0 } = settings;
+  if (typeof locationTtlMs !== 'number' || Number.isNaN(locationTtlMs) || locationTtlMs < 0) {
+    throw new RangeError(`locationTtlMs must be 0 or more, not ${locationTtlMs}`);
   }
   const type = typeof (settings.verifyObjects ?? false);
   if (type !== 'boolean') throw new TypeError(`verifyObjects must be true or false, not a ${type}`);

@@ -40,7 +40,7 @@ export async function openContent(
   const { row } = content;
   if (range === undefined) return nothing();
   const stored = storedContent(content);
-  const ended = context.reads.begin();
+  const ended = context.reads.begin(content.contentId);
   try {
     if (stored !== undefined) {
       return await openThroughCache(context, stored, {

@@ -38,7 +38,7 @@ async function hide(context: EngineContext, request: DeleteObjectRequest): Promi
     checkDeletePreconditions(request.preconditions, target.current?.row);
     if (target.current === undefined) return { ...nothing, result: {} };
     const change = removeOnly(context, target, target.current.row);
-    return { ...change, changes: [told(context, { request, target, change })], result: {} };
+    return { ...change, changes: [told(context, { request, target, change })], freesSpace: true, result: {} };
   }
   const head = headOf(target);
   // An object under a delete marker is missing for If-Match. Size and time are those of the newest version.
@@ -50,6 +50,8 @@ async function hide(context: EngineContext, request: DeleteObjectRequest): Promi
   return {
     ...change,
     changes: [told(context, { request, target, change }, 'ObjectRemoved:DeleteMarkerCreated')],
+    // A marker that hides and replaces nothing only adds a row, and there is no limit to their number.
+    freesSpace: target.current !== undefined || change.growth.versions < 0,
     result: { ...shown, deleteMarker: true },
   };
 }
@@ -73,6 +75,7 @@ async function remove(
   return {
     ...change,
     changes: [told(context, { request, target, change })],
+    freesSpace: true,
     result: wasMarker ? { ...answer, deleteMarker: true } : answer,
   };
 }

@@ -11,28 +11,28 @@ const bytesPerPart = 160;
  */
 export class ContentRowCache {
   readonly #rows: BoundedCache<
-    { readonly id: string; readonly row: ContentRow; readonly untilMs: number },
+    { readonly id: string; readonly row: ContentRow; readonly cachedMs: number },
     number
   >;
-  readonly #keepMs: number;
+  /** Maximum age of cached rows, because the old location of moved content is deleted after some time. */
+  keepMs: number;
 
-  /** `keepMs` limits the age of cached rows, because the old location of moved content is deleted after some time. */
   constructor(limitBytes: number, keepMs = Number.POSITIVE_INFINITY) {
     this.#rows = new BoundedCache(limitBytes, ({ row }) => sizeOf(row));
-    this.#keepMs = keepMs;
+    this.keepMs = keepMs;
   }
 
   get(contentId: Uint8Array): ContentRow | undefined {
     const entry = this.#rows.get(slotOf(contentId));
     if (entry === undefined || !isSameId(entry.id, contentId)) return undefined;
-    return performance.now() < entry.untilMs ? entry.row : undefined;
+    return performance.now() - entry.cachedMs < this.keepMs ? entry.row : undefined;
   }
 
   set(contentId: Uint8Array, row: ContentRow): void {
     this.#rows.set(slotOf(contentId), {
       id: byteString(contentId),
       row,
-      untilMs: performance.now() + this.#keepMs,
+      cachedMs: performance.now(),
     });
   }
 

@@ -141,6 +141,7 @@ export const STATE_KEYS = {
   rotationLease: (): Uint8Array => Buffer.from('engine:rotation:lease'),
   rotation: (): Uint8Array => Buffer.from('engine:rotation:progress'),
   garbageLease: (): Uint8Array => Buffer.from('engine:garbage:lease'),
+  readsPrefix: (): Uint8Array => Buffer.from('engine:reads:'),
   lifecycleLease: (): Uint8Array => Buffer.from('engine:lifecycle:lease'),
   lifecyclePrefix: (): Uint8Array => Buffer.from('engine:lifecycle:bucket:'),
   lifecycle: (bucketId: Uint8Array): Uint8Array =>

@@ -136,12 +136,14 @@ export interface PartRow {
 }
 
 /** Row that marks content as deleted. The content row with the same ID stays until the bytes are removed. */
-interface DeletedRow {
+export interface DeletedRow {
   readonly deletedMs: number;
   /** Time of deletion by the store's clock, if it differs from `deletedMs`. */
   readonly storedMs?: number;
-  /** Size of the content. Present once the garbage collector has looked it up. */
+  /** Stored size of the content. Present once the garbage collector has looked it up. */
   readonly sizeBytes?: number;
+  /** Whether all of the content is in the metadata. Looked up with the size, but not by earlier versions. */
+  readonly isInline?: boolean;
 }
 
 /**
@@ -319,9 +321,10 @@ export function decodeDeleted(bytes: Uint8Array): DeletedRow {
   const fields = decodeRecord(bytes, { kind: 'deleted', newest: VERSION });
   const storedMs = fields.optionalInteger('storedMs');
   const sizeBytes = fields.optionalInteger('sizeBytes');
+  const isInline = fields.has('isInline') ? fields.boolean('isInline') : undefined;
   return {
     deletedMs: fields.integer('deletedMs'),
-    ...given({ storedMs, sizeBytes }),
+    ...given({ storedMs, sizeBytes, isInline }),
   };
 }
 

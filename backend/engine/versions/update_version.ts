@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Bucket } from '../../backend.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
@@ -38,6 +39,8 @@ export async function updateVersion(
     const key = versionKey(bucket.name, { key: target.key, mtimeMs: row.mtimeMs });
     return {
       conditions,
+      // The end of a legal hold or of a retention must be possible, or the version can't be deleted.
+      freesSpace: !isDeepStrictEqual(changed.lock, row.lock) && row.lock !== undefined,
       operations: [
         ...headOperations(target, changed),
         { type: 'put' as const, table: 'versions', key, value: encodeVersion(changed) },

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { link, open, rename, rm, stat, type FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { essential } from '../../../s3db/database.ts';
 import { backupPrefix, recordBackup } from '../../../backend/backup_rows.ts';
 import {
   decodeBackup,
@@ -167,7 +168,9 @@ export async function noteBackup(
     key: Buffer.from(operation.key).toString('hex'),
     ...(operation.type === 'put' ? { value: Buffer.from(operation.value).toString('base64') } : {}),
   }));
-  await database.askLeader(post('/v1/batch', { conditions: [], operations: json }));
+  // The record releases what was kept for the backup before, so a nearly full database must accept it.
+  const conditions = [{ table: essential.table, prefix: '', empty: true }];
+  await database.askLeader(post('/v1/batch', { conditions, operations: json }));
 }
 
 /** Restores a backup into an empty database. Another call continues an interrupted restore. */

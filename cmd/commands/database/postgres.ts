@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { essential } from '../../../s3db/database.ts';
 import { backupPrefix, recordBackup } from '../../../backend/backup_rows.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../../s3db/errors.ts';
@@ -86,7 +87,7 @@ async function noteBackup(
     const { items } = await database.scan({ table: 'state', prefix: backupPrefix, limit: 100 });
     const keys = items.map(({ key }) => key);
     await database.batch({
-      conditions: [],
+      conditions: [essential],
       operations: recordBackup({ createdMs: Date.parse(logTime ?? created), index }, keys),
     });
   } finally {

@@ -17,8 +17,8 @@ export interface ArchiveSource {
 export interface ArchiverOptions {
   readonly files: ArchiveFiles;
   readonly source: ArchiveSource;
-  /** How far back the archive must reach. */
-  readonly windowMs: number;
+  /** How far back the archive must reach. A function is asked each time before files are deleted. */
+  readonly windowMs: number | (() => Promise<number>);
   readonly baseIntervalMs: number;
   /** Receives messages for the operator. */
   readonly report: (line: string) => void;
@@ -131,7 +131,8 @@ export class Archiver {
 
   /** Deletes the files that only times before the window need. */
   async prune(signal?: AbortSignal): Promise<void> {
-    const { files, windowMs, report } = this.#options;
+    const { files, windowMs: window, report } = this.#options;
+    const windowMs = typeof window === 'number' ? window : await window();
     const catalog = catalogOf(await files.store.list());
     // Both this clock and the leader's must have passed the window, so one that is ahead deletes nothing early.
     const cutoffMs = Math.min(Date.now(), this.#leaderMs) - windowMs;

@@ -17,12 +17,17 @@ const segmentsPerRound = 8;
  * Replays the archive on the same state machine that replicas run, and writes the result as a backup. No database is
  * involved, so all damage is found before one is changed.
  * @param options.directory an empty directory, which the caller deletes
+ * @param options.inspect called with the rows as they were at the plan's time
  * @returns the path of the backup in that directory
  * @throws ArchiveDamagedError, ArchiveRefusedError
  */
 export async function replayToBackup(
   files: ArchiveFiles,
-  options: { readonly plan: RestorePlan; readonly directory: string },
+  options: {
+    readonly plan: RestorePlan;
+    readonly directory: string;
+    readonly inspect?: (state: Pick<StateMachine, 'get'>) => Promise<void>;
+  },
 ): Promise<string> {
   const { plan, directory } = options;
   const state = await StateMachine.open(directory);
@@ -33,6 +38,7 @@ export async function replayToBackup(
     if (state.cluster.restore !== undefined) {
       throw new ArchiveRefusedError(`${created} can't be restored: a backup was being restored at that time`);
     }
+    await options.inspect?.(state);
     const file = join(directory, 'backup');
     await writeBackup(state, { file, created, cluster: files.database });
     return file;

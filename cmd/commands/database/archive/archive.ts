@@ -5,6 +5,7 @@ import { archiveContinuously, archiveOnce } from '../../../../s3db/backup/archiv
 import { windowWarnings } from '../../../config/archive.ts';
 import type { Call } from '../../../cli/call.ts';
 import type { Config } from '../../../config/config.ts';
+import { gcDelayWith, valuesRow } from '../../../config/stored_values.ts';
 import { s3dbConfig } from '../open.ts';
 import { LeaderSource } from './leader_source.ts';
 import { openFiles, openStore } from './target.ts';
@@ -30,9 +31,10 @@ export async function archive(call: Call): Promise<void> {
 async function runArchiver(call: Call, config: Config): Promise<void> {
   const report = call.output.note;
   for (const warning of windowWarnings(config)) report(`warning: ${warning}`);
-  const windowMs = config.archive.window ?? config.gc.delay;
-  const baseIntervalMs = config.archive.base_interval ?? Math.min(Math.max(windowMs, hourMs), 24 * hourMs);
+  const { window, base_interval: baseInterval } = config.archive;
+  const baseIntervalMs = baseInterval ?? Math.min(Math.max(window ?? config.gc.delay, hourMs), 24 * hourMs);
   const source = await LeaderSource.open(config, call.text('tls-ca'));
+  const windowMs = window ?? (async () => gcDelayWith(config, await source.row(valuesRow)));
   try {
     const files = await openFiles(config, call.args);
     const archiver = await Archiver.open({ files, source, windowMs, baseIntervalMs, report });

@@ -42,6 +42,21 @@ export class LeaderSource implements ArchiveSource {
     return this.#download(this.#forBases, { path: '/v1/archive/base', stallMs: baseStallMs, signal });
   }
 
+  /** Returns the value of a row, if there is one. Must not be called while a base is read. */
+  async row({
+    table,
+    key,
+  }: {
+    readonly table: string;
+    readonly key: Buffer;
+  }): Promise<Uint8Array | undefined> {
+    const hex = key.toString('hex');
+    const call = { method: 'GET', path: `/v1/scan/${table}?prefix=${hex}&limit=1`, headers: {} } as const;
+    const { items } = await this.#forBases.askLeader(call, pageStallMs);
+    const [first] = items as readonly { readonly key: string; readonly value: string }[];
+    return first?.key === hex ? Buffer.from(first.value, 'base64') : undefined;
+  }
+
   async close(): Promise<void> {
     await Promise.all([this.#forLog.close(), this.#forBases.close()]);
   }

@@ -9,6 +9,8 @@ import { planRestore, type RestoreRequest } from '../../../../s3db/backup/archiv
 import { durationText } from '../../../config/archive.ts';
 import type { Call } from '../../../cli/call.ts';
 import type { Config } from '../../../config/config.ts';
+import { readGcDelayMs } from '../../../config/stored_values.ts';
+import type { GlobalState } from '../../../../backend/global_state.ts';
 import { backupJson, readBackup, restore, type CheckedBackup } from '../backup.ts';
 import { describeKeys } from '../backup_keys.ts';
 import { databaseConfig, s3dbConfig, withReplicas } from '../open.ts';
@@ -55,16 +57,18 @@ async function replay(
 ): Promise<CheckedBackup> {
   const { files, request, use } = options;
   const plan = await planRestore(files.store, request);
-  if (Date.now() - plan.timeMs > config.gc.delay) {
+  const inspect = async (state: Pick<GlobalState, 'get'>): Promise<void> => {
+    const delayMs = await readGcDelayMs(config, state);
+    if (Date.now() - plan.timeMs <= delayMs) return;
     print(
-      `warning: ${timeText(plan.timeMs)} is longer ago than [gc] delay (${durationText(config.gc.delay)}): ` +
+      `warning: ${timeText(plan.timeMs)} is longer ago than [gc] delay (${durationText(delayMs)}): ` +
         'objects that were deleted or overwritten since may have lost their content',
     );
-  }
+  };
   const directory = await mkdtemp(join(tmpdir(), 's3d-replay-'));
   try {
     print(`replaying ${baseName(plan.base)} and ${plan.segments.length} log files in ${directory}`);
-    return await use(await replayToBackup(files, { plan, directory }));
+    return await use(await replayToBackup(files, { plan, directory, inspect }));
   } finally {
     await rm(directory, { recursive: true, force: true });
   }

@@ -1,0 +1,64 @@
+import { essential } from '../../../s3db/database.ts';
+import { ConditionFailedError } from '../../../s3db/errors.ts';
+import type { EngineContext } from '../context.ts';
+import { decodeContent, encodeDeleted, type DeletedRow } from '../rows/rows.ts';
+
+const rowsAtOnce = 500;
+
+/** Garbage together with the row that marks it as deleted. */
+export interface DeletedContent extends DeletedRow {
+  readonly contentId: Uint8Array;
+  readonly deletedKey: Uint8Array;
+  readonly value: Uint8Array;
+  /** Time of deletion by the store's clock. */
+  readonly storedMs: number;
+}
+
+type Size = Required<Pick<DeletedRow, 'sizeBytes' | 'isInline'>>;
+
+export type MeasuredContent = DeletedContent & Size;
+
+/** Returns the garbage with its sizes. They are looked up unless `noteSizes` has stored them. */
+export async function measure(
+  context: EngineContext,
+  garbage: readonly DeletedContent[],
+): Promise<MeasuredContent[]> {
+  const measured: MeasuredContent[] = [];
+  for (let at = 0; at < garbage.length; at += rowsAtOnce) {
+    const some = garbage.slice(at, at + rowsAtOnce).map(async (content) => {
+      const { contentId, sizeBytes, isInline } = content;
+      if (sizeBytes !== undefined && isInline !== undefined) return { ...content, sizeBytes, isInline };
+      return { ...content, ...(await sizeOf(context, contentId)) };
+    });
+    measured.push(...(await Promise.all(some)));
+  }
+  return measured;
+}
+
+async function sizeOf(context: EngineContext, contentId: Uint8Array): Promise<Size> {
+  const bytes = await context.state.get('objects', contentId);
+  if (bytes === undefined) return { sizeBytes: 0, isInline: true };
+  const { sizeBytes, locator, sealed, parts = [] } = decodeContent(bytes);
+  // Only the last part of an object may be small enough to be inline.
+  if (parts[0] !== undefined && parts.length === 1) return sizeOf(context, parts[0].contentId);
+  const isInline = sizeBytes === 0 || (locator !== undefined && context.data.isInline?.(locator) === true);
+  return { sizeBytes: isInline ? bytes.length : (sealed?.storedBytes ?? sizeBytes), isInline };
+}
+
+/** Stores the sizes in the rows that mark the content as deleted, so that each is looked up only once. */
+export async function noteSizes(context: EngineContext, garbage: readonly MeasuredContent[]): Promise<void> {
+  const news = garbage.flatMap(({ deletedKey: key, value, deletedMs, storedMs, sizeBytes, isInline }) => {
+    const next = encodeDeleted({ deletedMs, storedMs, sizeBytes, isInline });
+    return Buffer.compare(next, value) === 0 ? [] : { key, value, next };
+  });
+  if (news.length === 0) return;
+  try {
+    await context.state.batch({
+      conditions: [essential, ...news.map(({ key, value }) => ({ table: 'objects', key, equals: value }))],
+      operations: news.map(({ key, next }) => ({ type: 'put', table: 'objects', key, value: next })),
+    });
+  } catch (error) {
+    // Another gateway changed the rows too. The next pass looks up the sizes again.
+    if (!(error instanceof ConditionFailedError)) throw error;
+  }
+}

@@ -1,0 +1,43 @@
+import type { GlobalState } from '../../backend/global_state.ts';
+import { UsageError } from '../errors.ts';
+import type { Config } from './config.ts';
+import { withValue } from './settings.ts';
+
+/** Row with the values that were set at run time: a JSON object, by `table.key`. */
+export const valuesRow = { table: 'state', key: Buffer.from('runtime-config') } as const;
+
+export function decodeValues(row: Uint8Array | undefined): Readonly<Record<string, unknown>> {
+  return row === undefined ? {} : (JSON.parse(Buffer.from(row).toString()) as Record<string, unknown>);
+}
+
+/** Returns the config with the stored values, and the reason for each key that this process can't use. */
+export function withValues(
+  fromFile: Config,
+  values: Readonly<Record<string, unknown>>,
+): { readonly config: Config; readonly ignored: ReadonlyMap<string, string> } {
+  let config = fromFile;
+  const ignored = new Map<string, string>();
+  for (const [key, value] of Object.entries(values)) {
+    try {
+      config = withValue(config, [key, value]);
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      ignored.set(key, error.message);
+    }
+  }
+  return { config, ignored };
+}
+
+/** Returns the `[gc] delay` that is in effect with this value of `valuesRow`. */
+export function gcDelayWith(fromFile: Config, row: Uint8Array | undefined): number {
+  const { 'gc.delay': delay } = decodeValues(row);
+  return withValues(fromFile, delay === undefined ? {} : { 'gc.delay': delay }).config.gc.delay;
+}
+
+/**
+ * Reads the `[gc] delay` that is in effect. What deletes by it must not use `Settings.current`: that has the file's value,
+ * which may be shorter, until the stored values have been read for the first time.
+ */
+export async function readGcDelayMs(fromFile: Config, state: Pick<GlobalState, 'get'>): Promise<number> {
+  return gcDelayWith(fromFile, await state.get(valuesRow.table, valuesRow.key));
+}
