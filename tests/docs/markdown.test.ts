@@ -29,8 +29,8 @@ test('comments right before a block belong to it alone', () => {
     continues: true,
   });
   expect(others).toEqual([
-    { language: '', text: 'b', line: 12, notRun: [], continues: false },
-    { language: '', text: 'c', line: 17, notRun: [], continues: false },
+    { language: '', text: 'b', line: 13, notRun: [], continues: false },
+    { language: '', text: 'c', line: 18, notRun: [], continues: false },
   ]);
 });
 
