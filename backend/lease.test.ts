@@ -35,6 +35,11 @@ describe('Lease', () => {
     expect(await a.keep()).toBe(true);
   });
 
+  it('stays with a holder whose loops renew it at the same time', async () => {
+    const lease = setUp().make('a');
+    expect(await Promise.all([lease.keep(), lease.keep()])).toEqual([true, true]);
+  });
+
   it('waits out a row of a format that it does not know', async () => {
     const { state, clock, make } = setUp();
     const lease = make('a');

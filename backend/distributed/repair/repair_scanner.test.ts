@@ -14,6 +14,7 @@ import {
   cursorKey,
   decodeCursor,
   encodeCursor,
+  nodesWithLosses,
   notBegun,
   pendingComparisons,
   scanWanted,
@@ -69,6 +70,18 @@ it('keeps one request of each member that has asked', async () => {
   await ask(3);
   await scanner().scanIfDue({ ...run, turnMs: 0 });
   expect(await askingNodes()).toEqual([1, 2, 3]);
+});
+
+it('remembers a loss until the scan has ended, whatever is requested later', async () => {
+  const loss = scanWanted({ node: 1, why: request.why, isLoss: true, nonce: Uint8Array.of(1) });
+  await state.batch({ conditions: [], operations: [loss] });
+  for (const node of [1, 2, 1]) {
+    await ask(node);
+    expect(await nodesWithLosses(state)).toEqual([1]);
+    await scanner().scanIfDue({ ...run, turnMs: 0 });
+  }
+  await scanner().scanIfDue(run);
+  expect(await nodesWithLosses(state)).toEqual([]);
 });
 
 it('leaves a request that a node makes while it takes an older one', async () => {

@@ -1,0 +1,115 @@
+import { randomBytes } from 'node:crypto';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+
+import { systemClock } from '../../../base/clock.ts';
+import { RepairCleanup } from './repair_cleanup.ts';
+import { hasRepairs } from './repair_rows.ts';
+import { RepairWorker, type RepairWorkerOptions } from './repair_worker.ts';
+import { downMs, RepairCluster, run } from './testing/repair_cluster.ts';
+
+let cluster: RepairCluster;
+let worker: RepairWorker | undefined;
+
+beforeEach(async () => {
+  cluster = await RepairCluster.open({ data: 3, parity: 2 }, 'abcdef');
+  await cluster.write(20);
+});
+
+afterEach(async () => {
+  await worker?.close();
+  worker = undefined;
+  await cluster.store.close();
+});
+
+const shared = () => ({ ...cluster.ports, clock: systemClock, randomBytes, holder: 'worker' });
+const holding = async (id: number) => (await cluster.placements()).filter((ids) => ids.includes(id)).length;
+
+function work(options: Partial<RepairWorkerOptions>): void {
+  worker = RepairWorker.open({ ...shared(), repairer: cluster.tools.repairer, idleMs: 5, ...options });
+}
+
+/** Returns a scanner whose turns never end. */
+function endlessScanner() {
+  const scanner = cluster.scanner();
+  const scan = vi
+    .spyOn(scanner, 'scanIfDue')
+    .mockImplementation(
+      ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', () => resolve(true))),
+    );
+  return { scanner, scan };
+}
+
+it('counts down_after and rebuilds the shards of a lost node while a comparison runs', async () => {
+  const { scanner, scan } = endlessScanner();
+  work({ scanner, rebalancer: cluster.rebalancer() });
+  await expect.poll(() => scan.mock.calls.length).toBe(1);
+  cluster.setHost('a', 'down');
+  await expect.poll(() => cluster.clock.advance(downMs).then(() => holding(0))).toBe(0);
+});
+
+it('repairs what writes queue while a comparison runs', async () => {
+  const { scanner, scan } = endlessScanner();
+  work({ scanner });
+  await expect.poll(() => scan.mock.calls.length).toBe(1);
+  for (const id of [0, 1]) cluster.node(id).die();
+  await cluster.write(5);
+  expect(await hasRepairs(cluster.state)).toBe(true);
+  for (const id of [0, 1]) cluster.node(id).resume();
+  await expect.poll(() => hasRepairs(cluster.state)).toBe(false);
+});
+
+it('pauses a comparison until the shards of a lost node are rebuilt', async () => {
+  const affected = await holding(0);
+  cluster.setHost('a', 'down');
+  const events: string[] = [];
+  const scanner = cluster.scanner();
+  scanner.scanIfDue = async () => {
+    events.push('scan');
+    await new Promise(setImmediate);
+    return true;
+  };
+  const place: typeof cluster.tools.mover.place = async (...args) => {
+    await new Promise(setImmediate);
+    const outcome = await cluster.tools.mover.place(...args);
+    events.push('rebuilt');
+    return outcome;
+  };
+  work({ scanner, rebalancer: cluster.rebalancer({ downMs: 0, atOnce: 1, mover: { place } }) });
+  await expect.poll(() => holding(0)).toBe(0);
+  await expect.poll(() => events.at(-1)).toBe('scan');
+  const during = events.slice(events.indexOf('rebuilt'), events.lastIndexOf('rebuilt') + 1);
+  expect(during).toEqual(Array.from({ length: affected }, () => 'rebuilt'));
+});
+
+it('refills an empty disk while another node is lost and no node is left for its shards', async () => {
+  await cluster.store.close();
+  cluster = await RepairCluster.open({ data: 2, parity: 2 }, 'aaaa');
+  await cluster.write(20);
+  cluster.node(0).current = 'down';
+  cluster.node(1).shards.clear();
+  work({ scanner: cluster.scanner(), rebalancer: cluster.rebalancer({ downMs: 0 }) });
+  await expect.poll(() => cluster.node(1).shards.size).toBe(20);
+});
+
+it('interrupts a page of slow moves when a node is lost', async () => {
+  await cluster.remove(5);
+  const place = vi.fn<typeof cluster.tools.mover.place>(async (...args) => {
+    cluster.setHost('a', 'down');
+    await cluster.clock.advance(2000);
+    return cluster.tools.mover.place(...args);
+  });
+  const rebalancer = cluster.rebalancer({ downMs: 0, atOnce: 1, mover: { place } });
+  expect([await rebalancer.turn(run), place.mock.calls.length]).toEqual(['more', 1]);
+});
+
+it('empties the queue of shards that were rebuilt elsewhere while their node stays down', async () => {
+  cluster.node(0).shards.clear();
+  await cluster.scanner().scanIfDue(run);
+  cluster.setHost('a', 'down');
+  await cluster.rebalancer({ downMs: 0 }).turn(run);
+  expect([await holding(0), await hasRepairs(cluster.state)]).toEqual([0, true]);
+  const cleanup = RepairCleanup.open({ ...shared(), pauseMs: 5 });
+  work({});
+  await expect.poll(() => hasRepairs(cluster.state)).toBe(false);
+  await cleanup.close();
+});
