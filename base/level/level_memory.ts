@@ -93,7 +93,8 @@ function lengthBytes(length: number): number {
   return length < 2 ** 7 ? 1 : length < 2 ** 14 ? 2 : 5;
 }
 
-async function newestLog(directory: string): Promise<number> {
+/** Returns the number of the newest log file, which changes when LevelDB starts a new memory table. */
+export async function newestLog(directory: string): Promise<number> {
   let newest = 0;
   for (const name of await readdir(directory)) {
     const digits = /^(\d+)\.log$/.exec(name)?.[1];

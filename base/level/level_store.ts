@@ -1,7 +1,8 @@
 import { rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Level } from 'level';
-import { LevelMemory } from './level_memory.ts';
+import { LevelMemory, newestLog } from './level_memory.ts';
 import { DirectoryLockedError, lockHolder } from './lock_holder.ts';
 import { RowCache } from './row_cache.ts';
 import { syncDirectory } from '../files/durable_files.ts';
@@ -24,6 +25,7 @@ import { hasCode } from '../files/system_errors.ts';
  * - `get` and `getMany` cannot release their snapshot early. But rows reach the tables only when LevelDB starts a new
  *   memory table, at the start of a write, together with all rows written before. A write that may start a new memory
  *   table first waits for the reads that are older than these rows.
+ * - `compact` starts a new memory table too. It waits for the same reads, and no write runs until that table has begun.
  * - There is only one write at a time.
  */
 export class LevelStore {
@@ -114,11 +116,53 @@ export class LevelStore {
     operations: readonly LevelOperation[],
     options: { readonly sync?: boolean } = {},
   ): Promise<void> {
+    await this.#inTurn(() => this.#write(operations, options.sync ?? true));
+  }
+
+  /**
+   * Rewrites the tables with keys from `first` to `last`, which frees the disk space of deleted and replaced rows. Reads
+   * and writes go on meanwhile.
+   */
+  async compact(first: Uint8Array, last: Uint8Array): Promise<void> {
+    await this.#compactRange(first, last);
+    // LevelDB rewrites a table of the lowest level only if a newer table overlaps it, and it may have put its memory there
+    // with rows and their deletions. Writing the two ends again, unchanged, makes such a newer table.
+    await this.#inTurn(async () => {
+      const same = async (key: Uint8Array): Promise<LevelOperation> => {
+        const value = await this.get(key);
+        return value === undefined ? { type: 'del', key } : { type: 'put', key, value };
+      };
+      await this.#write([await same(first), await same(last)], true);
+    });
+    await this.#compactRange(first, last);
+  }
+
+  async #compactRange(first: Uint8Array, last: Uint8Array): Promise<void> {
+    const { location } = this.#level;
+    let compacted = Promise.resolve();
+    await this.#inTurn(async () => {
+      await Promise.allSettled(this.#olderReads);
+      const log = await newestLog(location);
+      compacted = (this.#level as unknown as Compacting).compactRange(first, last);
+      const ended = Promise.allSettled([compacted]).then(() => true);
+      try {
+        while (!(await Promise.race([ended, sleep(1, false)])) && (await newestLog(location)) === log);
+      } catch (error) {
+        // It is unknown whether the new memory table has begun, so no write may run yet.
+        await ended;
+        throw error;
+      }
+    });
+    await compacted;
+  }
+
+  /** Runs the action after all earlier writes, and before all later ones. */
+  async #inTurn(action: () => Promise<void>): Promise<void> {
     if (this.#waitingWrites >= maxWaitingWrites) {
       throw new Error(`${maxWaitingWrites} batches of a Level are waiting already`);
     }
     this.#waitingWrites++;
-    const write = this.#lastWrite.then(() => this.#write(operations, options.sync ?? true));
+    const write = this.#lastWrite.then(action);
     // The caller gets the error. The next write does not depend on this one.
     this.#lastWrite = write.catch(() => undefined);
     try {
@@ -174,6 +218,10 @@ export class LevelStore {
 }
 
 type Database = Level<Uint8Array, Uint8Array>;
+/** On Node.js, `Level` is the class of classic-level, which has this method too. */
+interface Compacting {
+  compactRange(first: Uint8Array, last: Uint8Array): Promise<void>;
+}
 type Snapshot = ReturnType<Database['snapshot']>;
 
 /**
