@@ -52,6 +52,8 @@ function controlThatNotes(changes: string[]): ClusterControl {
     remove: (id) => note('remove', id),
     replace: ({ id, host, port }) => note(`replace ${host}:${port}`, id),
     weigh: (id, weight) => note(`weigh ${weight}`, id),
+    locate: ({ id }) => note('locate', id),
+    balance: () => note('balance', 0),
     changeSet: (id, change) => note(`${change} set`, id),
     resumeAudit: () => note('resume', 0),
     approveAudit: () => note('approve', 0),

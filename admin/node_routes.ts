@@ -1,31 +1,39 @@
-import { knownRepair } from './known_repair.ts';
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import { AuthError } from '../auth/errors.ts';
 import { repeatedName } from '../base/repeated_name.ts';
 import { ControlRefusedError } from './cluster_control.ts';
-import { describeNode, describeRepair } from './descriptions.ts';
+import { describeNodes } from './descriptions.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { verifiedBody } from './request_body.ts';
-import { describeSets } from './ring_view.ts';
 
 const maxBodyBytes = 64 * 1024;
 const host = z.string().min(1).max(253);
 const port = z.int().min(1).max(65_535);
 const nodeId = z.int().min(0).max(65_535);
+const domainName = z.string().max(253);
 const addition = z.strictObject({
   id: nodeId,
   host,
   port,
   weight: z.number().optional(),
   set: nodeId.optional(),
+  zone: domainName.min(1).optional(),
+  rack: domainName.min(1).optional(),
 });
 const address = z.strictObject({ host, port });
+const place = z
+  .strictObject({ zone: domainName.optional(), rack: domainName.optional() })
+  .refine(({ zone, rack }) => (zone ?? rack) !== undefined, {
+    path: ['zone'],
+    error: 'a zone or a rack expected',
+  });
 const weighing = z.strictObject({ weight: z.number() });
 
 /**
- * Routes for shard nodes: `GET /nodes`, `POST /nodes` (add), `POST /nodes/:id/drain|activate|replace|weight` and
- * `DELETE /nodes/:id` (remove). Routes for erasure sets: `POST /sets/:id/drain|activate` and `DELETE /sets/:id`.
+ * Routes for shard nodes: `GET /nodes`, `POST /nodes` (add), `POST /nodes/:id/drain|activate|replace|weight|locate`,
+ * `POST /nodes/balance` and `DELETE /nodes/:id` (remove).
+ * Routes for erasure sets: `POST /sets/:id/drain|activate` and `DELETE /sets/:id`.
  * Routes for the orphan audit: `POST /audit/resume|approve`.
  *
  * The answer to a change is 202: the change is stored, but not carried out yet. `GET /nodes` shows its progress.
@@ -33,14 +41,7 @@ const weighing = z.strictObject({ weight: z.number() });
 export function nodeRoutes(options: AdminOptions): Hono<AdminEnv> {
   const { view, control } = options;
   const app = new Hono<AdminEnv>();
-  app.get('/nodes', async (c) => {
-    const [nodes, repair] = await Promise.all([view.nodes(), knownRepair(view)]);
-    return c.json({
-      nodes: nodes.map(describeNode),
-      repair: repair === undefined ? null : describeRepair(repair),
-      ...describeSets(view.sets?.()),
-    });
-  });
+  app.get('/nodes', async (c) => c.json(await describeNodes(view)));
   if (control === undefined) return app;
 
   const change = async (c: Context<AdminEnv>, apply: (body: unknown) => Promise<void>): Promise<Response> => {
@@ -79,6 +80,10 @@ export function nodeRoutes(options: AdminOptions): Hono<AdminEnv> {
   app.post('/nodes/:id/weight', (c) =>
     change(c, (body) => control.weigh(idOf(c), weighing.parse(body).weight)),
   );
+  app.post('/nodes/:id/locate', (c) =>
+    change(c, (body) => control.locate({ id: idOf(c), ...place.parse(body) })),
+  );
+  app.post('/nodes/balance', (c) => change(c, () => control.balance()));
   app.delete('/nodes/:id', (c) => change(c, () => control.remove(idOf(c))));
   app.post('/sets/:id/drain', (c) => change(c, () => control.changeSet(idOf(c), 'drain')));
   app.post('/sets/:id/activate', (c) => change(c, () => control.changeSet(idOf(c), 'activate')));

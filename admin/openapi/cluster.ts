@@ -159,7 +159,9 @@ export const cluster: Subject = {
     'POST /nodes': {
       id: 'addNode',
       summary: 'Adds a shard node.',
-      body: json(object({ id: nodeId, ...address, 'weight?': number, 'set?': setId })),
+      body: json(
+        object({ id: nodeId, ...address, 'weight?': number, 'set?': setId, 'zone?': text, 'rack?': text }),
+      ),
       answers: accepted,
     },
     'POST /nodes/{id}/drain': { id: 'drainNode', summary: 'Moves all shards off a node.', ...nodeChange },
@@ -179,6 +181,17 @@ export const cluster: Subject = {
       summary: "Changes a node's share of the shards.",
       body: json(object({ weight: number })),
       ...nodeChange,
+    },
+    'POST /nodes/{id}/locate': {
+      id: 'locateNode',
+      summary: "Sets the zone or rack of a node's host. An empty name removes it.",
+      body: json(object({ 'zone?': text, 'rack?': text })),
+      ...nodeChange,
+    },
+    'POST /nodes/balance': {
+      id: 'balanceNodes',
+      summary: 'Switches to balanced placement, and lets nodes of weight 1 weigh by capacity.',
+      answers: accepted,
     },
     'DELETE /nodes/{id}': { id: 'removeNode', summary: 'Removes a node for good.', ...nodeChange },
     'POST /sets/{id}/drain': {

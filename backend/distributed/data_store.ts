@@ -25,6 +25,7 @@ import { CodecFactory } from './erasure/codec_factory.ts';
 import { encodeInline, inlineContent, inlineId, readSmall, sealBytes } from './inline_content.ts';
 import { decodeLocator, encodeLocator } from './locator.ts';
 import type { ContentLayout } from './locator.ts';
+import { domainsFor } from './members/failure_domains.ts';
 import { Placer } from './members/placer.ts';
 import { Pace, type Rate } from '../../base/pace.ts';
 import { defaultTiming } from './ports.ts';
@@ -32,7 +33,7 @@ import type { Membership, ShardNode, Timing } from './ports.ts';
 import { HedgeDelay } from './read/hedge_delay.ts';
 import { RepairReporter } from './repair/repair_reporter.ts';
 import { removalOperation } from './repair/removal_queue.ts';
-import { repairOperation } from './repair/repair_rows.ts';
+import { crowdedOperation, repairOperation } from './repair/repair_rows.ts';
 import { Repairer, type RepairerOptions } from './repair/repairer.ts';
 import { ShardMover } from './repair/shard_mover.ts';
 import { SlowNodes } from './slow_nodes.ts';
@@ -75,7 +76,8 @@ export interface DistributedDataStoreOptions {
 
 /**
  * Stores content as Reed-Solomon shards on shard nodes. A resolved write is durable on at least K + 1 nodes (K if M =
- * 0), and on K + M nodes if that many are up (with erasure sets: in its set). A read needs any K shards.
+ * 0), and on K + M nodes if that many are up (with erasure sets: in its set). A read needs any K shards. Content that
+ * lacks shards or has too many in one failure domain is queued for repair by the batch that commits it.
  */
 export class DistributedDataStore implements DataStore {
   readonly #options: DistributedDataStoreOptions;
@@ -138,7 +140,7 @@ export class DistributedDataStore implements DataStore {
     body: AsyncIterable<Uint8Array>,
     options: WriteContentOptions = {},
   ): Promise<WrittenContent> {
-    const { clock, logger, inlineBytes = 0 } = this.#options;
+    const { clock, logger, nodes, inlineBytes = 0 } = this.#options;
     const { sizeBytes: announcedBytes = 0, signal } = options;
     let rest = body;
     const limitBytes = inlineBytes === 0 ? 0 : inlineBytes + sealBytes;
@@ -158,7 +160,12 @@ export class DistributedDataStore implements DataStore {
       stripeBytes: this.#options.stripeBytes?.(),
       signal: options.signal,
       epochs: this.#epochs,
-      order: () => this.#placer.forWrite(this.#options.nodes(), content),
+      candidates: () => {
+        const members = nodes();
+        const order = this.#placer.forWrite(members, content);
+        const domains = domainsFor(members, { ...content, placement: order.map((node) => node.id) });
+        return { order, domains, isFull: (node) => this.#placer.isFull(node, content) };
+      },
       pool: bufferPool,
       cleanUps: this.#cleanUps,
       clock,
@@ -169,6 +176,9 @@ export class DistributedDataStore implements DataStore {
     });
     const locator = encodeLocator(layout);
     const operations = missing.length === 0 ? [] : [repairOperation(layout, { locator, missing })];
+    if (domainsFor(nodes(), layout).isLessProtected(layout.placement)) {
+      operations.push(crowdedOperation(layout, locator));
+    }
     return { locator, sizeBytes: layout.sizeBytes, conditions, operations };
   }
 

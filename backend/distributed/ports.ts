@@ -10,6 +10,8 @@ export interface ShardNode {
   readonly rack?: string | undefined;
   /** Relative share of the shards: weight 2 gets about twice as many as weight 1. Above 0 (default 1). */
   readonly weight?: number;
+  /** Whether the cluster uses balanced placement, the same for all members (default false). */
+  readonly isBalanced?: boolean | undefined;
   /** ID of the node's erasure set. Undefined on the free ring. */
   readonly set?: number | undefined;
   /** Number of nodes in a complete erasure set, the same for all members. Undefined on the free ring. */

@@ -2,6 +2,7 @@ import type { Logger } from '../../base/logger.ts';
 import { randomBytes } from 'node:crypto';
 import { auditApprovedKey } from '../../backend/audit_report.ts';
 import { systemClock } from '../../base/clock.ts';
+import { balanceMembers, locateHost } from '../../backend/distributed/members/balancing.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import {
   activateMember,
@@ -44,12 +45,14 @@ export function clusterControl(parts: ControlParts): ClusterControl {
     }
   };
   return {
-    add: (node) => change((set) => addMember(set, { ...node, weight: node.weight ?? 1 })),
+    add: (node) => change((set) => addMember(set, node)),
     activate: (id) => change((set) => activateMember(set, id)),
     drain: (id) => change((set) => emptyMember(set, { id, remove: false, shards })),
     remove: (id) => change((set) => emptyMember(set, { id, remove: true, shards })),
     replace: (at) => change((set) => replaceMember(set, at)),
     weigh: (id, weight) => change((set) => weighMember(set, { id, weight })),
+    locate: (at) => change((set) => locateHost(set, at)),
+    balance: () => change((set) => balanceMembers(set)),
     changeSet: (id, how) => change((set) => changeErasureSet(set, { id, change: how })),
     resumeAudit: () => lineage.resume(marks.stores()),
     approveAudit: async () => {

@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { parse } from 'smol-toml';
 import { readConfigText } from '../config/config_text.ts';
 import { formatAddress } from '../../base/address.ts';
+import { given } from '../../base/given.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import type { Config } from '../config/config.ts';
 import { databaseKeys, hasSeeds } from '../config/discovery.ts';
@@ -59,12 +60,13 @@ export function joinEndpoint(
       return {
         ...Object.fromEntries(shared),
         ...currentDatabases(config, { tables: raw['db'], replicas: replicas() }),
-        nodes: members.map(({ id, host, port, weight }) => ({
+        nodes: members.map(({ id, host, port, weight, zone, rack, capacityBytes }) => ({
           id,
           host,
           port,
           path: `shards/node-${id}/`,
-          weight,
+          // A weight in the config would keep the node from following its capacity.
+          ...given({ weight: capacityBytes === undefined ? weight : undefined, zone, rack }),
         })),
       };
     },

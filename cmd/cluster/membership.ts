@@ -1,4 +1,5 @@
 import { sleep, systemClock } from '../../base/clock.ts';
+import { balanceMembers } from '../../backend/distributed/members/balancing.ts';
 import { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import {
   addMember,
@@ -6,6 +7,7 @@ import {
   planSets,
   replaceMember,
   seedMembers,
+  takesShards,
   type Member,
   type MemberSet,
 } from '../../backend/distributed/members/members.ts';
@@ -14,8 +16,10 @@ import { dialPeer } from '../../transport/peer.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { UsageError } from '../errors.ts';
 import type { LiveNodes } from './live_nodes.ts';
+import type { Config } from '../config/config.ts';
 import { hasSeeds } from '../config/discovery.ts';
 import { hostOf, type NodeConfig } from '../config/roles.ts';
+import { watchCapacities } from './node_capacities.ts';
 import { requireRecordedPlacement } from './recorded_placement.ts';
 import { transportDriver } from './transport_driver.ts';
 
@@ -38,7 +42,7 @@ export async function openMembership(
     state: parts.state,
     clock: systemClock,
     logger,
-    seeds: seedMembers(config.nodes, config.sets?.size),
+    seeds: firstMembers(config),
     joinsOnly: hasSeeds(config),
     onChange: (set) => {
       parts.nodes.follow(set);
@@ -47,14 +51,30 @@ export async function openMembership(
   });
   const stop = new AbortController();
   let settling: Promise<void> = Promise.resolve();
+  let watching: Promise<void> = Promise.resolve();
   shutdown.add('membership', async () => {
     stop.abort();
-    await settling;
+    await Promise.all([settling, watching]);
     await registry.close();
   });
   if (registry.current.version > 0) await settle(context, registry);
   else settling = settleLater(context, registry, stop.signal);
+  watching = watchCapacities({
+    own: context.roles.nodes,
+    nodes: () => parts.nodes.members,
+    registry,
+    clock: systemClock,
+    logger,
+    signal: stop.signal,
+  });
   return registry;
+}
+
+/** Returns the member set of a new cluster. Placement is balanced, and nodes without a weight weigh by capacity. */
+function firstMembers({ nodes, sets }: Config): MemberSet {
+  const seeds = seedMembers(nodes, sets?.size);
+  const fixed = new Set(nodes.flatMap(({ id, weight }) => (weight === undefined ? [] : [id])));
+  return { ...balanceMembers(seeds, ({ id }) => !fixed.has(id)), version: seeds.version };
 }
 
 /**
@@ -95,6 +115,7 @@ async function settle(context: ProcessContext, registry: MemberRegistry): Promis
       await move(context, registry, { node, member });
     }
     warnAboutWeight(context, { node, member });
+    warnAboutPlace(context, { node, set: registry.current });
   }
 }
 
@@ -116,20 +137,49 @@ function warnAboutWeight(
 }
 
 /**
+ * Says that the cluster doesn't use the zone or rack of the config. They aren't applied, because processes of an
+ * earlier version may still run, and these would stop writing.
+ */
+function warnAboutPlace(
+  { config, logger }: ProcessContext,
+  { node, set }: { readonly node: NodeConfig; readonly set: MemberSet },
+): void {
+  for (const level of ['zone', 'rack'] as const) {
+    const configured = node[level];
+    if (configured === undefined) continue;
+    const recorded = set.members.find(({ id }) => id === node.id)?.[level];
+    const lacking = set.members.find((member) => takesShards(member) && member[level] === undefined);
+    if (recorded !== configured) {
+      logger.warn(
+        { node: node.id, [level]: recorded, configured },
+        `the ${level} '${configured}' of node ${node.id} in ${config.file} is not used: once every process runs ` +
+          `this version, set it by 's3d admin node locate ${node.id} -${level} ${configured}', or correct the config`,
+      );
+    } else if (lacking !== undefined) {
+      logger.warn(
+        { node: lacking.id },
+        `${level}s are not used, because node ${lacking.id} has none: set it by 's3d admin node locate ${lacking.id} -${level} NAME'`,
+      );
+    }
+  }
+}
+
+/**
  * Adds a node to the members.
  * @returns the member as it is afterwards. Another process with the same ID may have been faster and have another
  *   address.
  */
 async function join(context: ProcessContext, registry: MemberRegistry, node: NodeConfig): Promise<Member> {
-  const { id, host, port, weight = 1 } = node;
+  const { id, host, port } = node;
   const set = await changeOrRefuse(registry, node, (current) => {
     if (isKnown(current, id)) return current;
     // Plan for all new nodes of the config, so that the order of their starts doesn't put a host's nodes in one set.
     const added = context.config.nodes.filter((other) => !isKnown(current, other.id));
-    return addMember(current, { id, host, port, weight, set: planSets(current, added).get(id) });
+    return addMember(current, { ...node, set: planSets(current, added).get(id) });
   });
   const member = set.members.find((candidate) => candidate.id === id);
   if (member === undefined) throw new Error(`node ${id} is not among the members that it has joined`);
+  const { weight } = member;
   context.logger.info({ node: id, host, port, weight, set: member.set }, 'this node has joined the cluster');
   return member;
 }

@@ -1,5 +1,6 @@
 import type { MovingView, RingView } from '../../admin/ring_view.ts';
 import { isEmptying, takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
+import { BalancedRing } from '../../backend/distributed/members/balanced_ring.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import { ringPartitions, setPartitions } from '../../backend/distributed/members/partitions.ts';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
@@ -19,11 +20,15 @@ export function ringViewer(sources: {
   };
 }
 
-function viewRing({ members, version, setSize }: MemberSet, rs: CodeShape): RingView {
+function viewRing({ members, version, setSize, isBalanced }: MemberSet, rs: CodeShape): RingView {
   const active = members.filter(takesShards);
   const partitioning =
     setSize === undefined
-      ? ringPartitions(active, rs.data + rs.parity)
+      ? ringPartitions(
+          active,
+          rs.data + rs.parity,
+          isBalanced === true ? new BalancedRing(active, rs) : undefined,
+        )
       : setPartitions(completeSets(active, setSize));
   return { ...partitioning, setSize, membersVersion: version };
 }

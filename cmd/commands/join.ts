@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { parseAddress } from '../../base/address.ts';
 import { readTextFile } from '../../base/files/text_file.ts';
+import { given } from '../../base/given.ts';
 import { loadClusterSecret } from '../certificates/cluster_secret.ts';
 import { CertificateError } from '../certificates/errors.ts';
 import { s3dCommand } from '../config/command_line.ts';
@@ -29,7 +30,13 @@ export async function joinCluster(call: Call): Promise<void> {
     throw call.mistake(`-address HOST:PORT expected, got '${call.text('address') ?? ''}'`);
   const file = call.text('config') ?? 'cluster.toml';
   const givenPath = call.text('base-path') ?? 'data/';
-  const own = { id: node, host: at.host, port: at.port, path: `shards/node-${node}/` };
+  const own = {
+    id: node,
+    host: at.host,
+    port: at.port,
+    path: `shards/node-${node}/`,
+    ...given({ zone: call.text('zone'), rack: call.text('rack') }),
+  };
   const basePath = resolve(givenPath);
   const fetched = await fetchConfig(new URL(address), {
     basePath,

@@ -18,6 +18,7 @@ export function add(call: Call): Promise<void> {
     id,
     ...addressOf(call),
     ...given({ weight: call.number('weight'), set: call.number('set') }),
+    ...placeOf(call),
   };
   return change(call, {
     method: 'POST',
@@ -49,6 +50,20 @@ export function weigh(call: Call): Promise<void> {
   const body = { weight: call.toNumber(call.arg(1), 'the weight') };
   const done = `node ${id} has another weight; shards are moved`;
   return change(call, { method: 'POST', path: `/nodes/${id}/weight`, body, done });
+}
+
+export function locate(call: Call): Promise<void> {
+  const id = idOf(call);
+  const body = placeOf(call);
+  if (Object.keys(body).length === 0) throw call.mistake('-zone or -rack expected');
+  const done = `the host of node ${id} has its new place; zones and racks count once every node has one`;
+  return change(call, { method: 'POST', path: `/nodes/${id}/locate`, body, done });
+}
+
+export async function balance(call: Call): Promise<void> {
+  const done = 'placement is balanced, and nodes of weight 1 weigh by capacity; shards are moved';
+  await change(call, { method: 'POST', path: '/nodes/balance', done });
+  await warnIfStopped(call);
 }
 
 export async function remove(call: Call): Promise<number | undefined> {
@@ -85,6 +100,10 @@ function removalState(id: number, { nodes, repair }: StatusAnswer): WorkState {
 
 function idOf(call: Call): number {
   return call.toNumber(call.arg(0), 'the id of a node');
+}
+
+function placeOf(call: Call): { readonly zone?: string; readonly rack?: string } {
+  return given({ zone: call.text('zone'), rack: call.text('rack') });
 }
 
 function addressOf(call: Call): { host: string; port: number } {

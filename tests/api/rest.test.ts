@@ -257,6 +257,8 @@ describe('the OpenAPI document', () => {
       for (const line of [`POST /${what}/drain`, 'GET /cluster', `POST /${what}/activate`, `DELETE /${what}`])
         await ok(line);
     }
+    await ok('POST /nodes/5/locate', { json: { zone: 'a' } });
+    await ok('POST /nodes/balance');
     for (const line of ['GET /nodes', 'POST /audit/resume', 'POST /audit/approve']) await ok(line);
   });
 

@@ -4,7 +4,7 @@ import type { CodeShape } from '../erasure/codec.ts';
 export const domainLevels = ['zone', 'rack', 'host'] as const;
 export type DomainLevel = (typeof domainLevels)[number];
 
-/** Place of a node. Nodes without a zone share one zone that has no name; the same holds for the racks of a zone. */
+/** Place of a node. */
 export interface NodePlace {
   readonly host: string;
   readonly zone?: string | undefined;
@@ -21,7 +21,7 @@ export interface DomainNode extends NodePlace {
 
 /**
  * Number of domains of each level that may fail, whichever they are, with content still readable. The levels are
- * alternatives. `rack` and `zone` are absent if no member has one. All are -1 for content that can't be read.
+ * alternatives. `rack` and `zone` are absent unless every active member has one. All are -1 for content that can't be read.
  */
 export interface Tolerance {
   readonly node: number;
@@ -30,7 +30,7 @@ export interface Tolerance {
   readonly zone?: number;
 }
 
-type Limits = Readonly<Record<DomainLevel, number>>;
+export type DomainLimits = Readonly<Record<DomainLevel, number>>;
 type Placement = readonly (number | null)[];
 
 /** Returns a key that is equal for the nodes of one domain. Racks of the same name in two zones are two racks. */
@@ -40,20 +40,35 @@ export function domainOf({ zone, rack, host }: NodePlace, level: DomainLevel): s
 }
 
 /**
+ * Returns the nodes without their zones unless every active node has one, and likewise for racks. A node without a zone
+ * could be in any, so nothing could be promised. And shards don't move while an operator names the zones one by one.
+ */
+export function withCompleteLevels<Node extends DomainNode>(nodes: readonly Node[]): Node[] {
+  const isComplete = (level: DomainLevel): boolean =>
+    nodes.every((node) => node.emptying === true || node[level] !== undefined);
+  const dropped = {
+    ...(isComplete('zone') ? {} : { zone: undefined }),
+    ...(isComplete('rack') ? {} : { rack: undefined }),
+  };
+  return nodes.map((node) => ({ ...node, ...dropped }));
+}
+
+/**
  * Failure domains of the free ring or of one erasure set, for one erasure code. It goes by the members alone, not by
  * which of them are up or full. docs/PLACEMENT.md explains the limits.
  */
 export class FailureDomains {
   /** Most shards of one object that a domain of each level should have. */
-  readonly limits: Limits;
+  readonly limits: DomainLimits;
   /** What may fail for content within the limits. This is the protection that the members allow. */
   readonly allowed: Tolerance;
   readonly #code: CodeShape;
   readonly #levels: readonly DomainLevel[];
   readonly #domains: ReadonlyMap<number, Readonly<Record<DomainLevel, string>>>;
 
-  /** @param nodes all members of the free ring, or of one erasure set */
-  constructor(nodes: readonly DomainNode[], { data, parity }: CodeShape) {
+  /** @param members all members of the free ring, or of one erasure set */
+  constructor(members: readonly DomainNode[], { data, parity }: CodeShape) {
+    const nodes = withCompleteLevels(members);
     this.#code = { data, parity };
     this.#levels = domainLevels.filter((level) => level === 'host' || nodes.some((node) => node[level]));
     this.#domains = new Map(
@@ -154,28 +169,29 @@ export class FailureDomains {
   }
 }
 
-const known = new WeakMap<readonly DomainNode[], Map<string, FailureDomains>>();
+const properties = ['id', 'host', 'zone', 'rack', 'set', 'emptying'] as const;
+/** Results of `domainsFor` for the members that it saw last. It is called for every write and every scanned row. */
+let known = { members: [] as readonly DomainNode[], domains: new Map<string, FailureDomains>() };
 
-/**
- * Returns the failure domains that apply to content: those of the free ring, or of the erasure set that it is in. The
- * result is kept for as long as the caller passes the same array, so the array must not change.
- */
+/** Returns the failure domains that apply to content: those of the free ring, or of the erasure set that it is in. */
 export function domainsFor(
   members: readonly DomainNode[],
   content: CodeShape & { readonly placement: Placement },
 ): FailureDomains {
+  const isKnown =
+    members.length === known.members.length &&
+    members.every((node, at) => properties.every((name) => node[name] === known.members[at]?.[name]));
+  if (!isKnown) known = { members: members.map((node) => ({ ...node })), domains: new Map() };
   const hasSets = members[0]?.set !== undefined;
   const set = hasSets ? members.find(({ id }) => content.placement.includes(id))?.set : undefined;
   const key = `${set} ${content.data} ${content.parity}`;
-  const ofMembers = known.get(members) ?? new Map<string, FailureDomains>();
-  known.set(members, ofMembers);
   const domains =
-    ofMembers.get(key) ??
+    known.domains.get(key) ??
     new FailureDomains(
       members.filter((node) => node.set === set),
       content,
     );
-  ofMembers.set(key, domains);
+  known.domains.set(key, domains);
   return domains;
 }
 
@@ -186,7 +202,7 @@ export function domainsFor(
 function findLimits(
   nodes: readonly NodePlace[],
   { shards, spare }: { readonly shards: number; readonly spare: number },
-): Limits {
+): DomainLimits {
   const limits = { zone: shards, rack: shards, host: shards };
   const fits = (level: DomainLevel, limit: number): boolean =>
     mostShards(nodes, { ...limits, [level]: limit }) >= shards;
@@ -201,7 +217,7 @@ function findLimits(
 }
 
 /** Returns how many shards of one object these nodes can take within the limits of the levels from `depth` on. */
-export function mostShards(nodes: readonly NodePlace[], limits: Limits, depth = 0): number {
+function mostShards(nodes: readonly NodePlace[], limits: DomainLimits, depth = 0): number {
   const level = domainLevels[depth];
   if (level === undefined) return nodes.length;
   let shards = 0;

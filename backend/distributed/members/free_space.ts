@@ -1,10 +1,11 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/logger.ts';
+import { RESERVE_BYTES } from '../../../shards/store/shard_store.ts';
 import type { ShardNode } from '../ports.ts';
 import { withDeadline } from '../waiting.ts';
 
-/** A node refuses shards below 512 MiB. The rest is for what is written until it is asked again. */
-const leastFreeBytes = 1024 ** 3;
+/** A node refuses shards below its reserve. The rest is for what is written until it is asked again. */
+const leastFreeBytes = 2 * RESERVE_BYTES;
 const maxAgeMs = 2000;
 const callMs = 2000;
 
@@ -21,6 +22,11 @@ export class FreeSpace {
   /** Returns whether the node has room for a shard of this size. True as long as it has never answered. */
   hasRoom(node: ShardNode, shardBytes: number): boolean {
     return (this.#freeBytes.get(node.id) ?? Infinity) >= leastFreeBytes + shardBytes;
+  }
+
+  /** Returns whether the node would have refused a shard of this size when it last answered. */
+  isFull(node: ShardNode, shardBytes: number): boolean {
+    return (this.#freeBytes.get(node.id) ?? Infinity) < RESERVE_BYTES + shardBytes;
   }
 
   /** Asks those of the nodes that are up and were not asked recently. Never rejects. */

@@ -24,6 +24,11 @@ export interface Member {
   readonly sinceVersion: number;
   /** ID of the node's erasure set, which it keeps until it is removed. Absent on the free ring. */
   readonly set?: number;
+  /** Failure domains above the host. Only with balanced placement. */
+  readonly zone?: string;
+  readonly rack?: string;
+  /** Size of the node's file system, which its weight follows; 0 until it is measured. Absent if the weight is fixed. */
+  readonly capacityBytes?: number;
 }
 
 /**
@@ -37,6 +42,10 @@ export interface MemberSet {
   readonly members: readonly Member[];
   /** Number of nodes in a complete erasure set. Absent on the free ring. It never changes. */
   readonly setSize?: number;
+  /** Whether placement is balanced (see `BalancedRing`). Clusters of earlier versions have classic placement. */
+  readonly isBalanced?: boolean;
+  /** Capacity that has weight 1. Absent until a node has been measured. */
+  readonly unitBytes?: number;
 }
 
 /** Key of the members row in table `state`. backend/distributed/FORMAT.md describes its value. */
@@ -48,10 +57,15 @@ const ringRowVersion = 1;
  * additional fields and drop them with their next change.
  */
 const setsRowVersion = 2;
+/**
+ * So have zones and racks, because a program that ignored them would move shards together. Balanced placement without
+ * them only adds fields: a program that drops these goes back to classic placement, which protects as well.
+ */
+const placesRowVersion = 3;
 const states: readonly MemberState[] = ['active', 'draining', 'drained', 'removing', 'removed'];
 /** Limits for weights. A larger ratio would make the hash ring too coarse or too big. */
-const leastWeight = 0.05;
-const mostWeight = 100;
+export const leastWeight = 0.05;
+export const mostWeight = 100;
 const maxMembers = 1000;
 
 /** The requested change of the members is not possible. Nothing was changed. */
@@ -67,8 +81,12 @@ export class MemberChangeError extends Error {
 }
 
 export function encodeMembers(set: MemberSet): Uint8Array {
+  const hasPlaces = presentMembers(set).some(({ zone, rack }) => (zone ?? rack) !== undefined);
+  const plainVersion = set.setSize === undefined ? ringRowVersion : setsRowVersion;
+  const rowVersion = hasPlaces ? placesRowVersion : plainVersion;
+  const isBalanced = set.isBalanced === true;
   return encode([
-    set.setSize === undefined ? ringRowVersion : setsRowVersion,
+    rowVersion,
     set.version,
     set.members.map((member) => [
       member.id,
@@ -77,17 +95,26 @@ export function encodeMembers(set: MemberSet): Uint8Array {
       member.weight,
       states.indexOf(member.state),
       member.sinceVersion,
-      ...(set.setSize === undefined ? [] : [member.set]),
+      ...(rowVersion === ringRowVersion ? [] : [member.set ?? -1]),
+      ...(hasPlaces ? [member.zone ?? '', member.rack ?? ''] : []),
+      ...(member.capacityBytes === undefined ? [] : [[[member.capacityBytes]]]),
     ]),
-    ...(set.setSize === undefined ? [] : [set.setSize]),
+    ...(rowVersion === ringRowVersion ? [] : [set.setSize ?? -1]),
+    ...(isBalanced ? [[[set.unitBytes ?? -1]]] : []),
   ]);
 }
 
 /** @throws Error when the bytes are not a members row that this version can read */
 export function decodeMembers(value: Uint8Array): MemberSet {
-  const fields = decodeList(value, { kind: 'members', versions: [ringRowVersion, setsRowVersion] });
+  const versions = [ringRowVersion, setsRowVersion, placesRowVersion];
+  const fields = decodeList(value, { kind: 'members', versions });
   const set = { version: fields.number(), members: fields.lists(readMember) };
-  return fields.version === setsRowVersion ? { ...set, setSize: fields.number() } : set;
+  const setSize = fields.version === ringRowVersion ? undefined : optionalNumber(fields);
+  const [balanced] = fields.lists((inner) => ({
+    isBalanced: true,
+    ...given({ unitBytes: optionalNumber(inner) }),
+  }));
+  return { ...set, ...given({ setSize }), ...balanced };
 }
 
 function readMember(fields: ListFields): Member {
@@ -96,12 +123,16 @@ function readMember(fields: ListFields): Member {
   const state = states[number];
   if (state === undefined) throw new CorruptRecordError(`a member has the unknown state ${number}`);
   const sinceVersion = fields.number();
-  return {
-    ...member,
-    state,
-    sinceVersion,
-    ...(fields.version === setsRowVersion ? { set: fields.number() } : {}),
-  };
+  const set = fields.version === ringRowVersion ? undefined : optionalNumber(fields);
+  const names = fields.version === placesRowVersion ? [fields.text(), fields.text()] : [];
+  const [zone, rack] = names.map((name) => (name === '' ? undefined : name));
+  const [capacityBytes] = fields.lists((inner) => inner.number());
+  return { ...member, state, sinceVersion, ...given({ set, zone, rack, capacityBytes }) };
+}
+
+function optionalNumber(fields: ListFields): number | undefined {
+  const number = fields.number();
+  return number < 0 ? undefined : number;
 }
 
 interface Seed {
@@ -111,6 +142,8 @@ interface Seed {
   readonly weight?: number | undefined;
   /** Erasure set that the node must join. By default, one is chosen. */
   readonly set?: number | undefined;
+  readonly zone?: string | undefined;
+  readonly rack?: string | undefined;
 }
 
 /** Returns the first member set of a cluster: all nodes in its configuration, in erasure sets if `setSize` is given. */
@@ -124,7 +157,7 @@ export function seedMembers(nodes: readonly Seed[], setSize?: number): MemberSet
     weight: node.weight ?? 1,
     state: 'active',
     sinceVersion: 1,
-    ...given({ set: sets.get(node.id) }),
+    ...given({ set: sets.get(node.id), zone: node.zone, rack: node.rack }),
   }));
   return { ...empty, members: members.sort((a, b) => a.id - b.id) };
 }
@@ -132,17 +165,18 @@ export function seedMembers(nodes: readonly Seed[], setSize?: number): MemberSet
 /** Returns the erasure sets that these new nodes should join, by node ID. Empty on the free ring. */
 export function planSets(set: MemberSet, added: readonly Seed[]): ReadonlyMap<number, number> {
   if (set.setSize === undefined) return new Map();
-  const members = set.members.filter((member) => member.state !== 'removed');
+  const members = presentMembers(set);
   const closed = groupBySet(members).flatMap(({ id, nodes }) => (nodes.some(takesShards) ? [] : [id]));
   return assignSets(added, { size: set.setSize, members, closed: new Set(closed) });
 }
 
 /**
- * Adds a new member, or a removed one again.
+ * Adds a new member, or a removed one again. Without a weight, it weighs by capacity if placement is balanced.
  * @throws MemberChangeError
  */
-export function addMember(set: MemberSet, added: Seed & { readonly weight: number }): MemberSet {
-  checkWeight(added.weight);
+export function addMember(set: MemberSet, added: Seed): MemberSet {
+  const { id, host, port, weight = 1, set: wanted } = added;
+  checkWeight(weight);
   const found = set.members.find((member) => member.id === added.id);
   if (found !== undefined && found.state !== 'removed') {
     throw new MemberChangeError(
@@ -154,14 +188,17 @@ export function addMember(set: MemberSet, added: Seed & { readonly weight: numbe
   if (set.members.length >= maxMembers && found === undefined) {
     throw new MemberChangeError('invalid_member', `a cluster has at most ${maxMembers} shard nodes`);
   }
-  const { set: wanted, ...node } = added;
   if (wanted !== undefined && set.setSize === undefined) {
     throw new MemberChangeError('unknown_set', `there is no set ${wanted}: this cluster uses the free ring`);
   }
+  const node = { id, host, port, weight, ...placeOf(set, added) };
   return withMember(set, {
     ...node,
     state: 'active',
-    ...given({ set: planSets(set, [added]).get(added.id) }),
+    ...given({
+      set: planSets(set, [{ ...node, set: wanted }]).get(id),
+      capacityBytes: set.isBalanced === true && added.weight === undefined ? 0 : undefined,
+    }),
   });
 }
 
@@ -206,7 +243,7 @@ interface Address {
 
 /**
  * Records a new address for a member, which may have its old disk or an empty one. `from` is the address that the
- * caller believes to be current.
+ * caller believes to be current. On another host, the member takes the zone and rack of the nodes there, if any.
  * @throws MemberChangeError, also when the member is no longer at `from`
  */
 export function replaceMember(
@@ -221,12 +258,14 @@ export function replaceMember(
     );
   }
   checkAddress(set, at);
+  const neighbour = presentMembers(set).find(({ host }) => host === at.host);
+  const { zone, rack } = at.host === member.host ? member : (neighbour ?? member);
   // Keep the state and `sinceVersion`: only the address changes.
-  return changed(set, { ...member, host: at.host, port: at.port });
+  return changed(set, { ...member, host: at.host, port: at.port, ...given({ zone, rack }) });
 }
 
 /**
- * Changes the weight of a member.
+ * Gives a member a fixed weight.
  * @throws MemberChangeError
  */
 export function weighMember(
@@ -234,7 +273,8 @@ export function weighMember(
   change: { readonly id: number; readonly weight: number },
 ): MemberSet {
   checkWeight(change.weight);
-  return changed(set, { ...memberOf(set, change.id), weight: change.weight });
+  const { capacityBytes: _, ...member } = memberOf(set, change.id);
+  return changed(set, { ...member, weight: change.weight });
 }
 
 /**
@@ -261,11 +301,36 @@ export function isEmptying(member: Member): boolean {
   return member.state === 'draining' || member.state === 'removing';
 }
 
-function memberOf(set: MemberSet, id: number): Member {
+/** @throws MemberChangeError if there is no such member, or if it was removed */
+export function memberOf(set: MemberSet, id: number): Member {
   const found = set.members.find((member) => member.id === id);
   if (found !== undefined && found.state !== 'removed') return found;
-  const known = set.members.filter((member) => member.state !== 'removed').map((member) => member.id);
+  const known = presentMembers(set).map((member) => member.id);
   throw new MemberChangeError('unknown_member', `there is no node ${id}; there are ${known.join(', ')}`);
+}
+
+function presentMembers(set: MemberSet): Member[] {
+  return set.members.filter((member) => member.state !== 'removed');
+}
+
+/**
+ * Returns the zone and rack of a new member: its own, or else those of its host. A node that joins neither introduces
+ * a level nor ends one, because that would change the protection of all content.
+ * @throws MemberChangeError if all members have a zone or rack and the new one has none
+ */
+function placeOf(set: MemberSet, added: Seed): Pick<Member, 'zone' | 'rack'> {
+  const members = presentMembers(set);
+  const nameOf = (level: 'zone' | 'rack'): string | undefined => {
+    if (members.every((member) => member[level] === undefined)) return undefined;
+    const name = added[level] ?? members.find(({ host }) => host === added.host)?.[level];
+    if (name !== undefined || members.some((member) => takesShards(member) && member[level] === undefined))
+      return name;
+    throw new MemberChangeError(
+      'invalid_member',
+      `every node of this cluster has a ${level}, so node ${added.id} needs one too: set '${level}' in its [[nodes]], or give -${level}`,
+    );
+  };
+  return given({ zone: nameOf('zone'), rack: nameOf('rack') });
 }
 
 /** Refuses to take a needed node out of a complete erasure set, because all content of the set would have to move. */

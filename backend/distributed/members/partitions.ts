@@ -23,9 +23,12 @@ interface Partitioning {
 /** Limit for ranges times nodes, because finding the holders of a range ranks all nodes. Enough for 16 usual nodes. */
 const maxWork = 16 * 16 * 512;
 
-/** Returns the partitions of the free ring for content with this number of shards. */
-export function ringPartitions(nodes: readonly RingMember[], shards: number): Partitioning {
-  const ring = new Ring(nodes);
+/** Returns the partitions of the free ring for content with this number of shards. `ring` orders the nodes. */
+export function ringPartitions(
+  nodes: readonly RingMember[],
+  shards: number,
+  ring = new Ring(nodes),
+): Partitioning {
   const step = Math.max(1, Math.ceil((ring.virtualNodes * nodes.length) / maxWork));
   const byHolders = new Map<string, Partition>();
   let sampled = 0;

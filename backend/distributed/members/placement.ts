@@ -9,6 +9,12 @@ export interface RingMember {
   readonly weight?: number;
 }
 
+/** Member with the distance from a position to its next point. */
+interface MetMember {
+  readonly member: RingMember;
+  readonly distance: number;
+}
+
 /** Number of points on the ring per unit of weight. */
 const virtualNodes = 512;
 const maxVirtualNodes = 65_536;
@@ -94,9 +100,13 @@ export class Ring {
 
   /** Returns the order of the members for content at this position of the ring. */
   orderAt(position: number): readonly RingMember[] {
-    const met = this.#walk(position);
+    return this.hostByHost(this.walk(position));
+  }
+
+  /** Sorts the members so that the second one of a host comes after the first ones of all hosts, and so on. */
+  protected hostByHost(met: readonly MetMember[]): RingMember[] {
     const perHost = new Map<string, number>();
-    const ranked = met.map((member) => {
+    const ranked = met.map(({ member }) => {
       const rank = perHost.get(member.host) ?? 0;
       perHost.set(member.host, rank + 1);
       return { member, rank };
@@ -104,7 +114,8 @@ export class Ring {
     return ranked.sort((a, b) => a.rank - b.rank).map((entry) => entry.member);
   }
 
-  #walk(place: number): RingMember[] {
+  /** Returns the members in the order in which they are met from this position on. */
+  protected walk(place: number): MetMember[] {
     let low = 0;
     let high = this.#points.length;
     while (low < high) {
@@ -113,13 +124,14 @@ export class Ring {
       else high = middle;
     }
     const seen = new Uint8Array(this.members.length);
-    const met: RingMember[] = [];
+    const met: MetMember[] = [];
     for (let step = 0; step < this.#owners.length && met.length < this.members.length; step += 1) {
-      const owner = this.#owners[(low + step) % this.#owners.length] ?? 0;
+      const at = (low + step) % this.#owners.length;
+      const owner = this.#owners[at] ?? 0;
       const member = this.members[owner];
       if (member === undefined || seen[owner] === 1) continue;
       seen[owner] = 1;
-      met.push(member);
+      met.push({ member, distance: ((this.#points[at] ?? 0) - place + positions) % positions });
     }
     return met;
   }

@@ -3,6 +3,7 @@ import type { Logger } from '../../../base/logger.ts';
 import type { ContentLayout } from '../locator.ts';
 import type { ShardNode } from '../ports.ts';
 import { completeSets, ringOfSets, type CompleteSet } from './erasure_sets.ts';
+import { domainsFor } from './failure_domains.ts';
 import { FreeSpace } from './free_space.ts';
 import { NodeRings } from './node_rings.ts';
 import type { Ring } from './placement.ts';
@@ -28,11 +29,14 @@ export class Placer {
   /** Returns the nodes for new content: of its home set, or of the next set if that one is down or full. */
   forWrite(nodes: readonly ShardNode[], content: NewContent): readonly ShardNode[] {
     const sets = this.#setsFor(nodes, content.contentId);
-    if (sets === undefined) return this.#order(nodes, content.contentId);
     const { data, parity } = content;
+    if (sets === undefined) {
+      // The answers are for later writes; this one doesn't wait for them.
+      void this.#space.refresh(nodes);
+      return this.#order(nodes, content);
+    }
     const areEnough = (some: readonly ShardNode[]): boolean => some.length >= data + Math.min(parity, 1);
     const isFit = (set: CompleteSet<ShardNode>): boolean => {
-      // The answers are for later writes; this one doesn't wait for them.
       void this.#space.refresh(set.nodes);
       const roomy = this.#withRoom(set.nodes, content);
       return roomy.length >= data + parity && areEnough(roomy.filter(isUp));
@@ -42,14 +46,19 @@ export class Placer {
       sets.find((set) => areEnough(this.#withRoom(set.nodes, content).filter(isUp))) ??
       sets.find((set) => areEnough(set.nodes.filter((node) => node.state() !== 'down'))) ??
       sets[0];
-    return this.#order(chosen?.nodes ?? [], content.contentId);
+    return this.#order(chosen?.nodes ?? [], content);
+  }
+
+  /** Returns whether a node that `forWrite` returned is known to have no room for a shard of the content. */
+  isFull(node: ShardNode, content: NewContent): boolean {
+    return this.#space.isFull(node, content.sizeBytes / content.data);
   }
 
   /** Returns the nodes for rebuilt shards. They are in the set that has the other shards, which may not be the home set. */
   forRepair(nodes: readonly ShardNode[], content: ContentLayout): readonly ShardNode[] {
     const [current = this.#setsFor(nodes, content.contentId)?.[0]?.id] = setsOf(content.placement, nodes);
     const candidates = nodes.filter((node) => node.set === current);
-    return this.#order(candidates, content.contentId);
+    return this.#order(candidates, content);
   }
 
   /**
@@ -62,7 +71,7 @@ export class Placer {
   ): readonly ShardNode[] {
     const alive = (some: readonly ShardNode[]): ShardNode[] => some.filter(({ id }) => !lost.includes(id));
     const sets = this.#setsFor(nodes, content.contentId);
-    if (sets === undefined) return this.#order(alive(nodes), content.contentId);
+    if (sets === undefined) return this.#orderWithout(lost, nodes, content);
     const takesAll = (set: CompleteSet<ShardNode>): boolean =>
       this.#withRoom(alive(set.nodes), content).length >= content.data + content.parity;
     const [home] = sets;
@@ -71,7 +80,7 @@ export class Placer {
     const chosen = takesAll(home)
       ? home
       : (sets.find(({ id }) => id === current) ?? sets.find(takesAll) ?? home);
-    return this.#order(alive(chosen.nodes), content.contentId);
+    return this.#orderWithout(lost, chosen.nodes, content);
   }
 
   /** Updates the free space that `forRebalance` goes by. The free ring doesn't need it. Never rejects. */
@@ -94,11 +103,26 @@ export class Placer {
   }
 
   /** Orders the active nodes of one set, or of the free ring. */
-  #order(nodes: readonly ShardNode[], contentId: Uint8Array): readonly ShardNode[] {
+  #order(nodes: readonly ShardNode[], content: NewContent): readonly ShardNode[] {
     const set = nodes[0]?.set;
     const rings = this.#nodeRings.get(set) ?? new NodeRings();
     this.#nodeRings.set(set, rings);
-    return rings.order(nodes.filter(isActive), contentId);
+    return rings.order(nodes.filter(isActive), content);
+  }
+
+  /** Like `#order`. With balanced placement the lost nodes keep their shares, so that only their own shards move. */
+  #orderWithout(
+    lost: readonly number[],
+    nodes: readonly ShardNode[],
+    content: NewContent,
+  ): readonly ShardNode[] {
+    const isAlive = ({ id }: ShardNode): boolean => !lost.includes(id);
+    if (lost.length === 0 || nodes[0]?.isBalanced !== true)
+      return this.#order(nodes.filter(isAlive), content);
+    const candidates = this.#order(nodes, content).filter(isAlive);
+    const domains = domainsFor(nodes, { ...content, placement: candidates.map(({ id }) => id) });
+    const chosen = domains.choose({ staying: [], candidates, count: content.data + content.parity });
+    return [...new Set([...chosen, ...candidates])];
   }
 
   #withRoom(nodes: readonly ShardNode[], content: NewContent): ShardNode[] {

@@ -98,3 +98,9 @@ export async function repairs(state: MemoryState): Promise<(readonly number[])[]
 export function shardCount(cluster: TestCluster): number {
   return cluster.nodes.reduce((sum, node) => sum + node.shards.size, 0);
 }
+
+/** Returns nodes with the IDs 0, 1, 2 ... on the hosts `host-0`, `host-1` ..., which have these numbers of disks. */
+export function nodesOnHosts(disks: readonly number[]): MemoryNode[] {
+  const hosts = disks.flatMap((count, host) => Array.from({ length: count }, () => `host-${host}`));
+  return hosts.map((host, id) => new MemoryNode(id, host));
+}

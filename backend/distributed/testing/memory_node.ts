@@ -35,9 +35,12 @@ export class MemoryNode implements ShardNode, ShardStorage {
   readonly host: string;
   readonly storage: ShardStorage = this;
   weight = 1;
+  zone: string | undefined;
+  rack: string | undefined;
+  isBalanced = false;
   set: number | undefined;
   setSize: number | undefined;
-  freeBytes = 1;
+  freeBytes = 1e12;
   emptying = false;
   isLocal = false;
   readonly shards = new Map<string, StoredShard>();

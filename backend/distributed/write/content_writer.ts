@@ -9,6 +9,7 @@ import type { ShardNode, Timing } from '../ports.ts';
 import { ShardPut } from './shard_put.ts';
 import type { SlowNodes } from '../slow_nodes.ts';
 import type { WriteMemory } from './write_memory.ts';
+import { WriteTargets, type WriteCandidates } from './write_targets.ts';
 import type { Stripe } from '../stripes.ts';
 
 /**
@@ -26,8 +27,7 @@ interface ContentWriterOptions {
   readonly codec: Codec;
   readonly contentId: Uint8Array;
   readonly epoch: bigint;
-  /** Members that accept new shards, in order of preference for this content. */
-  readonly order: readonly ShardNode[];
+  readonly candidates: WriteCandidates;
   readonly clock: Clock;
   readonly timing: Timing;
   readonly slowNodes: SlowNodes;
@@ -65,7 +65,7 @@ interface Slot {
 
 /**
  * Sends stripes to K + M nodes in parallel, at the pace of the slowest active node. A node that fails, or is much slower
- * than the others, is replaced by the next one on the ring as long as the content can be sent again from its start.
+ * than the others, is replaced by a substitute (see `WriteTargets`) as long as the content can be sent again from its start.
  * After that, its shard is left out and repaired later. The write fails if fewer than K + 1 shards (K if M = 0) can become durable.
  */
 export class ContentWriter {
@@ -73,7 +73,7 @@ export class ContentWriter {
   readonly #total: number;
   readonly #minDurable: number;
   readonly #slots: Slot[];
-  readonly #spares: ShardNode[];
+  readonly #targets: WriteTargets;
   readonly #attempts: ShardPut[] = [];
   /** Blocks that can be sent again, by stripe and shard index. Undefined once the content is too big. */
   #replay: Pieces[][] | undefined = [];
@@ -105,36 +105,29 @@ export class ContentWriter {
     const { data, parity } = options.codec;
     this.#total = data + parity;
     this.#minDurable = parity === 0 ? data : data + 1;
-    const states = new Map(options.order.map((node) => [node, node.state()]));
+    const { order } = options.candidates;
+    const states = new Map(order.map((node) => [node, node.state()]));
     const { slowNodes } = options;
-    const up = options.order.filter((node) => states.get(node) === 'up' && !slowNodes.isSlow(node.id));
-    const ideal = options.order.slice(0, this.#total);
+    const up = order.filter((node) => states.get(node) === 'up' && !slowNodes.isSlow(node.id));
     // Use suspect and slow nodes only if there are too few healthy ones.
-    const usable = (node: ShardNode): boolean =>
+    const isUsable = (node: ShardNode): boolean =>
       up.length < this.#minDurable
         ? states.get(node) !== 'down'
         : states.get(node) === 'up' && !slowNodes.avoid(node.id);
-    this.#spares = options.order.slice(this.#total).filter(usable);
-    const targets = Array.from({ length: this.#total }, (_, index) => {
-      const node = ideal[index];
-      return node !== undefined && usable(node) ? node : this.#spares.shift();
-    });
+    this.#targets = new WriteTargets(options.candidates, { shards: this.#total, isUsable });
+    const targets = this.#targets.first;
     const ready = targets.filter((node) => node !== undefined).length;
     if (ready < this.#minDurable) {
       throw new UnavailableError(
-        `${ready} of ${options.order.length} shard nodes are up, a write needs ${this.#minDurable}`,
+        `${ready} of ${order.length} shard nodes are up, a write needs ${this.#minDurable}`,
       );
     }
     this.#slots = targets.map((node, index) => ({
       index,
-      node: node?.id ?? ideal[index]?.id ?? null,
+      node: node?.id ?? order[index]?.id ?? null,
       put: undefined,
     }));
-    this.#targets = targets;
   }
-
-  /** Node for the first attempt to store each shard. Undefined if none was available. */
-  readonly #targets: readonly (ShardNode | undefined)[];
 
   /**
    * Encodes a stripe and sends it. Resolves when the next stripe can be queued.
@@ -148,7 +141,7 @@ export class ContentWriter {
     if (this.#blockSizeBytes === 0) {
       this.#blockSizeBytes = stripe.blockBytes;
       for (const slot of this.#slots) {
-        const node = this.#targets[slot.index];
+        const node = this.#targets.first[slot.index];
         if (node !== undefined) slot.put = this.#attempt(slot.index, node);
       }
       this.#poll();
@@ -294,14 +287,10 @@ export class ContentWriter {
   }
 
   /** Returns the node for the next attempt. If only the connection was replaced, the same node gets a second one. */
-  #nextNode({ node, error }: ShardPut): ShardNode | undefined {
+  #nextNode({ node, index, error }: ShardPut): ShardNode | undefined {
     const isReconnected = hasCode(error, 'unreachable') && node.state() === 'up';
     if (isReconnected && this.#attempts.filter((put) => put.node === node).length === 1) return node;
-    while (this.#spares.length > 0) {
-      const spare = this.#spares.shift();
-      if (spare?.state() === 'up') return spare;
-    }
-    return undefined;
+    return this.#targets.substitute(this.#slots.map((slot) => (slot.index === index ? null : slot.node)));
   }
 
   #poll(): void {

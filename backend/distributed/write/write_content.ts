@@ -6,7 +6,7 @@ import type { ContentId } from '../../data_store.ts';
 import type { Epochs, EpochUse } from '../epochs.ts';
 import type { Codec } from '../erasure/codec.ts';
 import type { ContentLayout } from '../locator.ts';
-import type { ShardNode, Timing } from '../ports.ts';
+import type { Timing } from '../ports.ts';
 import type { SlowNodes } from '../slow_nodes.ts';
 import { chooseBlockSize, StripeCutter } from '../stripes.ts';
 import type { Stripe } from '../stripes.ts';
@@ -14,6 +14,7 @@ import { abortReason, Interruptible, withDeadline } from '../waiting.ts';
 import type { BufferPool } from '../../../base/buffer_pool.ts';
 import { ContentWriter } from './content_writer.ts';
 import type { WriteMemory } from './write_memory.ts';
+import type { WriteCandidates } from './write_targets.ts';
 
 /**
  * Time that a failed write waits for the removal of its shards. If removal takes longer, it continues in the
@@ -33,10 +34,10 @@ interface ContentWriteOptions {
   readonly signal: AbortSignal | undefined;
   readonly epochs: Pick<Epochs, 'acquire'>;
   /**
-   * Returns the members that accept new shards, in order of preference for this content. Called after the epoch was
-   * acquired, because the epoch is only valid for the members that are known then.
+   * Returns the nodes to choose from. Called after the epoch was acquired, because the epoch is only valid for the
+   * members that are known then.
    */
-  readonly order: () => readonly ShardNode[];
+  readonly candidates: () => WriteCandidates;
   readonly pool: BufferPool;
   /**
    * Running deletions of shards that no metadata will reference. The write adds its own, which can take longer than the
@@ -160,7 +161,7 @@ async function beginUpload(options: ContentWriteOptions, interruptible: Interrup
         codec,
         contentId,
         epoch: use.epoch,
-        order: options.order(),
+        candidates: options.candidates(),
         clock,
         timing,
         slowNodes,

@@ -1,6 +1,6 @@
 import type { Command } from '../command.ts';
 import type { Flag } from '../syntax.ts';
-import { accessFlags, olderAdminCommand } from './shared_flags.ts';
+import { accessFlags, olderAdminCommand, placeFlags } from './shared_flags.ts';
 
 const sets: Command['load'] = () => import('../../commands/sets.ts').then(({ changeSet }) => changeSet);
 const address: Flag = { value: 'HOST:PORT', required: true, help: 'where the other hosts reach the node' };
@@ -20,8 +20,9 @@ export const nodeCommands: readonly Command[] = [
     summary: 'take in a shard node; one that is started with the config joins by itself',
     flags: {
       address,
-      weight: { value: 'W', help: 'its share of the shards (default 1)' },
+      weight: { value: 'W', help: 'its share of the shards (default: by capacity, or 1)' },
       set: { value: 'S', help: 'the erasure set that it joins, as a spare or to replace a node' },
+      ...placeFlags,
     },
     load: () => import('../../commands/nodes.ts').then(({ add }) => add),
   },
@@ -61,6 +62,20 @@ export const nodeCommands: readonly Command[] = [
     args: 'N W',
     summary: "change a node's share of the shards; 1 is usual",
     load: () => import('../../commands/nodes.ts').then(({ weigh }) => weigh),
+  },
+  {
+    name: 'admin node locate',
+    args: 'N',
+    summary: "set the zone or rack of a node's host; earlier versions can't run with them",
+    shared: accessFlags,
+    flags: placeFlags,
+    load: () => import('../../commands/nodes.ts').then(({ locate }) => locate),
+  },
+  {
+    name: 'admin node balance',
+    summary: 'fill the disks of an upgraded cluster by their capacity',
+    shared: accessFlags,
+    load: () => import('../../commands/nodes.ts').then(({ balance }) => balance),
   },
   {
     name: 'admin set drain',

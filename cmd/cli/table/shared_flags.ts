@@ -20,6 +20,12 @@ export const accessFlags: Flags = {
   'tls-ca': { value: 'FILE', help: 'certificate authority to trust, PEM' },
 };
 
+/** Flags that name the failure domains of a node's host. */
+export const placeFlags: Flags = {
+  zone: { value: 'NAME', help: "zone of the node's host" },
+  rack: { value: 'NAME', help: "rack of the node's host" },
+};
+
 /** All flags of a server. Commands that prepare a server accept them, so that both can get the same arguments. */
 export const serverFlags: Flags = Object.fromEntries(
   flagTable.map(({ flag, value, help }) => [flag, value === undefined ? { help } : { value, help }]),

@@ -360,12 +360,22 @@ class Client(Transport):
         *,
         weight: float | None = None,
         set: int | None = None,
+        zone: str | None = None,
+        rack: str | None = None,
     ) -> models.Outcome:
         """Adds a shard node."""
         return self._json(
             "POST",
             "/nodes",
-            fields={"id": id, "host": host, "port": port, "weight": weight, "set": set},
+            fields={
+                "id": id,
+                "host": host,
+                "port": port,
+                "weight": weight,
+                "set": set,
+                "zone": zone,
+                "rack": rack,
+            },
         )
 
     def drain_node(self, id: int) -> models.Outcome:
@@ -388,6 +398,25 @@ class Client(Transport):
     def set_node_weight(self, id: int, weight: float) -> models.Outcome:
         """Changes a node's share of the shards."""
         return self._json("POST", "/nodes/{id}/weight", path={"id": id}, fields={"weight": weight})
+
+    def locate_node(
+        self,
+        id: int,
+        *,
+        zone: str | None = None,
+        rack: str | None = None,
+    ) -> models.Outcome:
+        """Sets the zone or rack of a node's host. An empty name removes it."""
+        return self._json(
+            "POST",
+            "/nodes/{id}/locate",
+            path={"id": id},
+            fields={"zone": zone, "rack": rack},
+        )
+
+    def balance_nodes(self) -> models.Outcome:
+        """Switches to balanced placement, and lets nodes of weight 1 weigh by capacity."""
+        return self._json("POST", "/nodes/balance")
 
     def remove_node(self, id: int) -> models.Outcome:
         """Removes a node for good."""

@@ -1140,6 +1140,8 @@ export class Client {
       port: number;
       weight?: number | undefined;
       set?: number | undefined;
+      zone?: string | undefined;
+      rack?: string | undefined;
     },
     options?: CallOptions,
   ): Promise<Outcome> {
@@ -1152,6 +1154,8 @@ export class Client {
         port: request.port,
         weight: request.weight,
         set: request.set,
+        zone: request.zone,
+        rack: request.rack,
       },
       options,
     });
@@ -1197,6 +1201,25 @@ export class Client {
       fields: { weight: request.weight },
       options,
     });
+  }
+
+  /** Sets the zone or rack of a node's host. An empty name removes it. */
+  locateNode(
+    request: { id: number; zone?: string | undefined; rack?: string | undefined },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/nodes/{id}/locate',
+      path: { id: request.id },
+      fields: { zone: request.zone, rack: request.rack },
+      options,
+    });
+  }
+
+  /** Switches to balanced placement, and lets nodes of weight 1 weigh by capacity. */
+  balanceNodes(options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({ method: 'POST', route: '/nodes/balance', options });
   }
 
   /** Removes a node for good. */
