@@ -34,7 +34,7 @@ import { keepPositions } from './node_positions.ts';
 import { openOwnNodes, type OwnNode } from './shard_nodes.ts';
 import { LiveNodes } from './live_nodes.ts';
 import { openMembership } from './membership.ts';
-import { toleranceLine } from './tolerance_line.ts';
+import { startTolerance } from './tolerance_line.ts';
 
 /** Distributed backend of this process, without listeners for clients. */
 export interface DistributedParts {
@@ -178,15 +178,18 @@ export async function startDistributed(
   const skew = new SkewWatch({ peers: () => nodes.peers, clock, logger });
   shutdown.add('clock watch', async () => skew.close());
   void skew.check();
-  const cluster = distributedView({
+  const sources = {
     clusterId: identity.clusterId,
     nodes: () => nodes.members,
     members: () => members.current,
     databases: () => database.status.read(),
     state,
     rs: config.rs,
+    storageClasses: config.storage_classes,
+    replicas: database.replicas,
     repairRate: () => context.settings.current.repair.rate,
-  });
+  };
+  const cluster = distributedView(sources);
   const view = {
     ...cluster,
     failedDisks: viewFailedDisks({ state, disks, nodes, database }),
@@ -218,6 +221,5 @@ export async function startDistributed(
     storedSettings,
     join: joinEndpoint(context, members, database.replicas),
   });
-  const voters = database.replicas().filter(({ readReplica }) => readReplica !== true).length;
-  return { url, lines: [...lines, toleranceLine(config, members.current, voters)] };
+  return { url, lines: [...lines, await startTolerance(sources, await view.failedDisks())] };
 }

@@ -1,11 +1,10 @@
 import type { FailedDiskView } from '../../admin/cluster_view.ts';
 import { describeMayFail, mayFailText, type MayFail } from '../../admin/protection.ts';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
-import { takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
+import { takesShards } from '../../backend/distributed/members/members.ts';
 import type { Membership } from '../../backend/distributed/ports.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { counted } from '../../base/counted.ts';
-import type { Config } from '../config/config.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { bestSituation, viewProtection, type LayoutSources } from './protection_view.ts';
 import { setTolerance } from './set_tolerance.ts';
@@ -85,13 +84,4 @@ function domainClauses(reads: MayFail, writes: MayFail): string[] {
     ...(stopping === undefined ? [] : [`writes can stop without one ${stopping}`]),
     ...(writes.node < 0 ? ['writes fail now'] : []),
   ];
-}
-
-/** Like `startTolerance`, by the members alone. */
-export function toleranceLine(config: Config, members: MemberSet, voters: number): string {
-  const now = { members, codes: [config.rs, ...config.storage_classes] };
-  const ofNodes =
-    setTolerance(members, config.rs, now) ?? ringTolerance(config, { now, reads: readTolerance(now) });
-  const databases = `${Math.floor(Math.max(0, voters - 1) / 2)} of ${voters} databases may fail`;
-  return `${ofNodes}; ${voters === 0 ? 'the metadata is in PostgreSQL' : databases}`;
 }
