@@ -240,6 +240,7 @@ async function openReplica(
     transport: { driver, clusterId: identity.clusterId, secret: identity.secret, tracer: context.tracer },
     logger,
     onFatal: fatal,
+    canFailAlone: !context.isEssential,
   };
   const own = { name: `database ${db.id}`, host: db.host, bind: db.bind, flag: roles.development };
   const table = `[[db]] id ${db.id}`;

@@ -1,4 +1,5 @@
 import { LogDamagedError, RecordDamagedError } from '../../wal/errors.ts';
+import { hasCode } from '../../base/files/system_errors.ts';
 import { LevelDamagedError } from '../../base/level/damage.ts';
 import { ValueDamagedError } from '../tables/level_tables.ts';
 import { ForgottenEntriesError } from '../raft/invariant.ts';
@@ -21,6 +22,21 @@ const kinds = [
   StateDiffersError,
   ValueDamagedError,
 ];
+
+/** Whether an error calls for a quarantine. A replica that can fail alone leaves a disk that has I/O errors as it is. */
+export function needsQuarantine(
+  error: unknown,
+  { canFailAlone }: { readonly canFailAlone?: boolean },
+): boolean {
+  return isDamage(error) && !(canFailAlone === true && isIoError(error));
+}
+
+function isIoError(error: unknown): boolean {
+  for (let cause = error, depth = 0; cause instanceof Error && depth < 8; cause = cause.cause, depth++) {
+    if (hasCode(cause, 'EIO')) return true;
+  }
+  return false;
+}
 
 /**
  * Whether an error means that stored data is damaged: the bytes are not those that were written. This excludes disk

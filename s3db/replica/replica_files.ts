@@ -4,7 +4,7 @@ import { given } from '../../base/given.ts';
 import { join } from 'node:path';
 import { Log } from '../../wal/log.ts';
 import type { CommandForms } from '../wire/command.ts';
-import { isDamage, OnlyCopyDamagedError } from './damage.ts';
+import { needsQuarantine, OnlyCopyDamagedError } from './damage.ts';
 import { UsageOfDirectoryError } from '../driver/driver_errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { RaftOptions } from '../raft/core.ts';
@@ -39,6 +39,8 @@ interface OpenOptions {
   readonly slot: number;
   /** Whether there are other replicas to rebuild this one from. */
   readonly hasPeers: boolean;
+  /** Whether data that the disk can't read causes an error, instead of being quarantined. */
+  readonly canFailAlone?: boolean;
   readonly logger: Logger;
   readonly nowMs: number;
   /** Size of a log segment. Default 32 MiB. */
@@ -52,7 +54,7 @@ interface OpenOptions {
 /** Options for opening the files. Without `logger`, damaged data causes an error instead of being quarantined. */
 type WholeOptions = Pick<
   OpenOptions,
-  'directory' | 'slot' | 'logSegmentBytes' | 'commandForms' | 'memory' | 'fileSystem'
+  'directory' | 'slot' | 'logSegmentBytes' | 'commandForms' | 'memory' | 'fileSystem' | 'canFailAlone'
 > &
   Partial<Pick<OpenOptions, 'logger'>>;
 
@@ -77,7 +79,7 @@ export async function openReplicaFiles(options: OpenOptions): Promise<ReplicaFil
     try {
       return await openWhole(options);
     } catch (error) {
-      if (!isDamage(error)) throw error;
+      if (!needsQuarantine(error, options)) throw error;
       const reason = error instanceof Error ? error.message : String(error);
       if (!hasPeers) throw onlyCopy(directory, reason, error);
       damage = await noteDamage(directory, reason, nowMs);
@@ -152,7 +154,7 @@ async function openState(options: WholeOptions, isAllInLog: boolean): Promise<St
   try {
     return await StateMachine.open(directory, stateOptions);
   } catch (error) {
-    if (!isDamage(error) || !isAllInLog || logger === undefined) throw error;
+    if (!needsQuarantine(error, options) || !isAllInLog || logger === undefined) throw error;
     const aside = await setStateAside(directory);
     const reason = error instanceof Error ? error.message : String(error);
     logger.error({ reason, aside }, 'the state is damaged: it is set aside and rebuilt from the log');

@@ -16,7 +16,7 @@ import {
 } from '../cluster/bootstrap.ts';
 import { ClusterReplica } from '../cluster/cluster_replica.ts';
 import { describeOutdated, returnToCluster } from '../cluster/cluster_return.ts';
-import { isDamage } from '../replica/damage.ts';
+import { needsQuarantine } from '../replica/damage.ts';
 import { patienceMs } from '../driver/driver.ts';
 import type { ReplicaFailedError } from '../driver/driver_errors.ts';
 import { UnavailableError } from '../errors.ts';
@@ -610,7 +610,7 @@ export class S3dbServer {
       this.#failed.reject(failure);
       this.#options.onFatal(failure);
     };
-    const mustQuarantine = isDamage(error) || error.cause instanceof SupersededError;
+    const mustQuarantine = needsQuarantine(error, this.#options) || error.cause instanceof SupersededError;
     if (!mustQuarantine || !canBeRebuilt(this.#options)) {
       onFatal(error);
       return;
@@ -704,14 +704,23 @@ class SupersededError extends Error {
 
 /** Opens the replica's files. Quarantines damaged data. */
 function openFiles(options: S3dbServerOptions): Promise<ReplicaFiles> {
-  const { directory, id: slot, logger, logSegmentBytes, commandForms, memory, fileSystem } = options;
+  const {
+    directory,
+    id: slot,
+    logger,
+    logSegmentBytes,
+    commandForms,
+    memory,
+    fileSystem,
+    canFailAlone,
+  } = options;
   return openReplicaFiles({
     directory,
     slot,
     hasPeers: canBeRebuilt(options),
     logger,
     nowMs: Date.now(),
-    ...given({ logSegmentBytes, commandForms, memory, fileSystem }),
+    ...given({ logSegmentBytes, commandForms, memory, fileSystem, canFailAlone }),
   });
 }
 

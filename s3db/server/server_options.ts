@@ -49,10 +49,14 @@ export interface S3dbServerOptions extends DbAddress {
   };
   readonly logger: Logger;
   /**
-   * Called once if the log or the state has failed. Nothing is served any more, and the process must exit with an
-   * error.
+   * Called once if the log or the state has failed. Nothing is served any more, and the replica must be closed.
    */
   readonly onFatal: (error: ReplicaFailedError) => void;
+  /**
+   * Whether the process goes on without this replica. Data that the disk can't read is then left as it is, so that the
+   * operator hears of the disk. Default: it is quarantined like damaged data, and the replica is filled anew.
+   */
+  readonly canFailAlone?: boolean;
   readonly timing?: DriverTiming;
   readonly retention?: Retention;
   /** Free disk space below which only deletes are accepted. Default 256 MiB. */
