@@ -1,5 +1,5 @@
 import type { Command } from '../command.ts';
-import { configFlags, serverFlags } from './shared_flags.ts';
+import { configFlags, placeFlags, serverFlags } from './shared_flags.ts';
 
 /** Commands that prepare a store or a host. */
 export const setupCommands: readonly Command[] = [
@@ -110,6 +110,7 @@ export const setupCommands: readonly Command[] = [
     flags: {
       node: { value: 'N', required: true, help: 'ID of the new node' },
       address: { value: 'HOST:PORT', required: true, help: 'where the other hosts reach it' },
+      ...placeFlags,
       config: { value: 'FILE', help: 'file to write (default cluster.toml)' },
       'base-path': { value: 'DIR', help: 'folder for all data (default data/)' },
       region: { value: 'REGION', help: 'region of the cluster (default us-east-1)' },
