@@ -71,10 +71,12 @@ export function protectionLines(protection: ProtectionAnswer | null | undefined)
   const { may_fail: reads, may_fail_for_writes: writes, less_protected_objects: objects } = protection;
   const atBest = mayFailText(protection.at_best);
   const stopping = kinds.find((kind) => writes[`${kind}s`] === 0 && (reads[`${kind}s`] ?? 0) > 0);
+  const caveat =
+    (reads.databases ?? Infinity) < reads.nodes ? '; a disk with a node and a database counts as both' : '';
   return [
     reads.nodes < 0
       ? 'nothing more may fail: some objects may be unreadable already'
-      : `${mayFailText(reads)} may fail now with all objects readable`,
+      : `${mayFailText(reads)} may fail now with all objects readable${caveat}`,
     writes.nodes < 0
       ? 'writes fail now, for some storage classes or for all'
       : `${mayFailText(writes)} may fail now with writes going on${stopping === undefined ? '' : `: they can stop without one ${stopping}`}`,

@@ -84,6 +84,9 @@ describe('a cluster', () => {
   it('finds a damaged shard by a scrub and by inspection, and rebuilds it', async () => {
     const key = 'a b/../+%ü';
     expect(await inspect(key)).toMatchObject({ state: 'ok', may_lose: 1, size: 400_000 });
+    expect((await admin('object', 'inspect', Bucket, key)).stdout).toMatch(
+      /ok {2}host 127\.0\.0\.1\n[^]*\n1 node.* may fail now/,
+    );
     expect(await inspect('small')).toMatchObject({
       state: 'ok',
       may_lose: null,
@@ -125,7 +128,11 @@ describe('a cluster', () => {
     await expect.poll(async () => (await admin('info')).stdout, patience).toContain('3 of 3 up');
     const beforeMs = Date.now();
     const [healed] = await json('heal', 'start', '-wait');
-    expect(healed).toMatchObject({ active: false, repair: { objects: 0 } });
+    expect(healed).toMatchObject({
+      active: false,
+      repair: { objects: 0 },
+      protection: { may_fail: { nodes: 1, hosts: 0 }, less_protected_objects: 0 },
+    });
     expect(Date.parse(String(healed?.['last_comparison']))).toBeGreaterThanOrEqual(beforeMs);
     expect(await inspect('a b/../+%ü')).toMatchObject({ state: 'ok', may_lose: 1 });
     const { Body } = await s3.send(new GetObjectCommand({ Bucket, Key: 'a b/../+%ü' }));

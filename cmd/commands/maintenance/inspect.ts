@@ -69,6 +69,9 @@ export async function inspectObject(call: Call): Promise<number> {
     ...(parts.some(({ crowded }) => crowded === true)
       ? ['it is less protected than the nodes allow: one host, rack or zone has too many of its shards']
       : []),
+    ...(parts.some(({ storage }) => storage === 'inline')
+      ? ['inline content is as protected as the metadata']
+      : []),
     ...(isMissing ? ["'s3d admin heal start' rebuilds missing shards from the others"] : []),
   ]);
   return state === 'ok' || state === 'unchecked' ? exitCodes.ok : exitCodes.failure;
