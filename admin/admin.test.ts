@@ -215,7 +215,7 @@ describe('the admin listener', () => {
       reason: 'gone',
     } as const;
     failedDisks.push(disk);
-    for (const path of ['/health', '/cluster'])
+    for (const path of ['/health', '/nodes', '/cluster'])
       expect(JSON.parse((await send('GET', path, { keys: admin })).text)).toMatchObject({
         failed_disks: [disk],
       });

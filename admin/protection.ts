@@ -10,7 +10,7 @@ const kinds = ['node', 'host', 'rack', 'zone', 'database'] as const;
 export interface MayFail {
   readonly node: number;
   readonly host: number;
-  /** Absent if no node has a rack; the same holds for zones. */
+  /** Absent unless every node has a rack; the same holds for zones. */
   readonly rack?: number;
   readonly zone?: number;
   /** Absent if the metadata is in PostgreSQL. */

@@ -24,14 +24,8 @@ import { clusterDisks, clusterWriteObstacles } from './write_readiness.ts';
 import { ringViewer, viewMoving } from './placement_view.ts';
 import { setWarnings } from '../../admin/ring_view.ts';
 import { setReadObstacles, viewSets } from './set_health.ts';
-import { metadataNote } from './metadata_note.ts';
-import {
-  bestSituation,
-  seenSituation,
-  viewContent,
-  viewProtection,
-  type LayoutSources,
-} from './protection_view.ts';
+import { layoutNotes } from './layout_notes.ts';
+import { seenSituation, viewContent, viewProtection, type LayoutSources } from './protection_view.ts';
 import { countOf, placementReader, type StoredPlacements } from './stored_placements.ts';
 
 /** Maximum time to wait for a node's disk usage, so that one slow node doesn't delay the whole answer. */
@@ -75,7 +69,7 @@ export function distributedView(sources: ViewSources): ClusterView {
     },
     protectionOf: async (content, usable) =>
       viewContent(seenSituation(sources, await hosts()), { content, usable }),
-    notes: async () => [metadataNote(bestSituation(sources))].filter((note) => note !== undefined),
+    notes: reusedFor(keptMs, async () => layoutNotes(sources, await nodes())),
     // Everybody may ask for these, and each answer needs a read of the database.
     obstacles: reusedFor(keptMs, () => findObstacles(sources)),
     warnings: reusedFor(keptMs, async () => [
@@ -88,11 +82,11 @@ export function distributedView(sources: ViewSources): ClusterView {
 async function viewNodes(sources: ViewSources): Promise<readonly NodeView[]> {
   const nodes = new Map(sources.nodes().map((node) => [node.id, node]));
   return Promise.all(
-    sources.members().members.map(async ({ id, host, port, weight, state, set }) => {
+    sources.members().members.map(async ({ id, host, port, weight, state, set, zone, rack }) => {
       const node = nodes.get(id);
       const absent = { state: state === 'removed' ? 'removed' : 'down' } as const;
       const seen = node === undefined ? absent : await viewNode(node);
-      return { id, host, port, weight, set, zone: node?.zone, rack: node?.rack, membership: state, ...seen };
+      return { id, host, port, weight, set, zone, rack, membership: state, ...seen };
     }),
   );
 }

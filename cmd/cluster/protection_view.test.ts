@@ -7,7 +7,9 @@ import { scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
 import { encodeContent } from '../../backend/engine/rows/rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
+import { given } from '../../base/given.ts';
 import type { Operation } from '../../s3db/database.ts';
+import { isHealed } from '../commands/maintenance/heal.ts';
 import { nodeStatus, type StatusAnswer } from '../commands/node_status.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
 import { createRegistry } from '../metrics/registry.ts';
@@ -28,7 +30,7 @@ interface Layout {
 const codeOf = ([data, parity]: readonly [number, number]) => ({ data, parity });
 
 function clusterOf({ hosts, zones, dbs = 'abc', rs, storageClass, down = [], downDbs = [] }: Layout) {
-  const places = hosts.split('').map((host, id) => ({ id, host, ...(zones && { zone: zones.charAt(id) }) }));
+  const places = hosts.split('').map((host, id) => ({ id, host, ...given({ zone: zones?.[id] }) }));
   const nodes = places.map((place) =>
     Object.assign(new MemoryNode(place.id), place, {
       freeBytes: 2 ** 40,
@@ -67,8 +69,10 @@ function clusterOf({ hosts, zones, dbs = 'abc', rs, storageClass, down = [], dow
     return { content, locator };
   };
   const view = () => distributedView(sources);
-  const status = async () => nodeStatus((await describeNodes(view())) as StatusAnswer).join('\n');
-  return { sources, apply, store, view, status, protection: () => view().protection!() };
+  const answer = async () => (await describeNodes(view())) as StatusAnswer;
+  const status = async () => nodeStatus(await answer()).join('\n');
+  const healed = async () => isHealed((await answer()).repair!);
+  return { sources, apply, store, view, status, healed, protection: () => view().protection!() };
 }
 
 const threeByThree = { hosts: 'aaabbbccc', rs: [4, 2] } as const;
@@ -92,7 +96,8 @@ test.each<[string, Layout, object]>([
 });
 
 test('objects with three shards on a host are counted, and no host may fail', async () => {
-  const { apply, store, status, view, sources } = clusterOf(threeByThree);
+  const { apply, store, status, healed, view, sources } = clusterOf(threeByThree);
+  expect(await healed()).toBe(true);
   expect(await status()).toContain(
     'where it belongs\n2 nodes, 1 host or 1 database may fail now with all objects',
   );
@@ -100,6 +105,7 @@ test('objects with three shards on a host are counted, and no host may fail', as
   expect(await status()).toMatch(
     /0 hosts or 1 database may fail now with all[^]*not all placements have been checked/,
   );
+  expect(await healed()).toBe(false);
   await apply(crowdedOperation(content, locator));
   expect(await status()).toMatch(
     /1 object has too many shards[^]*1 host or 1 database may fail once[^]*1 object is less/,
@@ -189,4 +195,17 @@ test.each<[Layout, string | undefined]>([
 ])('the note about the metadata of %j: %s', async (layout, note) => {
   const notes = (await clusterOf(layout).view().notes!()).filter((line) => line.startsWith('the metadata'));
   expect(notes).toEqual(note === undefined ? [] : [expect.stringContaining(note)]);
+});
+
+test('the status gives the usable capacity where the weights cannot be met', async () => {
+  expect(await clusterOf({ hosts: 'aaaaaabbbbbbcc', rs: [4, 2] }).status()).toContain(
+    'the usable capacity is 43% (6.00 TiB, for 4.00 TiB of objects), limited by nodes 12, 13;',
+  );
+  expect(await clusterOf(threeByThree).status()).not.toContain('usable capacity');
+});
+
+test('zones are the last column, and count only once every node has one', async () => {
+  expect(await clusterOf(inZones).status()).toMatch(/^node .* free +zone\n0 .* x\n/);
+  const { reads } = await clusterOf({ ...inZones, zones: 'xxyyz', dbs: 'ace' }).protection();
+  expect(reads).toEqual({ node: 2, host: 1, database: 1 });
 });

@@ -6,6 +6,7 @@ import {
   domainOf,
   domainsFor,
   FailureDomains,
+  withCompleteLevels,
   type DomainNode,
   type NodePlace,
 } from '../../backend/distributed/members/failure_domains.ts';
@@ -127,9 +128,8 @@ export function tolerable(sizes: readonly number[], spare: number): number {
 
 /** Returns the members that may have shards or get some. */
 export function domainNodes({ members }: MemberSet): DomainNode[] {
-  return members
-    .filter(({ state }) => state !== 'removed' && state !== 'drained')
-    .map((member) => ({ ...member, emptying: !takesShards(member) }));
+  const holders = members.filter(({ state }) => state !== 'removed' && state !== 'drained');
+  return withCompleteLevels(holders.map((member) => ({ ...member, emptying: !takesShards(member) })));
 }
 
 /** Returns the nodes of the free ring, or of each erasure set that is or was complete. */

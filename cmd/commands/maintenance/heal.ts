@@ -13,6 +13,12 @@ interface Heal extends Pick<StatusAnswer, 'protection'> {
   readonly repair: RepairStatus;
 }
 
+/** Returns whether no object is less protected, and no pass is left that may find one. */
+export function isHealed({ objects, comparing, rebalance }: RepairStatus): boolean {
+  const { crowded = 0, unchecked = false } = rebalance;
+  return objects === 0 && crowded === 0 && comparing === undefined && !unchecked;
+}
+
 /** Runs `s3d admin heal status|start`. */
 export async function heal(call: Call): Promise<number | undefined> {
   const client = await AdminClient.open(call);
@@ -29,8 +35,7 @@ export async function heal(call: Call): Promise<number | undefined> {
     client,
     name: 'heal',
     state: ({ active, comparison_left: left, repair }): WorkState => {
-      const { crowded = 0, unchecked = false } = repair.rebalance;
-      const objects = repair.objects + crowded;
+      const objects = repair.objects + (repair.rebalance.crowded ?? 0);
       mostObjects = Math.max(mostObjects, objects);
       const short = [
         `${counted(repair.objects, 'object is', 'objects are')} short of shards`,
@@ -40,7 +45,7 @@ export async function heal(call: Call): Promise<number | undefined> {
       if (left !== null)
         return { isDone: false, text: `comparing objects with the nodes; ${short}`, share: 1 - left };
       // The figures may be a second older than `active`.
-      const isDone = !active && objects === 0 && repair.comparing === undefined && !unchecked;
+      const isDone = !active && isHealed(repair);
       return { isDone, text: short, share: 1 - objects / mostObjects };
     },
     lines: ({ comparison_left: left, last_comparison: last, repair, protection }) => [
