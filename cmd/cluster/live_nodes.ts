@@ -78,7 +78,14 @@ export class LiveNodes {
       this.#connections.delete(id);
       void this.#close(connection);
     }
-    this.#nodes = present.map((member) => ({ ...this.#node(member), set: member.set, setSize: set.setSize }));
+    this.#nodes = present.map((member) => ({
+      ...this.#node(member),
+      set: member.set,
+      zone: member.zone,
+      rack: member.rack,
+      setSize: set.setSize,
+      isBalanced: set.isBalanced,
+    }));
     this.#version = set.version;
   }
 
