@@ -1,5 +1,5 @@
 import { lchown, readdir, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { hasCode } from '../../base/files/system_errors.ts';
 import { loadClusterSecret } from '../certificates/cluster_secret.ts';
 import type { Call } from '../cli/call.ts';
@@ -98,8 +98,10 @@ async function needsMark(directory: DataDirectory, disk: string): Promise<boolea
   const found = await probe(directory, { write: false });
   if ('volume' in found) return false;
   if (found !== noMark) throw new UsageError(`${directory.path} can't be used: ${found.reason}`);
-  if ((await namesIn(disk)) === undefined)
-    throw new UsageError(`${disk} doesn't exist; mount the new disk there, or create the folder`);
+  // The path may be that of the directory itself, which a new disk doesn't have yet.
+  const mountPoint = resolve(directory.path) === disk ? dirname(disk) : disk;
+  if ((await namesIn(mountPoint)) === undefined)
+    throw new UsageError(`${mountPoint} doesn't exist; mount the new disk there, or create the folder`);
   const names = (await namesIn(directory.path))?.filter((name) => name !== 'lost+found') ?? [];
   if (names.length === 0) return true;
   throw new UsageError(

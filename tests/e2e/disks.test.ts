@@ -177,7 +177,7 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
     await server.kill('SIGKILL');
     for (const disk of disks.slice(0, 3)) {
       await disk.replace();
-      expect((await s3d('disk', 'replace', disk.path)).code).toBe(0);
+      expect((await s3d('disk', 'replace', join(disk.path, 'db'))).stdout).toContain('marked');
     }
     const starting = ServerProcess.start({
       name: 's3d',
