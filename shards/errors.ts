@@ -56,11 +56,16 @@ export class StampMismatchError extends ShardStoreError {
   }
 }
 
-/** Thrown when a directory is not empty but has no stamp file, so its owner is unknown. */
+/** Thrown when a directory has no stamp file although it must have one, or although it is not empty. */
 export class StampMissingError extends ShardStoreError {
   constructor(directory: string, names: readonly string[]) {
     const some = names.slice(0, 5).join(', ');
-    super('stamp_missing', `${directory} has no stamp and isn't empty (${some})`);
+    super(
+      'stamp_missing',
+      names.length === 0
+        ? `${directory} has no stamp: it is empty or missing`
+        : `${directory} has no stamp and isn't empty (${some})`,
+    );
   }
 }
 

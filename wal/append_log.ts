@@ -35,8 +35,8 @@ export interface AppendLog {
   /** Deletes a sealed segment as soon as no reader uses it. */
   dropSegment(id: number): Promise<void>;
   /**
-   * The error that stopped the log: a failed write or fsync. Undefined while the log works. Every later append rejects
-   * with it.
+   * The error that stopped the log: a failed write or fsync, or a disk that hangs. Undefined while the log works. Every
+   * later append rejects with it.
    */
   readonly failure: Error | undefined;
   close(): Promise<void>;
@@ -58,6 +58,11 @@ export interface AppendOptions {
 export interface ScanOptions {
   /** Whether keys and payloads are valid only until the next item is requested, which saves memory. Default false. */
   readonly transient?: boolean;
+  /**
+   * Called with the next records, a few hundred at most, before the first of them is yielded. The consumer can then load
+   * what it needs for all of them at once.
+   */
+  readonly prepare?: (records: readonly Pick<StoredRecord, 'type' | 'key'>[]) => Promise<void>;
 }
 
 export interface LogRecord {

@@ -47,10 +47,10 @@ export class LogFullError extends WalError {
   }
 }
 
-/** Thrown when too many appends are waiting. */
+/** Thrown when too many appends or reads are waiting. */
 export class LogBusyError extends WalError {
-  constructor(waiting: number) {
-    super('log_busy', `${waiting} appends are waiting already`);
+  constructor(waiting: number, calls: 'appends' | 'reads' = 'appends') {
+    super('log_busy', `${waiting} ${calls} are waiting already`);
   }
 }
 

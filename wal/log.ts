@@ -1,4 +1,3 @@
-import { withTimeout } from '../base/waiting.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createSegment, type ActiveSegment } from './active_segment.ts';
 import type {
@@ -29,6 +28,7 @@ import {
   prepareRecord,
   type PreparedRecord,
 } from './group_encoder.ts';
+import { LogDisk } from './log_disk.ts';
 import { openLocked, type OpenParts } from './log_opening.ts';
 import { withDefaults, type LogOptions } from './log_options.ts';
 import { readRecord, scanSegments } from './log_reader.ts';
@@ -63,6 +63,8 @@ interface WaitingRoll {
 export class Log implements AppendLog {
   /** What recovery found, kept, cut off and moved aside when the log was opened. */
   readonly recovery: RecoveryReport;
+  /** The log's disk, for the other files that its owner keeps there. */
+  readonly disk: LogDisk;
   readonly #options: Required<LogOptions>;
   readonly #lock: DirectoryLock;
   readonly #identity: LogIdentity;
@@ -84,13 +86,14 @@ export class Log implements AppendLog {
   #readyWaiters: { readonly lengthBytes: number; readonly wake: () => void }[] = [];
   #running: Promise<void> | undefined;
   #failure: Error | undefined;
-  #stalled = false;
   #closing: Promise<void> | undefined;
+  #released: Promise<void> | undefined;
   #free = { bytes: 0, checkedAtMs: -Infinity };
   /** The refusal of an append whose successors were to follow it in order. */
   #orderBrokenBy: LogFullError | undefined;
 
-  private constructor(parts: OpenParts) {
+  private constructor(parts: OpenParts, disk: LogDisk) {
+    this.disk = disk;
     this.recovery = parts.recovery;
     this.#options = parts.options;
     this.#lock = parts.lock;
@@ -111,14 +114,15 @@ export class Log implements AppendLog {
     const full = withDefaults(options);
     await full.fileSystem.makeDirectory(full.directory);
     const lock = await takeLock(full);
+    const disk = new LogDisk(full);
     try {
-      const parts = await openLocked(full, lock);
-      const log = new Log(parts);
+      const parts = await openLocked({ ...full, fileSystem: disk.fileSystem }, lock);
+      const log = new Log(parts, disk);
       // Never write after damage: seal the damaged segment as it is and start a new one.
       if (parts.recovery.damaged.length > 0 || parts.active.segment.sealed) await log.roll();
       return log;
     } catch (error) {
-      await lock.release();
+      await disk.release(lock);
       throw error;
     }
   }
@@ -133,7 +137,7 @@ export class Log implements AppendLog {
   }
 
   get failure(): Error | undefined {
-    return this.#failure;
+    return this.#failure ?? this.disk.calls.failure;
   }
 
   get syncs(): number {
@@ -235,9 +239,18 @@ export class Log implements AppendLog {
     await this.#files.drop(id);
   }
 
+  /**
+   * Closes the files and releases the lock, also after a failure. If a call to the disk hangs, this resolves without
+   * waiting for it, and the directory stays locked until `released`.
+   */
   async close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
+  }
+
+  /** Resolves when `close`, which must have settled, has released everything. */
+  async released(): Promise<void> {
+    await this.#released;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -248,18 +261,17 @@ export class Log implements AppendLog {
     // Wait until earlier appends are written. If a write hangs, this ends after the stall timeout.
     await this.#running;
     try {
-      if (this.#failure === undefined && this.#unproven && !this.#active.segment.sealed)
+      if (this.failure === undefined && this.#unproven && !this.#active.segment.sealed)
         await this.#writeAnchor();
     } finally {
-      await this.#files.close();
-      // A file descriptor with a hanging call cannot be closed; it is released when the process ends.
-      if (!this.#stalled) await this.#active.file.close();
-      await this.#lock.release();
+      this.#released = this.disk.release(this.#lock);
+      await Promise.race([this.#released, this.disk.calls.hanging()]);
     }
   }
 
   #checkOpen(): void {
-    if (this.#failure !== undefined) throw this.#failure;
+    const { failure } = this;
+    if (failure !== undefined) throw failure;
     if (this.#closing !== undefined) throw new LogClosedError();
   }
 
@@ -402,7 +414,7 @@ export class Log implements AppendLog {
       sequence: this.#nextSequence,
       durable: this.#end,
     });
-    await this.#watched(async () => {
+    const write = async (): Promise<void> => {
       try {
         await file.writeDurably(encoded.pieces, segment.sizeBytes);
       } catch (error) {
@@ -411,7 +423,8 @@ export class Log implements AppendLog {
         await file.dataSync();
         throw new LogFullError('no space left', { cause: error });
       }
-    });
+    };
+    await write();
     this.#syncs++;
     segment.sizeBytes += encoded.lengthBytes;
     this.#free.bytes -= encoded.lengthBytes;
@@ -427,9 +440,11 @@ export class Log implements AppendLog {
       this.#active.segment.sealed = true;
     }
     const id = this.#nextSegment;
-    const created = await this.#watched(() =>
-      createSegment(this.#options, { id, firstSequence: this.#nextSequence, identity: this.#identity }),
-    );
+    const created = await createSegment(this.#options, {
+      id,
+      firstSequence: this.#nextSequence,
+      identity: this.#identity,
+    });
     // Increase the number only after success, so that another attempt reuses it. If creation failed for lack of space,
     // the file was deleted, but a crash may bring it back. If a segment with a higher number existed then, the empty
     // file would look like a segment that lost its end.
@@ -448,18 +463,6 @@ export class Log implements AppendLog {
       // The anchor only helps recovery to tell damage from a torn tail. If there is no space, leave it out.
       if (!(error instanceof LogFullError)) throw this.#fail(error);
     }
-  }
-
-  /** Runs `action`, but fails if the disk does not answer in time. The result of `action` is then ignored. */
-  #watched<T>(action: () => Promise<T>): Promise<T> {
-    const { stallTimeoutMs } = this.#options;
-    return withTimeout(action(), {
-      ms: stallTimeoutMs,
-      late: () => {
-        this.#stalled = true;
-        throw new LogFailedError(`the disk stalled for ${stallTimeoutMs} ms`);
-      },
-    });
   }
 
   /** Marks the log as failed for good and rejects everything that waits. */

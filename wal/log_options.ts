@@ -25,8 +25,13 @@ export interface LogOptions {
   readonly maxGroupBytes?: number;
   /** Size from which a group is padded to a block boundary. Default 128 KiB. */
   readonly minPaddedBytes?: number;
-  /** Time after which a write or fsync counts as failed. Default 60 s. */
+  /** Time after which a call to the disk that hasn't returned fails the log. Default 60 s. */
   readonly stallTimeoutMs?: number;
+  /**
+   * Number of different places at which reads fail with EIO, with no successful read in between, that fails the log.
+   * Default: no limit, so that every such error counts as damage of a record.
+   */
+  readonly maxUnreadablePlaces?: number;
   /** Maximum number of idle file descriptors kept for reading. Default 64. */
   readonly maxOpenFiles?: number;
   readonly randomBytes?: (count: number) => Uint8Array;
@@ -45,6 +50,7 @@ export function withDefaults(options: LogOptions): Required<LogOptions> {
     maxGroupBytes: 16 * MIB,
     minPaddedBytes: minDirectBytes,
     stallTimeoutMs: 60_000,
+    maxUnreadablePlaces: Infinity,
     maxOpenFiles: 64,
     randomBytes,
     ...options,

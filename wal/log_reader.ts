@@ -15,8 +15,11 @@ import {
   type LogIdentity,
 } from './format.ts';
 import type { Segment, SegmentFiles } from './segment_files.ts';
-import { scanSegment } from './segment_scanner.ts';
+import { scanSegment, type ScannedItem } from './segment_scanner.ts';
 import { hasCode } from '../base/files/system_errors.ts';
+
+/** Maximum number of records for one call of `ScanOptions.prepare`. */
+const PREPARED_RECORDS = 512;
 
 interface Source {
   readonly files: SegmentFiles;
@@ -79,7 +82,7 @@ export async function* scanSegments(
       const begin = segment.id === from?.segment ? from.offset : 0;
       const to = segment.id === end.segment ? end.offset : segment.sizeBytes;
       const whole = segment.id !== end.segment;
-      yield* scanOne(source, { segment, from: begin, to, whole, transient: range.transient ?? false });
+      yield* scanOne(source, { ...range, segment, from: begin, to, whole });
       releases[place]?.();
     }
   } finally {
@@ -116,7 +119,9 @@ async function* scanOne(
     to: range.to,
     transient: range.transient ?? false,
   })) {
-    for (const item of items) {
+    for (const [place, item] of items.entries()) {
+      if (range.prepare !== undefined && place % PREPARED_RECORDS === 0)
+        await range.prepare(recordsAmong(items.slice(place, place + PREPARED_RECORDS)));
       if (item.kind === 'damage') {
         yield { ...item, segment: id };
       } else if (item.header.type === INTERNAL_TYPE) {
@@ -135,6 +140,14 @@ async function* scanOne(
     const reason = 'the seal is missing: the segment has lost its end';
     yield { kind: 'damage', segment: id, from: range.to, to: range.to, reason };
   }
+}
+
+function recordsAmong(items: readonly ScannedItem[]): Pick<StoredRecord, 'type' | 'key'>[] {
+  return items.flatMap((item) =>
+    item.kind === 'record' && item.header.type !== INTERNAL_TYPE
+      ? [{ type: item.header.type, key: item.key }]
+      : [],
+  );
 }
 
 async function headerDamage(

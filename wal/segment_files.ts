@@ -125,12 +125,6 @@ export class SegmentFiles {
     await this.#fileSystem.syncDirectory(this.#directory);
   }
 
-  async close(): Promise<void> {
-    const descriptors = [...this.#descriptors.values()];
-    this.#descriptors.clear();
-    for (const descriptor of descriptors) await closeReader(descriptor);
-  }
-
   #closeIdle(): void {
     if (this.#descriptors.size <= this.#maxOpenFiles) return;
     for (const [id, descriptor] of this.#descriptors) {

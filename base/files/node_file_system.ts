@@ -213,9 +213,13 @@ class NodeFile implements File {
   async close(): Promise<void> {
     // Ignore an error on opening: the write that needed the descriptor has already reported it.
     const synced = await this.#synced?.catch(() => undefined);
-    await closeDescriptor(this.#descriptor);
-    if (synced !== undefined) await closeDescriptor(synced);
-    if (this.#directDescriptor !== undefined) await closeDescriptor(this.#directDescriptor);
+    const errors: unknown[] = [];
+    for (const descriptor of [this.#descriptor, synced, this.#directDescriptor]) {
+      // An error must not leave the other descriptors open: the disk could not be unmounted.
+      if (descriptor !== undefined)
+        await closeDescriptor(descriptor).catch((error: unknown) => errors.push(error));
+    }
+    if (errors.length > 0) throw errors[0];
   }
 
   #readOnce(target: Uint8Array, position: number): Promise<number> {

@@ -1,7 +1,6 @@
 /** An ordered map on disk for the shard index. Keys are ordered by their bytes. */
 export interface IndexStorage {
-  /** Reads a value. Synchronous, so that no other change can happen between reading and changing an entry. */
-  get(key: Uint8Array): Uint8Array | undefined;
+  get(key: Uint8Array): Promise<Uint8Array | undefined>;
   /** Applies all operations atomically. Durable when it resolves. */
   write(operations: readonly IndexOperation[]): Promise<void>;
   /** Yields the entries from `from` (inclusive) to `to` (exclusive) in order, as they were when the iteration began. */

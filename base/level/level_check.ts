@@ -13,9 +13,9 @@ import { checkTableFile } from './table_file.ts';
  * disappear unnoticed. A torn end of the newest log is accepted: a crash can leave it, and it was never acknowledged.
  * An empty or missing directory counts as a new database.
  * @throws LevelDamagedError that names the file, also if the disk can't read it; other errors of the file system are
- * passed on
+ * passed on, and the reason of an aborted `signal`
  */
-export async function checkLevel(directory: string): Promise<void> {
+export async function checkLevel(directory: string, signal?: AbortSignal): Promise<void> {
   const names = await namesIn(directory);
   const present = filesAmong(names);
   if (!names.includes('CURRENT')) {
@@ -28,6 +28,7 @@ export async function checkLevel(directory: string): Promise<void> {
     present.logs.filter((log) => isLive(version, log.number)),
   );
   for (const [number, sizeBytes] of version.tables) {
+    signal?.throwIfAborted();
     const name = present.tables.get(number);
     if (name === undefined) throw new LevelDamagedError(`${directory}: table ${number} is missing`);
     await naming(join(directory, name), (path) => checkTable(path, sizeBytes));

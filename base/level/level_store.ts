@@ -1,13 +1,19 @@
-import { rm, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Level } from 'level';
+import type { DatabaseOptions, LevelDatabase, LevelOperation, LevelRange } from './level_database.ts';
+import { QueuedIterator, type LevelIterator } from './level_iterator.ts';
 import { LevelMemory, newestLog } from './level_memory.ts';
 import { DirectoryLockedError, lockHolder } from './lock_holder.ts';
 import { RowCache } from './row_cache.ts';
+import { openOnDiskThread } from './threads/disk_threads.ts';
+import { DiskCalls } from '../files/disk_calls.ts';
 import { syncDirectory } from '../files/durable_files.ts';
 import { makePrivateDirectory } from '../files/private_directory.ts';
 import { hasCode } from '../files/system_errors.ts';
+
+export type { LevelIterator, LevelOperation, LevelRange };
 
 /**
  * The only access to LevelDB databases in this project. Nothing else may import `level`; lint enforces that.
@@ -29,7 +35,12 @@ import { hasCode } from '../files/system_errors.ts';
  * - There is only one write at a time.
  */
 export class LevelStore {
-  readonly #level: Database;
+  readonly #directory: string;
+  readonly #level: LevelDatabase;
+  /** Calls begin in their order, so a read that waits here doesn't see a later write. */
+  readonly #calls = new DiskCalls({
+    busy: (waiting) => new Error(`${waiting} reads of a Level are waiting already`),
+  });
   readonly #memory: LevelMemory;
   #rows: RowCache | undefined;
   readonly #reads = new Set<Promise<unknown>>();
@@ -39,9 +50,10 @@ export class LevelStore {
   #waitingWrites = 0;
 
   private constructor(
-    level: Database,
-    parts: { readonly memory: LevelMemory; readonly rows: RowCache | undefined },
+    level: LevelDatabase,
+    parts: { readonly directory: string; readonly memory: LevelMemory; readonly rows: RowCache | undefined },
   ) {
+    this.#directory = parts.directory;
     this.#level = level;
     this.#memory = parts.memory;
     this.#rows = parts.rows;
@@ -52,22 +64,21 @@ export class LevelStore {
    * @throws DirectoryLockedError
    */
   static async open(directory: string, options: LevelStoreOptions = {}): Promise<LevelStore> {
-    await makePrivateDirectory(directory);
-    if (!(await hasLevel(directory))) await markNew(directory);
+    if (options.mustExist !== true) await makePrivateDirectory(directory);
+    const isNew = !(await hasLevel(directory));
+    if (isNew) await markNew(directory);
     const writeBufferSize = options.writeBufferBytes ?? 4 * 1024 * 1024;
     const level = await openUnlocked(
-      directory,
-      (): Database =>
-        new Level(directory, {
-          keyEncoding: 'view',
-          valueEncoding: 'view',
-          compression: options.compression ?? true,
-          cacheSize: options.cacheBytes ?? 8 * 1024 * 1024,
-          writeBufferSize,
-        }),
+      { directory, onDisk: directory },
+      {
+        compression: options.compression ?? true,
+        cacheSize: options.cacheBytes ?? 8 * 1024 * 1024,
+        writeBufferSize,
+        createIfMissing: isNew,
+      },
     );
     const rows = options.rowCacheBytes === undefined ? undefined : new RowCache(options.rowCacheBytes);
-    return new LevelStore(level, { memory: new LevelMemory(directory, writeBufferSize), rows });
+    return new LevelStore(level, { directory, memory: new LevelMemory(directory, writeBufferSize), rows });
   }
 
   /** Number of rows that `get` and `getMany` found in the row cache, and didn't find there. */
@@ -77,22 +88,22 @@ export class LevelStore {
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
     if (this.#rows !== undefined) return (await this.getMany([key]))[0];
-    // The declared type of `level` omits that a missing row is undefined.
-    return this.#read(this.#level.get(key));
+    return this.#read(() => this.#level.get(key));
   }
 
   /** Returns the values in the order of `keys`, as one consistent view. */
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     const load = (some: Uint8Array[]): Promise<(Uint8Array | undefined)[]> =>
-      this.#read(this.#level.getMany(some));
+      this.#read(() => this.#level.getMany(some));
     return this.#rows === undefined ? load([...keys]) : this.#rows.read(keys, load);
   }
 
   /**
-   * Reads on the calling thread. This is fast for data in memory, but blocks the whole process while it waits for a
-   * disk. Writes never have to wait for such a read, because it creates no snapshot.
+   * Reads on the calling thread, and so blocks it while the disk hangs: a server must not use this. Writes never have to
+   * wait for such a read, because it creates no snapshot.
    */
   getSync(key: Uint8Array): Uint8Array | undefined {
+    if (this.#level.getSync === undefined) throw new TypeError('the Level is on another thread');
     return this.#level.getSync(key);
   }
 
@@ -101,14 +112,12 @@ export class LevelStore {
    * the end with `for await` or `all`.
    */
   iterate(range: LevelRange = {}): LevelIterator<[Uint8Array, Uint8Array]> {
-    return this.#withoutSnapshot((snapshot) =>
-      this.#level.iterator<Uint8Array, Uint8Array>({ ...range, snapshot }),
-    );
+    return new QueuedIterator(this.#level.rows(range), this.#calls);
   }
 
   /** Like `iterate`, without the values. */
   keys(range: LevelRange = {}): LevelIterator<Uint8Array> {
-    return this.#withoutSnapshot((snapshot) => this.#level.keys<Uint8Array>({ ...range, snapshot }));
+    return new QueuedIterator(this.#level.keys(range), this.#calls);
   }
 
   /** Writes all operations atomically; durably unless `sync` is false. Batches are written one after another. */
@@ -138,12 +147,12 @@ export class LevelStore {
   }
 
   async #compactRange(first: Uint8Array, last: Uint8Array): Promise<void> {
-    const { location } = this.#level;
+    const location = this.#directory;
     let compacted = Promise.resolve();
     await this.#inTurn(async () => {
       await Promise.allSettled(this.#olderReads);
       const log = await newestLog(location);
-      compacted = (this.#level as unknown as Compacting).compactRange(first, last);
+      compacted = this.#calls.runEssential(() => this.#level.compactRange(first, last));
       const ended = Promise.allSettled([compacted]).then(() => true);
       try {
         while (!(await Promise.race([ended, sleep(1, false)])) && (await newestLog(location)) === log);
@@ -177,10 +186,11 @@ export class LevelStore {
     await this.#lastWrite;
     // Reads of a closed database must fail.
     this.#rows = undefined;
-    await this.#level.close();
+    await this.#calls.runEssential(() => this.#level.close());
   }
 
-  async #read<T>(read: Promise<T>): Promise<T> {
+  async #read<T>(action: () => Promise<T>): Promise<T> {
+    const read = this.#calls.run(action);
     this.#reads.add(read);
     try {
       return await read;
@@ -193,7 +203,7 @@ export class LevelStore {
     // Waiting for reads needs no timeout: each is one call of LevelDB, and a disk that does not answer it would not
     // answer the write either.
     if (await this.#memory.mayMove()) await Promise.allSettled(this.#olderReads);
-    const write = (): Promise<void> => this.#level.batch([...operations], { sync });
+    const write = (): Promise<void> => this.#calls.runEssential(() => this.#level.batch(operations, sync));
     try {
       await (this.#rows === undefined ? write() : this.#rows.write(operations, write));
     } finally {
@@ -201,10 +211,20 @@ export class LevelStore {
       this.#memory.wrote(operations);
     }
   }
+}
+
+/** Opens a database for LevelStore, whose rules it doesn't enforce by itself. */
+export async function openOnThisThread(directory: string, options: DatabaseOptions): Promise<LevelDatabase> {
+  const level = new Level<Uint8Array, Uint8Array>(directory, {
+    keyEncoding: 'view',
+    valueEncoding: 'view',
+    ...options,
+  });
+  await level.open();
 
   /** Creates an iterator that holds no snapshot. LevelDB needs the snapshot only while it creates the iterator. */
-  #withoutSnapshot<T>(make: (snapshot: Snapshot) => T): T {
-    const snapshot = this.#level.snapshot();
+  function withoutSnapshot<T>(make: (snapshot: ReturnType<typeof level.snapshot>) => T): T {
+    const snapshot = level.snapshot();
     // Otherwise, `level` would keep the snapshot during each read of the iterator, or refuse the read.
     snapshot.ref = () => undefined;
     snapshot.unref = () => undefined;
@@ -215,14 +235,21 @@ export class LevelStore {
       void snapshot.close();
     }
   }
-}
 
-type Database = Level<Uint8Array, Uint8Array>;
-/** On Node.js, `Level` is the class of classic-level, which has this method too. */
-interface Compacting {
-  compactRange(first: Uint8Array, last: Uint8Array): Promise<void>;
+  return {
+    get: (key) => level.get(key),
+    getMany: (keys) => level.getMany([...keys]),
+    getSync: (key) => level.getSync(key),
+    rows: (range) =>
+      withoutSnapshot((snapshot) => level.iterator<Uint8Array, Uint8Array>({ ...range, snapshot })),
+    keys: (range) => withoutSnapshot((snapshot) => level.keys<Uint8Array>({ ...range, snapshot })),
+    batch: (operations, sync) => level.batch([...operations], { sync }),
+    // On Node.js, `Level` is the class of classic-level, which has this method too.
+    compactRange: (first, last) =>
+      (level as unknown as Pick<LevelDatabase, 'compactRange'>).compactRange(first, last),
+    close: () => level.close(),
+  };
 }
-type Snapshot = ReturnType<Database['snapshot']>;
 
 /**
  * Maximum number of waiting batches. Much higher than any caller needs, because each caller waits for its batches
@@ -243,49 +270,25 @@ export interface LevelStoreOptions {
   readonly writeBufferBytes?: number;
   /** Whether tables are compressed. Default true. */
   readonly compression?: boolean;
-}
-
-export type LevelOperation =
-  | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
-  | { readonly type: 'del'; readonly key: Uint8Array };
-
-export interface LevelRange {
-  readonly gte?: Uint8Array;
-  readonly lt?: Uint8Array;
-  readonly reverse?: boolean;
-  readonly limit?: number;
-  /** Approximate size of the rows that are read in one call on the thread pool. */
-  readonly highWaterMarkBytes?: number;
-}
-
-/** A consistent view of the rows or keys of a database. */
-export interface LevelIterator<T> extends AsyncIterable<T> {
-  /** Returns up to `size` items; none at the end. */
-  nextv(size: number): Promise<T[]>;
-  /** Returns all remaining items and closes the iterator. */
-  all(): Promise<T[]>;
-  /** Continues at the first key that is not before `target`. May wait for the disk on the calling thread. */
-  seek(target: Uint8Array): void;
-  close(): Promise<void>;
+  /** Whether a missing directory is an error, instead of being created. Default false. */
+  readonly mustExist?: boolean;
 }
 
 /**
  * Opens a Level database.
  * @throws DirectoryLockedError that names the process that has it open
  */
-async function openUnlocked<T extends { open(): Promise<void> }>(
-  directory: string,
-  make: () => T,
-): Promise<T> {
+async function openUnlocked(
+  place: { readonly directory: string; readonly onDisk: string },
+  options: DatabaseOptions,
+): Promise<LevelDatabase> {
+  const { directory } = place;
   const lock = join(directory, 'LOCK');
   // LevelDB would detect this too, but it then closes a second descriptor of the file, and the process would lose its
   // lock.
   if ((await lockHolder(lock)) === process.pid) throw new DirectoryLockedError(directory, process.pid);
   try {
-    // `level` starts to open the database when the object is created.
-    const level = make();
-    await level.open();
-    return level;
+    return (await openOnDiskThread(place, options)) ?? (await openOnThisThread(directory, options));
   } catch (error) {
     const isLocked = error instanceof Error && hasCode(error.cause, 'LEVEL_LOCKED');
     throw isLocked ? new DirectoryLockedError(directory, await lockHolder(lock)) : error;
@@ -299,8 +302,8 @@ async function openUnlocked<T extends { open(): Promise<void> }>(
  */
 export async function holdLevelLock(directory: string): Promise<{ readonly release: () => Promise<void> }> {
   const holder = await openUnlocked(
-    directory,
-    () => new Level(directory, { writeBufferSize: 64 * 1024, cacheSize: 0 }),
+    { directory, onDisk: dirname(directory) },
+    { writeBufferSize: 64 * 1024, cacheSize: 0 },
   );
   return { release: () => holder.close() };
 }
@@ -344,6 +347,14 @@ export async function destroyLevel(directory: string): Promise<void> {
   await (Level as unknown as { destroy(location: string): Promise<void> }).destroy(directory);
 }
 
+/** Like `destroyLevel`, but keeps the directory, which must exist. */
+export async function emptyLevel(directory: string): Promise<void> {
+  // Without its mark, what a crash leaves of the database is not trusted.
+  await rm(join(directory, markName), { force: true });
+  for (const name of await readdir(directory)) if (LEVEL_FILE.test(name)) await rm(join(directory, name));
+}
+
+const LEVEL_FILE = /^(?:CURRENT|LOCK|LOG|LOG\.old|MANIFEST-\d+|\d+\.(?:log|ldb|sst|dbtmp))$/;
 const FULL = /no space|disk quota/i;
 
 /** Whether a Level database could not be opened because the disk is full. */

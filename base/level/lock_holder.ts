@@ -1,4 +1,4 @@
-import { readdir, readFile, stat } from 'node:fs/promises';
+import { readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 
 /** Identifies a file: its device and its inode number. */
 interface FileIdentity {
@@ -18,9 +18,11 @@ export async function lockHolder(file: string): Promise<number | undefined> {
     const identity = await stat(file);
     for (const line of (await readFile('/proc/locks', 'utf8')).split('\n')) {
       // Example: "1: POSIX  ADVISORY  WRITE 6749 fe:00:9978661 0 EOF". Lines with an arrow are processes that wait.
-      const match = /^\d+: POSIX +\S+ +WRITE (\d+) [0-9a-f]+:[0-9a-f]+:(\d+) /.exec(line);
-      if (match === null || Number(match[2]) !== identity.ino) continue;
-      if (await hasOpen(match[1] ?? '', identity)) return Number(match[1]);
+      const [, pid, major, minor, inode] =
+        /^\d+: POSIX +\S+ +WRITE (\d+) ([0-9a-f]+):([0-9a-f]+):(\d+) /.exec(line) ?? [];
+      if (pid === undefined || Number(inode) !== identity.ino || pid === '0') continue;
+      const device = deviceNumber(Number(`0x${major}`), Number(`0x${minor}`));
+      if (device === identity.dev || (await hasOpen(pid, await realpath(file), identity))) return Number(pid);
     }
   } catch {
     // The caller is about to report that the file is locked. That must not fail because the holder is unknown.
@@ -28,14 +30,21 @@ export async function lockHolder(file: string): Promise<number | undefined> {
   return undefined;
 }
 
+/** Combines the two numbers of a device as Linux does for `stat`. */
+function deviceNumber(major: number, minor: number): number {
+  return (minor % 256) + major * 256 + Math.floor(minor / 256) * 2 ** 20;
+}
+
 /**
- * Whether a process has the file open. The device in the table of locks cannot be used: it differs from that of `stat`
- * on btrfs and overlay file systems.
+ * Whether a process has the file open. The device in the table of locks is not enough: it differs from that of `stat` on
+ * btrfs and overlay file systems.
  */
-async function hasOpen(pid: string, file: FileIdentity): Promise<boolean> {
+async function hasOpen(pid: string, path: string, file: FileIdentity): Promise<boolean> {
   const directory = `/proc/${pid}/fd`;
   for (const descriptor of await readdir(directory)) {
-    // The process may have closed this descriptor since it was listed.
+    // The process may have closed this descriptor since it was listed. Other files may be on a disk that hangs, which
+    // `stat` would wait for.
+    if ((await readlink(`${directory}/${descriptor}`).catch(() => undefined)) !== path) continue;
     const open = await stat(`${directory}/${descriptor}`).catch(() => undefined);
     if (open?.ino === file.ino && open.dev === file.dev) return true;
   }

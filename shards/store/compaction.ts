@@ -1,5 +1,5 @@
 import { bufferPool } from '../../base/buffer_pool.ts';
-import type { Position, ScanItem, StoredRecord } from '../../wal/append_log.ts';
+import type { Position, ScanItem, ScanOptions, StoredRecord } from '../../wal/append_log.ts';
 import { LogFullError } from '../../wal/errors.ts';
 import type { Log } from '../../wal/log.ts';
 import {
@@ -15,7 +15,7 @@ import {
   type BlockPlace,
   type LiveEntry,
 } from './shard_format.ts';
-import type { ShardIndex } from './shard_index.ts';
+import type { Hold, ShardIndex } from './shard_index.ts';
 
 /** The parts of a store that compaction uses. */
 export interface CompactionSource {
@@ -66,6 +66,12 @@ export function candidates(source: CompactionSource, minDeadFraction: number): r
     .sort((a, b) => b.deadFraction - a.deadFraction);
 }
 
+interface CompactionJob {
+  readonly segment: number;
+  /** Waits until the pace allows so many bytes. */
+  readonly spend: (bytes: number) => Promise<void>;
+}
+
 interface MovedShard {
   readonly shardKey: Buffer;
   readonly entry: LiveEntry;
@@ -92,21 +98,40 @@ interface MovedShard {
  */
 export async function compactSegment(
   source: CompactionSource,
-  job: { readonly segment: number; readonly spend: (bytes: number) => Promise<void> },
+  job: CompactionJob,
+): Promise<CompactedSegment> {
+  // The entries of the segment's shards are held to the end, because each step decides by their current state.
+  const holds: Hold[] = [];
+  const copies = new Underway();
+  const prepare: ScanOptions['prepare'] = async (records) => {
+    const hold = source.index.hold(records.map(({ key }) => key));
+    holds.push(hold);
+    await hold.loaded;
+  };
+  try {
+    return await copyAndDrop(source, { ...job, copies, prepare });
+  } finally {
+    await copies.settled();
+    for (const hold of holds) hold.release();
+  }
+}
+
+async function copyAndDrop(
+  source: CompactionSource,
+  job: CompactionJob & Required<Pick<ScanOptions, 'prepare'>> & { readonly copies: Underway },
 ): Promise<CompactedSegment> {
   const { log, index } = source;
-  const { segment, spend } = job;
+  const { segment, spend, copies, prepare } = job;
   const moved = new Map<string, MovedShard>();
   const closes = new Set<string>();
   const tombstones: { readonly shardKey: Buffer; readonly position: Position }[] = [];
-  const copies = new Underway();
   let movedBytes = 0;
   let checkedBytes = 0;
   let sizeBytes = 0;
   let damaged = false;
 
   // Without `transient`, each chunk would get new memory, and the pace keeps it until a full garbage collection.
-  for await (const item of log.scanSegment(segment, { transient: true })) {
+  for await (const item of log.scanSegment(segment, { transient: true, prepare })) {
     if (item.kind === 'damage') {
       damaged = true;
       continue;
@@ -169,7 +194,10 @@ export async function compactSegment(
   await log.dropSegment(segment);
   for (const name of closes) index.forgetGhost(Buffer.from(name, 'latin1'), segment);
   // An unreadable close record may have belonged to any shard, so update all entries.
-  if (damaged) for await (const [shardKey] of index.entries()) index.forgetGhost(shardKey, segment);
+  if (damaged) {
+    for await (const [shardKey, { ghosts }] of index.entries())
+      if (ghosts.includes(segment)) index.forgetGhost(shardKey, segment);
+  }
   index.forgetDrop(segment);
   return { segment, movedBytes, freedBytes: sizeBytes - movedBytes, kept: false };
 }
@@ -260,6 +288,11 @@ class Underway {
 
   async done(): Promise<void> {
     while (this.#appends.length > 0) await this.#oldest();
+  }
+
+  /** Waits for the appends that an error has left behind. Their own errors would add nothing to it. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#appends.map(({ done }) => done));
   }
 
   async #oldest(): Promise<void> {

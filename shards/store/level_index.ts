@@ -1,24 +1,32 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LogFullError } from '../../wal/errors.ts';
-import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
+import { hasCode } from '../../base/files/system_errors.ts';
 import type { IndexOperation, IndexStorage } from '../../base/level/index_storage.ts';
 import { LevelDamagedError } from '../../base/level/damage.ts';
 import { checkLevel } from '../../base/level/level_check.ts';
 import { needsRebuild } from '../../base/level/level_rebuild.ts';
-import { destroyLevel, LevelStore, isLevelFull } from '../../base/level/level_store.ts';
+import { destroyLevel, emptyLevel, hasLevel, LevelStore, isLevelFull } from '../../base/level/level_store.ts';
 
-/** Errors on opening that do not mean that the directory's contents are damaged. */
-const NOT_DAMAGE = /too many open|permission denied|read-only|cannot allocate/i;
+/** Maximum number of keys that one call of LevelDB looks up. */
+const MAX_KEYS = 512;
+
+interface LevelIndexOptions {
+  /** Whether a file that the disk can't read is an error. Default: it is damage, and the index is deleted. */
+  readonly keepsUnreadable?: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
 
 /**
- * `IndexStorage` on a Level database. The database is deleted and created again, empty, if it is damaged, cannot be
- * opened, or was written by an older version, whose rows may be out of date. The segments of the log contain everything
- * to rebuild the index.
+ * `IndexStorage` on a Level database. The database is deleted and created again, empty, if it is damaged or was written
+ * by an older version, whose rows may be out of date. The segments of the log contain everything to rebuild the index.
  */
 export class LevelIndex implements IndexStorage {
   /** Whether the existing index had to be deleted. */
   readonly discarded: boolean;
   #store: LevelStore;
   readonly #directory: string;
+  /** Keys that were asked for in this turn of the event loop. One call looks up all of them, which saves CPU time. */
+  #lookup: { readonly keys: Uint8Array[]; readonly values: Promise<(Uint8Array | undefined)[]> } | undefined;
 
   private constructor(parts: {
     readonly store: LevelStore;
@@ -34,22 +42,32 @@ export class LevelIndex implements IndexStorage {
    * Opens the index.
    * @throws LogFullError if the disk is too full to open the database
    */
-  static async open(directory: string): Promise<LevelIndex> {
+  static async open(directory: string, options: LevelIndexOptions = {}): Promise<LevelIndex> {
     try {
       // The store holds the log's lock, so no other process has this index open.
-      await checkLevel(directory);
+      const mustExist = await hasLevel(directory);
+      await checkLevel(directory, options.signal);
       if (await needsRebuild(directory))
         throw new LevelDamagedError(`${directory}: an older version wrote it`);
-      return new LevelIndex({ store: await openLevel(directory), directory, discarded: false });
+      return new LevelIndex({ store: await openLevel(directory, mustExist), directory, discarded: false });
     } catch (error) {
       if (!isDamage(error)) throw error;
+      if (options.keepsUnreadable === true && hasCode(error.cause, 'EIO')) throw error.cause;
     }
-    await destroyLevel(directory);
-    return new LevelIndex({ store: await openLevel(directory), directory, discarded: true });
+    return new LevelIndex({ store: await openEmptied(directory), directory, discarded: true });
   }
 
-  get(key: Uint8Array): Uint8Array | undefined {
-    return this.#store.getSync(key);
+  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    if (this.#lookup === undefined || this.#lookup.keys.length === MAX_KEYS) {
+      const keys: Uint8Array[] = [];
+      const values = nextTurn().then(() => {
+        if (this.#lookup?.keys === keys) this.#lookup = undefined;
+        return this.#store.getMany(keys);
+      });
+      this.#lookup = { keys, values };
+    }
+    const place = this.#lookup.keys.push(key) - 1;
+    return (await this.#lookup.values)[place];
   }
 
   async write(operations: readonly IndexOperation[]): Promise<void> {
@@ -69,8 +87,7 @@ export class LevelIndex implements IndexStorage {
   async clear(): Promise<void> {
     // Deleting the files needs no write per key and leaves no damaged table behind.
     await this.#store.close();
-    await destroyLevel(this.#directory);
-    this.#store = await openLevel(this.#directory);
+    this.#store = await openEmptied(this.#directory);
   }
 
   close(): Promise<void> {
@@ -83,21 +100,25 @@ export class LevelIndex implements IndexStorage {
   }
 }
 
+/** The directory is neither removed nor created, so that nothing is written below a mount point whose disk is gone. */
+async function openEmptied(directory: string): Promise<LevelStore> {
+  await emptyLevel(directory);
+  return openLevel(directory, true);
+}
+
 /** @throws LogFullError if the disk is too full to open the database */
-async function openLevel(directory: string): Promise<LevelStore> {
+async function openLevel(directory: string, mustExist: boolean): Promise<LevelStore> {
   try {
-    return await LevelStore.open(directory, { compression: false });
+    return await LevelStore.open(directory, { compression: false, mustExist });
   } catch (error) {
     if (isLevelFull(error)) throw new LogFullError(`no space left to open ${directory}`, { cause: error });
     throw error;
   }
 }
 
-function isDamage(error: unknown): boolean {
-  if (error instanceof LevelDamagedError) return true;
-  if (error instanceof LogFullError || error instanceof DirectoryLockedError) return false;
-  // Errors of the file system, such as too many open files, say nothing about the contents.
-  if (error instanceof Error && 'errno' in error) return false;
-  const cause = error instanceof Error ? error.cause : undefined;
-  return !(cause instanceof Error && NOT_DAMAGE.test(cause.message));
+/** Whether the contents are wrong. All other errors, such as those of a read-only or missing disk, say nothing about them. */
+function isDamage(error: unknown): error is Error {
+  return (
+    error instanceof LevelDamagedError || (error instanceof Error && hasCode(error.cause, 'LEVEL_CORRUPTION'))
+  );
 }

@@ -1,3 +1,4 @@
+import { BoundedCache } from '../../base/bounded_cache.ts';
 import type { LogPoint, Position, SegmentInfo } from '../../wal/append_log.ts';
 import { readUInt64, writeUInt64 } from '../../wal/format.ts';
 import type { IndexOperation, IndexStorage } from '../../base/level/index_storage.ts';
@@ -22,6 +23,20 @@ type ShardEvent =
 export interface IndexedLog {
   readonly id: Uint8Array;
   readonly segments: readonly SegmentInfo[];
+}
+
+/** Keeps entries in memory until it is released. */
+export interface Hold {
+  /** Resolves when the entries have been read. Rejects with IndexDamagedError. */
+  readonly loaded: Promise<unknown>;
+  readonly release: () => void;
+}
+
+interface HeldEntry {
+  holders: number;
+  /** Set until the entry has been read. */
+  loading: Promise<void> | undefined;
+  entry: Entry | undefined;
 }
 
 interface IndexTotals {
@@ -53,11 +68,16 @@ const BATCH_MARKERS = 65_536;
 const ID_STEP = 1_048_576;
 const FLUSH_ENTRIES = 4096;
 const FLUSH_BYTES = 16 * 1024 * 1024;
+/** Memory for recently used entries. A hit saves a call on another thread. */
+const CACHE_BYTES = 4 * 1024 * 1024;
 
 /**
  * Maps shards to positions in the log. The index is a cache: updates are collected in memory and written as one durable
  * batch, together with the log position that they cover. After a restart, the log is replayed from that position.
  * Applying the same or older events again changes nothing.
+ *
+ * Entries are read from the disk asynchronously, but changed synchronously, so that nothing can come between reading an
+ * entry and replacing it. Whoever changes an entry therefore has it in memory by `hold`.
  */
 export class ShardIndex {
   readonly #storage: IndexStorage;
@@ -65,6 +85,13 @@ export class ShardIndex {
   #dirty = new Map<string, Entry | undefined>();
   #flushing: ReadonlyMap<string, Entry | undefined> = new Map();
   #dirtyBytes = 0;
+  readonly #held = new Map<string, HeldEntry>();
+  /** Null means that the shard has no entry. */
+  readonly #cache = new BoundedCache<Entry | null>(CACHE_BYTES, (entry) =>
+    entry?.kind === 'live' ? 512 + entry.blocks.length * 48 : 256,
+  );
+  /** Calls of `forgetGhost` that wait for their entry. */
+  readonly #forgetting = new Set<Promise<void>>();
   /** Bytes of live records per segment. */
   readonly #segments = new Map<number, number>();
   readonly #dirtySegments = new Set<number>();
@@ -130,24 +157,84 @@ export class ShardIndex {
   }
 
   /**
-   * Returns the entry of a shard.
+   * Returns the entry of a shard, from the disk if necessary.
    * @throws IndexDamagedError
    */
-  get(shardKey: Uint8Array): Entry | undefined {
-    const name = nameOf(shardKey);
-    if (this.#dirty.has(name)) return this.#dirty.get(name);
-    if (this.#flushing.has(name)) return this.#flushing.get(name);
-    const key = entryKey(shardKey);
+  async lookUp(shardKey: Uint8Array): Promise<Entry | undefined> {
+    const known = this.#inMemory(nameOf(shardKey));
+    if (known !== undefined) return known ?? undefined;
+    const hold = this.hold([shardKey]);
+    try {
+      await hold.loaded;
+      return this.get(shardKey);
+    } finally {
+      hold.release();
+    }
+  }
+
+  /** Reads the entries of these shards and keeps them in memory, for `get` and `apply`. */
+  hold(shardKeys: readonly Uint8Array[]): Hold {
+    const loading: Promise<void>[] = [];
+    const holds = shardKeys.map((shardKey) => {
+      const name = nameOf(shardKey);
+      const held = this.#held.get(name) ?? this.#beginHolding(name, shardKey);
+      held.holders += 1;
+      if (held.loading !== undefined) loading.push(held.loading);
+      return { name, held };
+    });
+    const loaded = Promise.all(loading);
+    // The holder may fail before it awaits this. The index remembers the error.
+    loaded.catch(() => undefined);
+    const release = (): void => {
+      for (const { name, held } of holds.splice(0)) if (--held.holders === 0) this.#held.delete(name);
+    };
+    return { loaded, release };
+  }
+
+  #beginHolding(name: string, shardKey: Uint8Array): HeldEntry {
+    const known = this.#inMemory(name);
+    const held: HeldEntry = { holders: 0, loading: undefined, entry: known ?? undefined };
+    this.#held.set(name, held);
+    if (known === undefined) held.loading = this.#read(name, { key: entryKey(shardKey), held });
+    return held;
+  }
+
+  async #read(
+    name: string,
+    { key, held }: { readonly key: Buffer; readonly held: HeldEntry },
+  ): Promise<void> {
     let value: Uint8Array | undefined;
     try {
-      value = this.#storage.get(key);
+      value = await this.#storage.get(key);
     } catch (error) {
       throw this.#fail('a read failed', error);
     }
-    return value === undefined ? undefined : this.#decode(key, value);
+    held.entry = value === undefined ? undefined : this.#decode(key, value);
+    held.loading = undefined;
+    // If the hold was released meanwhile, the entry may have been changed since it was read.
+    if (held.holders > 0) this.#cache.set(name, held.entry ?? null);
   }
 
-  /** Applies an event from the log. The newest event by `(order, revision)` wins, whatever the order of the calls. */
+  /** Returns null if the shard has no entry, and undefined if only the disk knows. */
+  #inMemory(name: string): Entry | null | undefined {
+    const held = this.#held.get(name);
+    if (held !== undefined && held.loading === undefined) return held.entry ?? null;
+    if (this.#dirty.has(name)) return this.#dirty.get(name) ?? null;
+    if (this.#flushing.has(name)) return this.#flushing.get(name) ?? null;
+    return this.#cache.get(name);
+  }
+
+  /** Returns the entry of a shard that is held. */
+  get(shardKey: Uint8Array): Entry | undefined {
+    const known = this.#inMemory(nameOf(shardKey));
+    if (known === undefined) throw new TypeError('an entry of the index is used without a hold');
+    return known ?? undefined;
+  }
+
+  /**
+   * Applies an event from the log to a shard that is held. The newest event by `(order, revision)` wins, whatever the
+   * order of the calls.
+   */
   apply(shardKey: Uint8Array, event: ShardEvent): void {
     const order = event.kind === 'close' ? event.close.order : event.order;
     this.#nextId = Math.max(this.#nextId, order + 1);
@@ -172,9 +259,25 @@ export class ShardIndex {
 
   /**
    * Removes a deleted segment from the list of segments that contain outdated close records of this shard. If the shard
-   * is deleted and the list is now empty, removes the shard's index entry.
+   * is deleted and the list is now empty, removes the shard's index entry. If the entry is not in memory, this happens
+   * when it has been read, and before the next flush.
    */
   forgetGhost(shardKey: Uint8Array, segment: number): void {
+    if (this.#inMemory(nameOf(shardKey)) === undefined) {
+      const hold = this.hold([shardKey]);
+      const forgetting = hold.loaded
+        // After a failed read, the index refuses the flush.
+        .then(
+          () => this.forgetGhost(shardKey, segment),
+          () => undefined,
+        )
+        .finally(() => {
+          hold.release();
+          this.#forgetting.delete(forgetting);
+        });
+      this.#forgetting.add(forgetting);
+      return;
+    }
     const current = this.get(shardKey);
     if (current?.ghosts.includes(segment)) this.#forgetGhosts(shardKey, current, [segment]);
   }
@@ -209,11 +312,16 @@ export class ShardIndex {
   async settle(options: {
     readonly segments: ReadonlySet<number>;
     /** Shard keys of the replayed tombstones; undefined if the whole index was rebuilt. */
-    readonly tombstones: Iterable<Uint8Array> | undefined;
+    readonly tombstones: readonly Uint8Array[] | undefined;
   }): Promise<void> {
-    for (const shardKey of options.tombstones ?? []) {
-      const entry = this.get(shardKey);
-      if (entry !== undefined) this.#forgetGhosts(shardKey, entry, []);
+    const { tombstones = [] } = options;
+    for (let first = 0; first < tombstones.length; first += FLUSH_ENTRIES) {
+      await Promise.all(
+        tombstones.slice(first, first + FLUSH_ENTRIES).map(async (shardKey) => {
+          const entry = await this.lookUp(shardKey);
+          if (entry !== undefined) this.#forgetGhosts(shardKey, entry, []);
+        }),
+      );
     }
     const gone = [...this.#drops.keys()].filter((segment) => !options.segments.has(segment));
     if (gone.length > 0 || options.tombstones === undefined) {
@@ -265,7 +373,8 @@ export class ShardIndex {
    * @throws IndexDamagedError; the index is then unusable, but the log is not affected.
    */
   async flush(position: () => LogPoint): Promise<void> {
-    while (this.#flush !== undefined) await this.#flush;
+    while (this.#flush !== undefined || this.#forgetting.size > 0)
+      await (this.#flush ?? Promise.all(this.#forgetting));
     if (!this.#changed) return;
     this.#flush = this.#write(position());
     try {
@@ -318,7 +427,7 @@ export class ShardIndex {
   }
 
   async #load(): Promise<boolean> {
-    const meta = this.#storage.get(META_KEY);
+    const meta = await this.#storage.get(META_KEY);
     let markers = 0;
     let newest = 0;
     for await (const [key] of this.#storage.entries(prefixRange(BATCH_PREFIX))) {
@@ -371,7 +480,11 @@ export class ShardIndex {
   #replace(shardKey: Uint8Array, before: Entry | undefined, entry: Entry | undefined): void {
     if (before !== undefined) this.#count(before, -1);
     if (entry !== undefined) this.#count(entry, 1);
-    this.#dirty.set(nameOf(shardKey), entry);
+    const name = nameOf(shardKey);
+    this.#dirty.set(name, entry);
+    this.#cache.set(name, entry ?? null);
+    const held = this.#held.get(name);
+    if (held !== undefined) held.entry = entry;
     this.#dirtyBytes += 128 + (entry?.kind === 'live' ? entry.blocks.length * 4 : 0);
     this.#changed = true;
   }
@@ -440,7 +553,7 @@ function byBytes(a: string, b: string): number {
 function entryKey(shardKey: Uint8Array): Buffer {
   const key = Buffer.allocUnsafe(1 + SHARD_KEY_BYTES);
   key[0] = ENTRY_PREFIX;
-  key.set(shardKey, 1);
+  key.set(shardKey.subarray(0, SHARD_KEY_BYTES), 1);
   return key;
 }
 

@@ -73,7 +73,7 @@ export class ShardReader {
         throw damaged.add(shardKey, `block ${number}: ${error.message}`, error);
       if (!(error instanceof SegmentNotFoundError)) throw error;
       // Compaction may have moved the block since the entry was read.
-      const current = liveEntry(index, shardKey);
+      const current = await liveEntry(index, shardKey);
       if (current?.putId !== entry.putId) throw new ShardNotFoundError(decodeShardKey(shardKey));
       if (current.revision === entry.revision)
         throw damaged.add(shardKey, `block ${number}: ${error.message}`, error);
@@ -83,7 +83,7 @@ export class ShardReader {
 }
 
 /** Returns the index entry of a shard, or undefined if it was never written or is deleted. */
-export function liveEntry(index: ShardIndex, shardKey: Uint8Array): LiveEntry | undefined {
-  const entry = index.get(shardKey);
+export async function liveEntry(index: ShardIndex, shardKey: Uint8Array): Promise<LiveEntry | undefined> {
+  const entry = await index.lookUp(shardKey);
   return entry?.kind === 'live' ? entry : undefined;
 }

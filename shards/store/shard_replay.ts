@@ -1,4 +1,4 @@
-import type { AppendLog, LogPoint, ScanItem } from '../../wal/append_log.ts';
+import type { AppendLog, LogPoint, ScanItem, ScanOptions } from '../../wal/append_log.ts';
 import type { DamagedRange } from '../../wal/recovery.ts';
 import type { IndexStorage } from '../../base/level/index_storage.ts';
 import {
@@ -8,7 +8,7 @@ import {
   RECORD_TOMBSTONE,
   SHARD_KEY_BYTES,
 } from './shard_format.ts';
-import { ShardIndex } from './shard_index.ts';
+import { ShardIndex, type Hold } from './shard_index.ts';
 
 /** What was needed to bring the index up to date with the log. */
 export interface ReplayReport {
@@ -31,15 +31,16 @@ export async function openIndex(
   from: {
     readonly log: AppendLog & { readonly id: Uint8Array };
     readonly created: boolean;
+    readonly signal?: AbortSignal | undefined;
     readonly onReindex?: OnReindex | undefined;
   },
 ): Promise<{ readonly index: ShardIndex; readonly replay: ReplayReport }> {
-  const { log, created, onReindex } = from;
+  const { log, created, onReindex, signal } = from;
   const stored = await ShardIndex.open(storage, log);
   if (stored?.position !== undefined) {
     return {
       index: stored,
-      replay: await replayInto(stored, { log, rebuilt: false, from: stored.position }),
+      replay: await replayInto(stored, { log, rebuilt: false, from: stored.position, signal }),
     };
   }
   await storage.clear();
@@ -47,7 +48,7 @@ export async function openIndex(
   if (fresh === undefined) throw new TypeError('a cleared index is not empty');
   return {
     index: fresh,
-    replay: await replayInto(fresh, { log, rebuilt: !created, from: undefined, onReindex }),
+    replay: await replayInto(fresh, { log, rebuilt: !created, from: undefined, onReindex, signal }),
   };
 }
 
@@ -76,6 +77,7 @@ async function replayInto(
     readonly log: AppendLog;
     readonly rebuilt: boolean;
     readonly from: LogPoint | undefined;
+    readonly signal: AbortSignal | undefined;
     readonly onReindex?: OnReindex | undefined;
   },
 ): Promise<ReplayReport> {
@@ -87,7 +89,16 @@ async function replayInto(
   const { from } = replay;
   const lost = from === undefined ? undefined : lostTail(from, replay.log);
   if (lost !== undefined) damage.push(lost);
-  for await (const item of replay.log.scan(from, { transient: true })) {
+  let hold: Hold | undefined;
+  const prepare: ScanOptions['prepare'] = async (next) => {
+    replay.signal?.throwIfAborted();
+    hold?.release();
+    hold = index.hold(
+      next.filter(({ type }) => type === RECORD_CLOSE || type === RECORD_TOMBSTONE).map(({ key }) => key),
+    );
+    await hold.loaded;
+  };
+  for await (const item of replay.log.scan(from, { transient: true, prepare })) {
     if (item.kind === 'record') {
       records += 1;
       const { position } = item;
@@ -97,7 +108,7 @@ async function replayInto(
       }
       const reason = replayItem(index, item);
       if (item.record.type === RECORD_TOMBSTONE && !replay.rebuilt) {
-        tombstones.set(Buffer.from(item.record.key).toString('latin1'), item.record.key.slice());
+        tombstones.set(Buffer.from(item.record.key).toString('latin1'), Buffer.from(item.record.key));
       }
       if (reason !== undefined && damage.length < MAX_FINDINGS) {
         const { segment, offset, lengthBytes } = position;
@@ -114,9 +125,10 @@ async function replayInto(
     const { segment, reason } = item;
     if (damage.length < MAX_FINDINGS) damage.push({ segment, from: item.from, to: item.to, reason });
   }
+  hold?.release();
   await index.settle({
     segments: new Set(replay.log.segments.map(({ id }) => id)),
-    tombstones: replay.rebuilt ? undefined : tombstones.values(),
+    tombstones: replay.rebuilt ? undefined : [...tombstones.values()],
   });
   const { end } = replay.log;
   await index.flush(() => end);

@@ -44,7 +44,8 @@ import type {
   StorageUsage,
 } from '../shard_storage.ts';
 import { writeBody } from './shard_writer.ts';
-import { claimDirectory } from './stamp.ts';
+import { claimDirectory, whileStamped } from './stamp.ts';
+import { watchedIndex } from './watched_index.ts';
 
 const MIB = 1024 * 1024;
 
@@ -52,6 +53,16 @@ export interface ShardStoreOptions {
   readonly directory: string;
   /** Owner of the directory. Written into an empty directory; a directory of another node is refused. */
   readonly stamp: Stamp;
+  /** Whether a directory without a stamp is refused, instead of being created and stamped. Default false. */
+  readonly mustExist?: boolean;
+  /**
+   * Whether the process goes on without this store. The store then gives up on its disk sooner: when a call hangs for
+   * 10 s, when reads fail at many places, and when a file of the index can't be read, which is otherwise rebuilt.
+   * Default false.
+   */
+  readonly canFailAlone?: boolean;
+  /** Aborts the opening, which takes long if the index must be rebuilt. The next one continues the rebuild. */
+  readonly signal?: AbortSignal;
   readonly fileSystem?: FileSystem;
   /** Opens the index in the store's subdirectory `index`. Default: a Level database. */
   readonly openIndex?: (directory: string) => Promise<IndexStorage>;
@@ -112,6 +123,8 @@ export const RESERVE_BYTES = 512 * MIB;
 const WAITING_BYTES = 8 * MIB;
 const GROUP_BYTES = 4 * MIB;
 const MAX_BLOCKS = 1 << 20;
+/** Limits of the log for `canFailAlone`. */
+const FAILING_ALONE = { stallTimeoutMs: 10_000, maxUnreadablePlaces: 16 };
 /** Fewer dead bytes are not worth the syncs of a new segment. */
 const MIN_SEALED_DEAD_BYTES = 64 * 1024;
 
@@ -124,8 +137,8 @@ export class ShardStore implements ShardStorage {
   readonly activity = new StoreActivity();
   /** Free space below which puts are refused. */
   readonly reserveBytes: number;
-  readonly #directory: string;
-  readonly #fileSystem: FileSystem;
+  /** For other files in the store's directory. Its calls fail with the store, and create nothing once the disk is gone. */
+  readonly fileSystem: FileSystem;
   readonly #log: Log;
   readonly #index: ShardIndex;
   readonly #maxUnsyncedBytes: number;
@@ -153,8 +166,7 @@ export class ShardStore implements ShardStorage {
     },
   ) {
     this.reserveBytes = options.log?.reserveBytes ?? RESERVE_BYTES;
-    this.#directory = options.directory;
-    this.#fileSystem = parts.fileSystem;
+    this.fileSystem = parts.fileSystem;
     this.#log = parts.log;
     this.#index = parts.index;
     this.#lineage = parts.lineage;
@@ -181,30 +193,41 @@ export class ShardStore implements ShardStorage {
   /**
    * Opens the store in its directory.
    * @throws StampMismatchError, StampMissingError, StampDamagedError, DirectoryLockedError, LogDamagedError, system
-   * errors
+   * errors, and the reason of an aborted `signal`. Nothing is open then.
    */
   static async open(options: ShardStoreOptions): Promise<ShardStore> {
-    const { directory } = options;
-    const fileSystem = options.fileSystem ?? new NodeFileSystem();
-    await fileSystem.makeDirectory(directory);
-    await claimDirectory(fileSystem, { directory, expected: options.stamp });
+    const {
+      directory,
+      stamp: expected,
+      mustExist = false,
+      canFailAlone = false,
+      signal,
+      onReindex,
+    } = options;
+    const disk = options.fileSystem ?? new NodeFileSystem();
+    signal?.throwIfAborted();
+    if (!mustExist) await disk.makeDirectory(directory);
+    await claimDirectory(disk, { directory, expected, mustExist });
     const log = await Log.open({
       reserveBytes: RESERVE_BYTES,
       maxWaitingBytes: WAITING_BYTES,
       maxGroupBytes: GROUP_BYTES,
+      ...(canFailAlone ? FAILING_ALONE : {}),
       ...options.log,
       directory: path.join(directory, 'log'),
-      fileSystem,
+      fileSystem: disk,
     });
     try {
+      const fileSystem = whileStamped(log.disk.fileSystem, directory);
       // Check again with the log's lock held: two nodes may have started in the empty directory at the same time.
-      await claimDirectory(fileSystem, { directory, expected: options.stamp });
+      await claimDirectory(fileSystem, { directory, expected, mustExist: true });
       const lineage = await LineageFile.open(fileSystem, directory);
-      const open = options.openIndex ?? LevelIndex.open.bind(LevelIndex);
-      const storage = await open(path.join(directory, 'index'));
+      const open =
+        options.openIndex ?? ((place) => LevelIndex.open(place, { keepsUnreadable: canFailAlone, signal }));
+      const storage = watchedIndex(await open(path.join(directory, 'index')), log.disk.calls);
       try {
         const { created } = log.recovery;
-        const { index, replay } = await openIndex(storage, { log, created, onReindex: options.onReindex });
+        const { index, replay } = await openIndex(storage, { log, created, onReindex, signal });
         const store = new ShardStore(options, { fileSystem, log, index, replay, lineage });
         await store.#damaged.find(index, [...log.recovery.damaged, ...replay.damage]);
         return store;
@@ -213,14 +236,14 @@ export class ShardStore implements ShardStorage {
         throw error;
       }
     } catch (error) {
-      await log.close();
+      await log.close().finally(() => log.released());
       throw error;
     }
   }
 
   /**
-   * The error of the disk or the index that stopped the store; undefined while it works. After an error, the process
-   * should exit; the next start recovers.
+   * The error of the disk or the index that stopped the store; undefined while it works. All calls then reject. The
+   * store must be closed; opening it again recovers.
    */
   get failure(): Error | undefined {
     return this.#log.failure ?? this.#index.failure;
@@ -253,6 +276,7 @@ export class ShardStore implements ShardStorage {
     const putId = this.#index.takeId();
     const progress = { segment: this.#log.end.segment, sizeBytes: 0 };
     this.#puts.add(progress);
+    const hold = this.#index.hold([shardKey]);
     try {
       const written = await writeBody(this.#log, {
         shardKey,
@@ -266,6 +290,7 @@ export class ShardStore implements ShardStorage {
         throw new ShardInvalidError(`body: at most ${MAX_BLOCKS} blocks of ${blockSizeBytes} bytes`);
       }
       const { sizeBytes, checksum, blocks, last } = written;
+      await hold.loaded;
       this.#checkOpen();
       signal?.throwIfAborted();
       // Take the order number and queue the append without waiting in between, so that the log is ordered by these
@@ -289,6 +314,7 @@ export class ShardStore implements ShardStorage {
       if (this.#index.full) await this.checkpoint();
       return statOf(shardKey, close);
     } finally {
+      hold.release();
       this.#puts.delete(progress);
     }
   }
@@ -299,7 +325,7 @@ export class ShardStore implements ShardStorage {
   ): Promise<{ readonly stat: ShardStat; readonly body: AsyncIterable<Uint8Array> }> {
     this.#checkOpen();
     const shardKey = checkShard(shard);
-    const entry = liveEntry(this.#index, shardKey);
+    const entry = await liveEntry(this.#index, shardKey);
     if (entry === undefined) throw new ShardNotFoundError(shard);
     const { offset, lengthBytes } = range ?? { offset: 0, lengthBytes: entry.sizeBytes };
     if (!isCount(offset) || !isCount(lengthBytes) || offset + lengthBytes > entry.sizeBytes) {
@@ -316,15 +342,26 @@ export class ShardStore implements ShardStorage {
   async stat(shard: ShardKey): Promise<ShardStat | undefined> {
     this.#checkOpen();
     const shardKey = checkShard(shard);
-    const entry = liveEntry(this.#index, shardKey);
+    const entry = await liveEntry(this.#index, shardKey);
     return entry === undefined ? undefined : statOf(shardKey, entry);
   }
 
   async delete(shard: ShardKey, options: DeleteOptions = {}): Promise<boolean> {
     this.#checkOpen();
     const shardKey = checkShard(shard);
-    const live = liveEntry(this.#index, shardKey);
-    if (live === undefined) return false;
+    const hold = this.#index.hold([shardKey]);
+    try {
+      await hold.loaded;
+      return await this.#deleteHeld(shardKey, options);
+    } finally {
+      hold.release();
+    }
+  }
+
+  async #deleteHeld(shardKey: Buffer, options: DeleteOptions): Promise<boolean> {
+    this.#checkOpen();
+    const live = this.#index.get(shardKey);
+    if (live?.kind !== 'live') return false;
     // Do not wait before the tombstone has its order number: a put that completes later must get a higher number, and
     // win.
     if (options.epoch !== undefined && live.epoch !== options.epoch) return false;
@@ -374,7 +411,7 @@ export class ShardStore implements ShardStorage {
     const { shards, liveBytes } = this.#index.totals;
     let usedBytes = 0;
     for (const segment of this.#log.segments) usedBytes += segment.sizeBytes;
-    return { shards, liveBytes, usedBytes, freeBytes: await this.#fileSystem.freeBytes(this.#directory) };
+    return { shards, liveBytes, usedBytes, freeBytes: await this.#log.freeBytes() };
   }
 
   async mark(change?: MarkChange): Promise<LineageMark | undefined> {
@@ -470,7 +507,7 @@ export class ShardStore implements ShardStorage {
   async check(shard: ShardKey): Promise<void> {
     this.#checkOpen();
     const shardKey = checkShard(shard);
-    const entry = liveEntry(this.#index, shardKey);
+    const entry = await liveEntry(this.#index, shardKey);
     if (entry === undefined) throw new ShardNotFoundError(shard);
     let checksum = 0;
     for await (const piece of this.#reader.read(shardKey, entry, {
@@ -482,6 +519,10 @@ export class ShardStore implements ShardStorage {
     if (checksum !== entry.checksum) throw this.#damaged.add(shardKey, 'the checksum of the whole is wrong');
   }
 
+  /**
+   * Releases every file and lock, also after a failure. Settles only when that is done, so on a disk that hangs, not
+   * before the disk answers. The directory can then be opened again.
+   */
   async close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -498,7 +539,7 @@ export class ShardStore implements ShardStorage {
       await this.#log.close();
       if (this.failure === undefined) await this.checkpoint();
     } finally {
-      await this.#index.close();
+      await this.#index.close().finally(() => this.#log.released());
     }
   }
 
@@ -543,7 +584,7 @@ export class ShardStore implements ShardStorage {
    * deletions go on. A segment with few live bytes needs less, because it gives the space back at once.
    */
   async #hasRoomFor(bytes: number): Promise<boolean> {
-    return (await this.#log.freeBytes()) >= bytes + Math.min(bytes, this.reserveBytes / 8);
+    return (await this.#log.freeBytes()) >= bytes + Math.min(bytes, this.reserveBytes / 4);
   }
 
   /** Runs an append and its index update. Until both are done, no checkpoint covers the append. */

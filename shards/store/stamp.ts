@@ -12,12 +12,13 @@ const HARMLESS = new Set(['lost+found', `${STAMP_FILE}.tmp`]);
 
 /**
  * Stamps an empty directory with its owner, or checks that it belongs to `expected`. This way, a wrong mount or
- * configuration cannot make a node serve the shards of another node, or delete them as garbage.
+ * configuration cannot make a node serve the shards of another node, or delete them as garbage. With `mustExist`, an
+ * empty directory is refused.
  * @throws StampMismatchError, StampMissingError, StampDamagedError
  */
 export async function claimDirectory(
   fileSystem: FileSystem,
-  claim: { readonly directory: string; readonly expected: Stamp },
+  claim: { readonly directory: string; readonly expected: Stamp; readonly mustExist?: boolean },
 ): Promise<void> {
   const { directory, expected } = claim;
   const { stamp, copy, isThere } = await readBoth(fileSystem, directory);
@@ -25,7 +26,7 @@ export async function claimDirectory(
   if (found === undefined) {
     if (isThere) throw new StampDamagedError(directory);
     const names = (await fileSystem.readDirectory(directory)).filter((name) => !HARMLESS.has(name));
-    if (names.length > 0) throw new StampMissingError(directory, names);
+    if (names.length > 0 || claim.mustExist === true) throw new StampMissingError(directory, names);
   } else if (
     found.clusterId !== expected.clusterId ||
     found.nodeId !== expected.nodeId ||
@@ -38,6 +39,24 @@ export async function claimDirectory(
   if (copy === undefined) await writeFileDurably(fileSystem, { directory, name: COPY_FILE, bytes });
   // Sync the directory: the process that wrote the files may have failed before their renames were durable.
   if (stamp !== undefined && copy !== undefined) await fileSystem.syncDirectory(directory);
+}
+
+/**
+ * Returns a file system that creates files only while `directory` has a stamp. The directory may be a mount point, which
+ * is still there, empty, when its disk is gone.
+ */
+export function whileStamped(inner: FileSystem, directory: string): FileSystem {
+  return {
+    ...inner,
+    open: async (path, mode) => {
+      if (mode === 'create') {
+        const names = await inner.readDirectory(directory);
+        if (!names.includes(STAMP_FILE) && !names.includes(COPY_FILE))
+          throw new StampMissingError(directory, names);
+      }
+      return inner.open(path, mode);
+    },
+  };
 }
 
 /** Replaces the stamp of a directory. The caller must have its store open, so that nobody else uses it. */

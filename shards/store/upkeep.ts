@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FileSystem } from '../../base/files/file_system.ts';
-import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { LogFullError } from '../../wal/errors.ts';
 import type { ScrubReport } from '../../wal/scrub.ts';
 import type { CompactedSegment } from './compaction.ts';
@@ -19,6 +18,7 @@ const FULL_DEAD_FRACTION = 0.04;
 export interface UpkeepOptions {
   /** Directory of the store, where the progress of the scrub is saved. */
   readonly directory: string;
+  /** Default: that of the store. */
   readonly fileSystem?: FileSystem;
   /** Interval for checking whether segments need compaction, unless free space is low. Default 10 s. */
   readonly compactionIntervalMs?: number;
@@ -74,7 +74,7 @@ export class Upkeep {
 
   static start(store: ShardStore, options: UpkeepOptions): Upkeep {
     return new Upkeep(store, {
-      fileSystem: new NodeFileSystem(),
+      fileSystem: store.fileSystem,
       compactionIntervalMs: 10_000,
       minDeadFraction: 0.5,
       compactionBytesPerSecond: 32 * MIB,

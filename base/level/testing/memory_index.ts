@@ -13,7 +13,7 @@ export class MemoryIndex implements IndexStorage {
     this.#change = change;
   }
 
-  get(key: Uint8Array): Uint8Array | undefined {
+  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
     return this.#values.get(Buffer.from(key).toString('latin1'));
   }
 

@@ -1,0 +1,106 @@
+/** The program of a thread that has the Level databases of one disk; see disk_threads.ts. */
+import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { parentPort } from 'node:worker_threads';
+import type { LevelCursor, LevelDatabase, LevelOperation } from '../level_database.ts';
+import {
+  fieldsOf,
+  inPairs,
+  pack,
+  present,
+  unpack,
+  type Answer,
+  type Call,
+  type Packed,
+  type Request,
+} from './messages.ts';
+
+function send(answer: Answer): void {
+  parentPort?.postMessage(answer);
+}
+
+// The system loads each file only once, so only a copy of the library has its own compaction thread and locks.
+const dlopen = process.dlopen.bind(process);
+process.dlopen = (module, path) => {
+  let folder: string | undefined;
+  try {
+    folder = mkdtempSync(join(tmpdir(), 's3d-level-'));
+    const copy = join(folder, basename(path));
+    copyFileSync(path, copy);
+    dlopen(module, copy);
+  } catch (error) {
+    dlopen(module, path);
+    send({ sharesLibrary: String(error) });
+  } finally {
+    if (folder !== undefined) rmSync(folder, { recursive: true });
+  }
+};
+const { openOnThisThread } = await import('../level_store.ts');
+process.dlopen = dlopen;
+
+interface OpenDatabase {
+  readonly level: LevelDatabase;
+  readonly cursors: Map<number, LevelCursor<Uint8Array | Uint8Array[]>>;
+}
+
+const databases = new Map<number, OpenDatabase>();
+
+/** Passes the call to LevelDB before it awaits anything, so that calls begin in the order of their messages. */
+async function run(call: Call): Promise<Packed | undefined> {
+  if (call.kind === 'open') {
+    const level = await openOnThisThread(call.directory, call.options);
+    databases.set(call.database, { level, cursors: new Map() });
+    return undefined;
+  }
+  const database = databases.get(call.database);
+  if (database === undefined) {
+    if (call.kind === 'closeCursor') return undefined;
+    throw Object.assign(new Error('Database is not open'), { code: 'LEVEL_DATABASE_NOT_OPEN' });
+  }
+  const { level, cursors } = database;
+  switch (call.kind) {
+    case 'getMany':
+      return pack(await level.getMany(unpack(call.keys).map(present)));
+    case 'batch':
+      await level.batch(inPairs(unpack(call.operations), operationOf), call.sync);
+      return undefined;
+    case 'compactRange': {
+      const [first, last] = unpack(call.ends);
+      await level.compactRange(present(first), present(last));
+      return undefined;
+    }
+    case 'close':
+      databases.delete(call.database);
+      await level.close();
+      return undefined;
+    case 'rows':
+    case 'keys':
+      cursors.set(call.cursor, level[call.kind](call.range));
+      return undefined;
+    case 'nextv': {
+      const cursor = cursors.get(call.cursor);
+      if (cursor === undefined)
+        throw Object.assign(new Error('Iterator is not open'), { code: 'LEVEL_ITERATOR_NOT_OPEN' });
+      if (call.seek !== undefined) cursor.seek(call.seek);
+      return pack((await cursor.nextv(call.size)).flat());
+    }
+    case 'closeCursor': {
+      const cursor = cursors.get(call.cursor);
+      cursors.delete(call.cursor);
+      await cursor?.close();
+      return undefined;
+    }
+  }
+}
+
+function operationOf(key: Uint8Array, value: Uint8Array | undefined): LevelOperation {
+  return value === undefined ? { type: 'del', key } : { type: 'put', key, value };
+}
+
+parentPort?.on('message', ({ id, call }: Request) => {
+  run(call).then(
+    (result) => send({ id, result }),
+    (error: unknown) => send({ id, error: fieldsOf(error) }),
+  );
+});

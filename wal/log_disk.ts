@@ -1,0 +1,112 @@
+import { DiskCalls } from '../base/files/disk_calls.ts';
+import type { DirectoryLock, File, FileSystem } from '../base/files/file_system.ts';
+import { hasCode } from '../base/files/system_errors.ts';
+import { LogBusyError, LogClosedError, LogFailedError } from './errors.ts';
+import type { LogOptions } from './log_options.ts';
+
+/** Read errors within this distance count as one place, because a scratch covers neighbouring sectors. */
+const PLACE_BYTES = 1024 * 1024;
+
+/**
+ * A log's use of its disk. It limits the threads that the log takes, notices a disk that hangs or can't be read, and
+ * knows every open file, so that all of them can be closed whatever went wrong.
+ */
+export class LogDisk {
+  readonly calls: DiskCalls;
+  /** The file system with these guards. */
+  readonly fileSystem: FileSystem;
+  readonly #options: Required<LogOptions>;
+  readonly #open = new Set<File>();
+  /** Places that could not be read since the last read that succeeded. */
+  readonly #unreadable = new Set<string>();
+  #isReleased = false;
+
+  constructor(options: Required<LogOptions>) {
+    const { fileSystem: inner, stallTimeoutMs: timeoutMs } = options;
+    this.#options = options;
+    this.calls = new DiskCalls({
+      busy: (waiting) => new LogBusyError(waiting, 'reads'),
+      stall: { timeoutMs, error: () => new LogFailedError(`the disk stalled for ${timeoutMs} ms`) },
+    });
+    this.fileSystem = {
+      open: (path, mode) => this.#openFile(path, mode),
+      makeDirectory: (path) => this.#run(() => inner.makeDirectory(path)),
+      readDirectory: (path) => this.#run(() => inner.readDirectory(path)),
+      syncDirectory: (path) => this.#run(() => inner.syncDirectory(path)),
+      rename: (from, to) => this.#run(() => inner.rename(from, to)),
+      unlink: (path) => this.#run(() => inner.unlink(path)),
+      freeBytes: (path) => this.#run(() => inner.freeBytes(path)),
+      lock: (directory) => inner.lock(directory),
+    };
+  }
+
+  /**
+   * Closes all files and then releases the lock. It first waits for the calls that are running, however long they hang:
+   * a late write must not reach a file that was opened again, or whose descriptor has the same number.
+   */
+  async release(lock: DirectoryLock): Promise<void> {
+    this.#isReleased = true;
+    await this.calls.idle();
+    // A descriptor is gone even if closing it reports an error, and what was acknowledged has been synced.
+    for (const file of this.#open) await file.close().catch(() => undefined);
+    this.#open.clear();
+    await lock.release();
+  }
+
+  #run<T>(action: () => Promise<T>): Promise<T> {
+    return this.#isReleased ? this.#refuse() : this.calls.runEssential(action);
+  }
+
+  #refuse(): Promise<never> {
+    return Promise.reject(this.calls.failure ?? new LogClosedError());
+  }
+
+  #openFile(path: string, mode: 'read' | 'write' | 'create'): Promise<File> {
+    return this.#run(async () => {
+      const file = await this.#options.fileSystem.open(path, mode).catch((error: unknown) => {
+        throw this.#readFailed(path, error);
+      });
+      this.#open.add(file);
+      return {
+        read: (target, position) =>
+          this.#isReleased
+            ? this.#refuse()
+            : this.calls.run(() => this.#read(file, { path, target, position })),
+        write: (pieces, position) => this.#run(() => file.write(pieces, position)),
+        dataSync: () => this.#run(() => file.dataSync()),
+        writeDurably: (pieces, position) => this.#run(() => file.writeDurably(pieces, position)),
+        truncate: (sizeBytes) => this.#run(() => file.truncate(sizeBytes)),
+        size: () => this.#run(() => file.size()),
+        // If the call is rejected before it starts, `release` closes the file.
+        close: () =>
+          this.#run(async () => {
+            if (this.#open.delete(file)) await file.close();
+          }),
+      };
+    });
+  }
+
+  async #read(
+    file: File,
+    read: { readonly path: string; readonly target: Uint8Array; readonly position: number },
+  ): Promise<number> {
+    try {
+      const count = await file.read(read.target, read.position);
+      if (this.#unreadable.size > 0) this.#unreadable.clear();
+      return count;
+    } catch (error) {
+      throw this.#readFailed(`${read.path} ${Math.floor(read.position / PLACE_BYTES)}`, error);
+    }
+  }
+
+  /** Counts a failed read, and returns its error. */
+  #readFailed(place: string, error: unknown): unknown {
+    const { maxUnreadablePlaces, directory } = this.#options;
+    if (!hasCode(error, 'EIO') || maxUnreadablePlaces === Infinity) return error;
+    if (this.#unreadable.add(place).size >= maxUnreadablePlaces) {
+      const message = `reads in ${directory} failed at ${maxUnreadablePlaces} places in a row`;
+      this.calls.fail(new LogFailedError(message, { cause: error }));
+    }
+    return error;
+  }
+}
