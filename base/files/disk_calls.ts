@@ -5,11 +5,8 @@ export interface DiskCallsOptions {
   readonly stall?: { readonly timeoutMs: number; readonly error: () => Error };
 }
 
-/**
- * Number of threads that the calls of one `DiskCalls` can take. A disk with a shard store and a replica has four of
- * them, of which two are seldom busy. bin/s3d sizes the pool by this.
- */
-export const maxRunningCalls = 6;
+/** Number of threads that the calls of one log or database can take. bin/s3d sizes the pool by this. */
+const maxRunningCalls = 6;
 const maxWaitingCalls = 65_536;
 /**
  * The stall timeout is counted in runs of a timer, not in elapsed time. So a process that was suspended, or whose thread
@@ -22,13 +19,6 @@ interface Call {
   readonly reject: (error: Error) => void;
   startTick: number;
   next: Call | undefined;
-}
-
-let runningInProcess = 0;
-
-/** Whether a call of any `DiskCalls` of this thread has not returned. */
-export function hasRunningDiskCalls(): boolean {
-  return runningInProcess > 0;
 }
 
 /**
@@ -113,7 +103,6 @@ export class DiskCalls {
     call.startTick = this.#ticks;
     this.#running.add(call);
     this.#threads += threads;
-    runningInProcess += 1;
     const { stall } = this.#options;
     if (stall === undefined) return;
     this.#timer ??= setInterval(() => this.#tick(stall.error), stall.timeoutMs / ticksPerTimeout).unref();
@@ -122,7 +111,6 @@ export class DiskCalls {
   #ended(call: Call, threads: number): void {
     this.#running.delete(call);
     this.#threads -= threads;
-    runningInProcess -= 1;
     if (threads > 0) this.#take()?.start();
     if (this.#running.size > 0) return;
     this.#idle?.resolve(undefined);
