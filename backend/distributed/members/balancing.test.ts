@@ -80,6 +80,7 @@ describe('zones', () => {
     expect(zoneOf(set, { host: 'new', zone: 'a' })).toBe('a');
     expect(zoneOf(set, { host: 'h1' })).toBe('z1');
     expect(() => zoneOf(set, { host: 'new' })).toThrow('node 9 needs one too');
+    expect(() => zoneOf(set, { host: 'h1', zone: 'a' })).toThrow("host h1 is in zone 'z1'");
   });
 
   it('are all in each erasure set', () => {

@@ -316,13 +316,20 @@ function presentMembers(set: MemberSet): Member[] {
 /**
  * Returns the zone and rack of a new member: its own, or else those of its host. A node that joins neither introduces
  * a level nor ends one, because that would change the protection of all content.
- * @throws MemberChangeError if all members have a zone or rack and the new one has none
+ * @throws MemberChangeError if all members have a zone or rack and the new one has none, or if its host has another
  */
 function placeOf(set: MemberSet, added: Seed): Pick<Member, 'zone' | 'rack'> {
   const members = presentMembers(set);
   const nameOf = (level: 'zone' | 'rack'): string | undefined => {
     if (members.every((member) => member[level] === undefined)) return undefined;
-    const name = added[level] ?? members.find(({ host }) => host === added.host)?.[level];
+    const ofHost = members.find(({ host }) => host === added.host)?.[level];
+    const name = added[level] ?? ofHost;
+    if (ofHost !== undefined && name !== ofHost) {
+      throw new MemberChangeError(
+        'invalid_member',
+        `host ${added.host} is in ${level} '${ofHost}', so node ${added.id} can't be in '${name}'`,
+      );
+    }
     if (name !== undefined || members.some((member) => takesShards(member) && member[level] === undefined))
       return name;
     throw new MemberChangeError(
