@@ -59,7 +59,7 @@ describe('balanced placement', () => {
     for (const fill of fills(nodes, code)) expect(Math.abs(fill - 1)).toBeLessThan(0.15);
   });
 
-  it('keeps the limits of all levels, whatever the weights and the code', () => {
+  it('keeps the limits of all levels, whatever the weights and the code', async () => {
     const host = fc.record({ disks: fc.integer({ min: 1, max: 4 }), zone: fc.nat(3), rack: fc.nat(1) });
     const code = fc.record({ data: fc.integer({ min: 1, max: 6 }), parity: fc.nat(4) });
     const weights = fc.array(fc.constantFrom(0.05, 1, 1, 3, 100), { minLength: 28, maxLength: 28 });
@@ -82,7 +82,7 @@ describe('balanced placement', () => {
         }
       },
     );
-    fc.assert(keepsLimits, { numRuns: 40, seed: 1 });
+    await fc.assert(keepsLimits, { numRuns: 40, seed: 1 });
   });
 
   it('lets a zone fail, however uneven the zones are', () => {
