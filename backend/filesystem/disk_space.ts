@@ -97,6 +97,10 @@ export class DiskSpace {
     return disk.freeBytes < pressure * reserveOf(disk);
   }
 
+  async freeBytes(): Promise<number> {
+    return (await this.#current()).freeBytes;
+  }
+
   /** Returns one line if new content is refused now. */
   async warnings(): Promise<readonly string[]> {
     const disk = await this.#current();

@@ -16,6 +16,7 @@ import type { Disk } from '../../base/files/free_space.ts';
 import { DiskSpace } from './disk_space.ts';
 import { FileDataStore } from './file_data_store.ts';
 import { FileAudit } from './file_audit.ts';
+import { metadataReclaim } from './metadata_reclaim.ts';
 import { ServedBuckets } from './served_buckets.ts';
 import { ServedDirectory } from './served_directory/served_directory.ts';
 
@@ -132,7 +133,10 @@ export async function openAuditedBackend(
       ...given({ encryption: options.encryption, compression: compressionOf(options) }),
       ...given({ cache: options.cache, verifyObjects: options.verifyObjects }),
       observers: options.observers ?? [],
-      workers: options.workers ?? [],
+      workers: [
+        ...(options.workers ?? []),
+        ...(metadata === undefined ? [] : [() => metadataReclaim(state, metadata, logger)]),
+      ],
       ...given({ clock: options.clock, lifecycle: options.lifecycle }),
     });
     closing[0] = () => engine.close();

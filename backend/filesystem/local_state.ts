@@ -12,6 +12,7 @@ import {
 } from '../../s3db/tables/level_tables.ts';
 import { openRebuiltTables, type RebuiltTablesOptions } from '../../s3db/tables/rebuilt_tables.ts';
 import { scanLevel } from '../../s3db/tables/scan.ts';
+import { compactTables, deletesRows } from '../../s3db/tables/space_reclaim.ts';
 import type { GlobalState, Table } from '../global_state.ts';
 import { scanPages } from '../state_rows.ts';
 import { storedTimeKey, StoredClock, type MachineClocks } from './stored_clock.ts';
@@ -43,6 +44,7 @@ export class LocalState implements GlobalState {
   #running: Promise<void> | undefined;
   #dead: Error | undefined;
   #closed = false;
+  #deletions = 0;
 
   private constructor(level: BytesLevel, clock: StoredClock) {
     this.#level = level;
@@ -69,6 +71,17 @@ export class LocalState implements GlobalState {
   /** Error of the disk after which all requests are refused; undefined while it works. */
   get failure(): Error | undefined {
     return this.#dead;
+  }
+
+  /** Number of rounds of batches since the start that have deleted rows. */
+  get deletions(): number {
+    return this.#deletions;
+  }
+
+  /** Frees the disk space of deleted rows, for as long as `isWanted` says. No row changes. */
+  async compact(isWanted: () => Promise<boolean>): Promise<void> {
+    this.#assertUsable();
+    await compactTables(this.#level, isWanted);
   }
 
   timeMs(): number {
@@ -153,6 +166,7 @@ export class LocalState implements GlobalState {
         ...round.map(({ batch }) => batch),
         ...(time === undefined ? [] : [{ conditions: [], operations: [time] }]),
       ]);
+      if (round.some(({ batch }) => deletesRows(batch))) this.#deletions++;
       round.forEach(({ resolve, reject }, i) => {
         const failed: ConditionFailedError | undefined = answers[i];
         if (failed === undefined) resolve();

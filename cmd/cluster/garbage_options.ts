@@ -2,6 +2,8 @@ import type { DatabaseView } from '../../admin/cluster_view.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import type { EngineOptions } from '../../backend/engine/engine.ts';
 import { given } from '../../base/given.ts';
+import { reusedFor } from '../../base/reused_for.ts';
+import { defaultReserveBytes } from '../../s3db/replica/replica.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 import type { Config } from '../config/config.ts';
 import { readGcDelayMs } from '../config/stored_values.ts';
@@ -9,6 +11,8 @@ import { diskOf, keepForBackupBytes, keepsForBackup } from './backup_space.ts';
 
 /** Space above the reserve below which a node's space is scarce, and the largest share of a small disk that it takes. */
 const margin = { bytes: 3 * RESERVE_BYTES, share: 0.2 };
+/** Time for which the status of the replicas is reused, so that one check asks them once. */
+const statusMs = 1000;
 
 interface Cluster {
   readonly nodes: () => readonly ShardNode[];
@@ -27,13 +31,18 @@ export function garbageOptions(
 > {
   const keptBytes = (): Promise<number> =>
     keepForBackupBytes({ nodes: nodes(), rs: config.rs, keep: config.gc.keep_for_backup });
+  const replicas = reusedFor(statusMs, databases);
   return {
     gcDelayMs: config.gc.delay,
     readGcDelayMs: (state) => readGcDelayMs(config, state),
     ...given({ garbageIntervalMs: config.gc.interval }),
     ...(keepsForBackup(config) ? { keepForBackupBytes: keptBytes } : {}),
-    isSpaceScarce: async (kind) =>
-      kind === 'content' ? isShardSpaceScarce(nodes(), shards) : isDatabaseFull(await databases()),
+    isSpaceScarce: async (kind) => {
+      if (kind === 'content') return isShardSpaceScarce(nodes(), shards);
+      if (kind === 'metadata') return isDatabaseFull(await replicas());
+      // Backups and archives contain inline content, so it can go before any replica is full.
+      return (await replicas()).some(({ disk }) => (disk?.freeBytes ?? Infinity) < 2 * defaultReserveBytes);
+    },
   };
 }
 

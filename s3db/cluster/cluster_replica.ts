@@ -9,6 +9,10 @@ import type { ReplicaFailedError } from '../driver/driver_errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { AddressBook } from './address_book.ts';
 import { followMethod, handOver, joinCluster, joinHandler, joinMethod } from './membership.ts';
+import { freeSpaceOf } from '../../base/files/free_space.ts';
+import type { Peer } from '../../transport/transport.ts';
+import { SpaceReclaim } from '../tables/space_reclaim.ts';
+import { FollowerSpace } from './follower_space.ts';
 import { diskHandler, diskMethod, peerHasRoom } from './disk_call.ts';
 import { nodeClock } from '../driver/node_clock.ts';
 import { PeerLinks, type SlotHolders } from './peer_links.ts';
@@ -84,6 +88,8 @@ export class ClusterReplica {
   readonly #links: PeerLinks;
   readonly #gate = new CommandVersionGate();
   readonly #preference: PreferredLeader;
+  readonly #followerSpace: FollowerSpace;
+  readonly #reclaim: SpaceReclaim;
   #joining: Promise<void> | undefined;
   #nextRoomCheckMs = 0;
   #periodicTasks: Promise<void> | undefined;
@@ -127,11 +133,11 @@ export class ClusterReplica {
       state: files.state,
       directory: options.directory,
       ...given({ reserveBytes: options.reserveBytes }),
-      peerOf: (id) => {
-        const slot = members.currentSlotOf(id);
-        return slot === undefined ? undefined : peers.bySlot.get(slot);
-      },
+      peerOf: (id) => this.#peerOf(id),
+      isMajorityFull: () => this.#followerSpace.isMajorityFull,
     });
+    this.#followerSpace = new FollowerSpace((id) => this.#peerOf(id));
+    this.#reclaim = this.#openReclaim();
     this.restore = new Restore(this.replica, files.state);
     this.comparer = this.#openComparer();
   }
@@ -243,6 +249,8 @@ export class ClusterReplica {
     const { driver } = this;
     if (driver.failure !== undefined || this.#options.signal.aborted) return [];
     this.comparer.maintain();
+    this.#followerSpace.maintain(driver.status());
+    this.#reclaim.maintain();
     this.#periodicTasks ??= this.#runPeriodicTasks().finally(() => (this.#periodicTasks = undefined));
     const { state } = this.#options.files;
     const mayTurnOn = state.newestCommandVersion > state.cluster.commandVersion;
@@ -311,8 +319,31 @@ export class ClusterReplica {
 
   /** Whether another replica's disk has room for writes; undefined if that is unknown. */
   #hasRoom(id: ReplicaId): Promise<boolean | undefined> {
-    const { members, peers } = this.#options;
-    return peerHasRoom(peers.bySlot.get(members.currentSlotOf(id) ?? 0));
+    return peerHasRoom(this.#peerOf(id));
+  }
+
+  #peerOf(id: ReplicaId): Peer | undefined {
+    const slot = this.#options.members.currentSlotOf(id);
+    return slot === undefined ? undefined : this.#options.peers.bySlot.get(slot);
+  }
+
+  #openReclaim(): SpaceReclaim {
+    const { directory, files, signal, logger } = this.#options;
+    return new SpaceReclaim({
+      space: async () => ({
+        freeBytes: await freeSpaceOf(directory),
+        reserveBytes: this.replica.reserveBytes,
+      }),
+      deletions: () => this.state.deletions,
+      compact: async (isWanted) => {
+        await files.storage.seal();
+        await this.state.compact(isWanted);
+        // An archiver needs the newest entries, and its archive would have a gap without them.
+        if (!this.state.cluster.isArchived && !signal.aborted) await this.driver.compactNow();
+      },
+      signal,
+      logger,
+    });
   }
 
   /**

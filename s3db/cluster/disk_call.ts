@@ -22,18 +22,24 @@ export function diskHandler(space: () => Promise<DiskSpace>): Handler {
   };
 }
 
-/**
- * Returns whether another replica has enough free space to lead: twice its reserve, so that leadership does not come
- * back soon. Returns undefined if the replica does not answer in time or its version does not support this call.
- */
-export async function peerHasRoom(peer: Peer | undefined): Promise<boolean | undefined> {
+/** Returns the disk space of another replica. Undefined if it does not answer in time or its version lacks this call. */
+export async function peerSpace(peer: Peer | undefined): Promise<DiskSpace | undefined> {
   if (peer === undefined || peer.state === 'down') return undefined;
   try {
     const answer = await peer.call(diskMethod, {}, { deadlineMs: timeoutMs });
     await discard(answer.body);
     const input = new ByteReader(answer.header);
-    return input.varint() >= 2 * input.varint();
+    return { freeBytes: input.varint(), reserveBytes: input.varint() };
   } catch {
     return undefined;
   }
+}
+
+/**
+ * Returns whether another replica has enough free space to lead, or undefined if that is unknown. It needs more than its
+ * reserve, so that leadership does not come back soon, but less than what a full shard node on the same disk leaves.
+ */
+export async function peerHasRoom(peer: Peer | undefined): Promise<boolean | undefined> {
+  const space = await peerSpace(peer);
+  return space === undefined ? undefined : space.freeBytes >= 1.5 * space.reserveBytes;
 }

@@ -112,6 +112,11 @@ export class WalRaftStorage implements RaftStorage {
     await this.#drop(droppable.filter((id) => id < first));
   }
 
+  /** Ends the active segment unless it is small, so that a compaction can drop it without waiting for more entries. */
+  async seal(): Promise<void> {
+    if ((this.#log.segments.at(-1)?.sizeBytes ?? 0) >= minSealedBytes) await this.#log.roll();
+  }
+
   async read({ after, to, maxBytes }: StoredRange): Promise<StoredEntriesRead | undefined> {
     const prevTerm = this.#stored.termOf(after);
     const place = this.#stored.placeBefore(after + 1);
@@ -207,6 +212,7 @@ const recordFormat = 1;
 const noKey = new Uint8Array(0);
 const maxAppendBytes = 16 * 1024 * 1024;
 const recordOverheadBytes = 64;
+const minSealedBytes = 1024 * 1024;
 const maxEntriesRead = 4096;
 
 /** Splits records into groups that are small enough for one append. */

@@ -27,9 +27,11 @@ interface ReplicaOptions {
   readonly peerOf: (id: ReplicaId) => Peer | undefined;
   /** Free disk space below which only essential writes are accepted. Default 256 MiB. */
   readonly reserveBytes?: number;
+  /** Returns whether the followers that the leader needs for a majority are below their reserve. Default: never. */
+  readonly isMajorityFull?: () => boolean;
 }
 
-const defaultReserveBytes = 256 * 1024 * 1024;
+export const defaultReserveBytes = 256 * 1024 * 1024;
 const freeSpaceCheckMs = 1000;
 /** Essential writes may use the reserve of free space except for its last eighth. */
 const essentialShare = 8;
@@ -133,6 +135,11 @@ export class Replica {
     if (!write.isEssential && freeBytes < this.reserveBytes) {
       throw new StorageFullError(
         "the disk of the database's leader is nearly full: only deletions are accepted",
+      );
+    }
+    if (!write.isEssential && this.#options.isMajorityFull?.() === true) {
+      throw new StorageFullError(
+        "the disks of the database's followers are nearly full: only deletions are accepted",
       );
     }
     // The log and the compaction of rows need some space, or the replica would stop.

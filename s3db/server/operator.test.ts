@@ -161,7 +161,39 @@ it('leadership goes to a replica with free space, and leases are renewed until t
   }
 }, 60_000);
 
-it('below the reserve of free space writes are refused and deletes go on', async ({ skip }) => {
+it('writes are refused when the followers that a majority needs are below their reserve', async () => {
+  cluster = await TestCluster.create({ size: 3 });
+  // No disk has this much free space.
+  const full = { preferredLeaders: [1], reserveBytes: 2 ** 50 };
+  const [leader] = await Promise.all([
+    cluster.startServer(1, { preferredLeaders: [1] }),
+    cluster.startServer(2, { preferredLeaders: [1] }),
+    cluster.startServer(3, full),
+  ]);
+  await until('one with room leads', () => [1, 2].includes(leader.status().leader_id ?? 0));
+  const client = await cluster.client();
+  const key = { table: 't', key: bytes('k') };
+  const put = (): Promise<unknown> =>
+    client.batch({ conditions: [], operations: [{ type: 'put', ...key, value: bytes('v') }] }).then(
+      () => 'stored',
+      (error: unknown) => error,
+    );
+  expect(await put()).toBe('stored');
+  await cluster.stopServer(2);
+  await cluster.startServer(2, full);
+  await expect
+    .poll(async () => String(await put()), { timeout: 30_000 })
+    .toContain('followers are nearly full');
+  await client.batch({ conditions: [], operations: [{ type: 'delete', ...key }] });
+  await cluster.stopServer(2);
+  await cluster.startServer(2, { preferredLeaders: [1] });
+  await expect.poll(put, { timeout: 30_000 }).toBe('stored');
+  await client.close();
+}, 90_000);
+
+it('below the reserve of free space writes are refused, deletes go on, and their space comes back', async ({
+  skip,
+}) => {
   const mount = await smallMount(72);
   cluster = await TestCluster.create({ size: 1 });
   if (mount === undefined) {
@@ -197,6 +229,9 @@ it('below the reserve of free space writes are refused and deletes go on', async
     }
     expect(await client.get('t', bytes('k1'))).toBeUndefined();
     expect((await client.scan({ table: 't', prefix: bytes(''), limit: 10 })).items).toEqual([]);
+    await expect
+      .poll(() => server.status().disk.free_bytes, { timeout: 30_000 })
+      .toBeGreaterThan(reserveBytes + written * 25_000);
     expect(server.status()).toMatchObject({ role: 'leader', failure: null });
     await client.close();
     await cluster.stopServer(1);

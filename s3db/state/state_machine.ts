@@ -43,6 +43,7 @@ import {
   type Outcome,
 } from '../tables/request_memory.ts';
 import { scanLevel } from '../tables/scan.ts';
+import { compactTables, deletesRows } from '../tables/space_reclaim.ts';
 import type { ComparisonRequest } from './state_comparison.ts';
 import {
   currentStateDirectory,
@@ -105,6 +106,7 @@ export class StateMachine implements AppliedState {
   #applied: AppliedPoint;
   #rememberedRequests: number;
   #applying = false;
+  #deletions = 0;
   #onComparison: OnComparison | undefined;
 
   private constructor(directory: string, opened: OpenedState, options: KeptOptions) {
@@ -151,6 +153,11 @@ export class StateMachine implements AppliedState {
   /** Approximate number of remembered request IDs. A leader refuses writes when there are too many. */
   get rememberedRequests(): number {
     return this.#rememberedRequests;
+  }
+
+  /** Number of rounds since the start that have deleted rows. */
+  get deletions(): number {
+    return this.#deletions;
   }
 
   get cacheUse(): CacheUse {
@@ -233,6 +240,7 @@ export class StateMachine implements AppliedState {
     for (const [entry, outcome] of outcomes) onOutcome(entry, outcome);
     await this.#level.batch(operations, { sync: true });
     if (reserved.length > 0) this.#cluster = await readClusterRows(this.#level);
+    if (present.some(({ batch }) => deletesRows(batch))) this.#deletions++;
     this.#applied = applied;
     this.#rememberedRequests = rememberedRequests;
   }
@@ -402,6 +410,11 @@ export class StateMachine implements AppliedState {
       sum.update(value);
     }
     return sum.digest('hex');
+  }
+
+  /** Frees the disk space of deleted rows, for as long as `isWanted` says. No row changes. */
+  compact(isWanted: () => Promise<boolean>): Promise<void> {
+    return this.#read((level) => compactTables(level, isWanted));
   }
 
   async close(): Promise<void> {

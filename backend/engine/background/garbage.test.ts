@@ -137,12 +137,15 @@ describe('while space is scarce', () => {
   it('only garbage on the disk that lacks space goes', async () => {
     await open();
     await discard('a', 'inline 1', 'b');
-    scarce = ['metadata'];
-    expect(await collect()).toEqual(['a', 'b']);
+    scarce = ['inline'];
+    for (let i = 0; i < 3; i++) expect(await collect()).toEqual(['a', 'b']);
     expect(await garbageRows()).toBe(2);
+    await discard('inline 2');
+    scarce = ['inline', 'metadata'];
+    expect(await collect()).toEqual(['a', 'b']);
     // Without inline garbage, the rows of other content are all that can make room.
     expect(await collect()).toEqual(['b']);
-    await discard('inline 2');
+    await discard('inline 3');
     scarce = ['content'];
     for (let i = 0; i < 3; i++) expect(await collect()).toEqual([]);
     expect(await garbageRows()).toBe(1);

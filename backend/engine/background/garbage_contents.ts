@@ -138,9 +138,9 @@ export class ContentSweep {
   async #freeEarly({ scarce, share }: EarlyStep): Promise<void> {
     const { inline, stored } = this.#young;
     const oldest = (ages: GarbageAges): number => ages.excessBefore(ages.totalBytes * (1 - share));
-    const inlineMs = scarce.has('metadata') ? oldest(inline) : -Infinity;
+    const inlineMs = scarce.has('inline') || scarce.has('metadata') ? oldest(inline) : -Infinity;
     // Other content has only small rows in the metadata. For their space it goes last, because a restore needs it.
-    const takesStored = scarce.has('content') || inline.totalBytes === 0;
+    const takesStored = scarce.has('content') || (scarce.has('metadata') && inline.totalBytes === 0);
     const unheldMs = Math.max(this.#options.hold?.sinceMs ?? Infinity, this.#releasedBeforeMs);
     const storedMs = takesStored ? Math.min(oldest(stored), unheldMs) : -Infinity;
     if (Math.max(inlineMs, storedMs) === -Infinity) return;

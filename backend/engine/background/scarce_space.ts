@@ -1,8 +1,11 @@
 import type { EngineContext } from '../context.ts';
 import { readsOfGateways } from '../content/shared_reads.ts';
 
-/** The disks of the data store, or those of the metadata. */
-export type SpaceKind = 'content' | 'metadata';
+/**
+ * What space is scarce for. `content`: the disks of the data store are nearly full. `inline`: a disk of the metadata is, so
+ * content that lies there is freed. `metadata`: it is so full that even the small rows of other content count.
+ */
+export type SpaceKind = 'content' | 'inline' | 'metadata';
 
 /** Returns whether so little space is free that deleted content should not wait to be freed. */
 export type IsSpaceScarce = (kind: SpaceKind) => Promise<boolean>;
@@ -35,7 +38,7 @@ export interface EarlyStep {
 export class ScarceSpace {
   readonly #context: EngineContext;
   readonly #isScarce: IsSpaceScarce;
-  #wasScarce = false;
+  #scarce: ReadonlySet<SpaceKind> = new Set();
   #steps = 0;
   #settledMs = -Infinity;
 
@@ -51,17 +54,17 @@ export class ScarceSpace {
 
   /** Returns where space is scarce now. */
   async check(): Promise<ReadonlySet<SpaceKind>> {
-    const kinds = ['content', 'metadata'] as const;
+    const kinds = ['content', 'inline', 'metadata'] as const;
     const answers = await Promise.all(kinds.map((kind) => this.#isScarce(kind)));
     const scarce = new Set(kinds.filter((_, at) => answers[at]));
-    if (scarce.size > 0 && !this.#wasScarce) {
+    if ([...scarce].some((kind) => !this.#scarce.has(kind))) {
+      this.#steps = 0;
       this.#context.logger.warn(
-        { disks: [...scarce], delayMs: scarceDelayMs },
+        { scarce: [...scarce], delayMs: scarceDelayMs },
         'free space is scarce: deleted content is freed as soon as no download needs it',
       );
     }
-    this.#wasScarce = scarce.size > 0;
-    if (scarce.size === 0) this.#steps = 0;
+    this.#scarce = scarce;
     return scarce;
   }
 

@@ -1,0 +1,34 @@
+import type { Logger } from '../../base/logger.ts';
+import { SpaceReclaim } from '../../s3db/tables/space_reclaim.ts';
+import type { EngineWorker } from '../engine/engine.ts';
+import type { DiskSpace } from './disk_space.ts';
+import type { LocalState } from './local_state.ts';
+
+const checkMs = 1000;
+/** The largest reserve of a disk. A compaction needs a share of it, however small the disk is. */
+const reserveBytes = 128 * 1024 * 1024;
+
+/**
+ * Returns the worker that frees the space of deleted rows when the metadata has a disk of its own. No file of content is
+ * removed there, so nothing else makes room.
+ */
+export function metadataReclaim(state: LocalState, disk: DiskSpace, logger: Logger): EngineWorker {
+  const closing = new AbortController();
+  const reclaim = new SpaceReclaim({
+    space: async () => ({ freeBytes: await disk.freeBytes(), reserveBytes }),
+    deletions: () => state.deletions,
+    compact: (isWanted) => state.compact(isWanted),
+    signal: closing.signal,
+    logger,
+  });
+  let timer: NodeJS.Timeout | undefined;
+  return {
+    start: () => {
+      timer = setInterval(() => reclaim.maintain(), checkMs).unref();
+    },
+    close: async () => {
+      clearInterval(timer);
+      closing.abort();
+    },
+  };
+}
