@@ -27,6 +27,8 @@ export interface ProtectionView {
   readonly atBest: MayFail;
   /** Number of objects that are known to lack shards, or to have too many in one failure domain. */
   readonly lessProtected: number;
+  /** Nodes that came back without shards, of which not all are known yet. */
+  readonly nodesWithLosses: readonly number[];
   /** What isn't known yet, one line each. */
   readonly unverified: readonly string[];
 }
@@ -39,6 +41,7 @@ export interface ProtectionAnswer {
   readonly may_fail_for_writes: MayFailAnswer;
   readonly at_best: MayFailAnswer;
   readonly less_protected_objects: number;
+  readonly nodes_with_losses: readonly number[];
   readonly unverified: readonly string[];
 }
 
@@ -48,6 +51,7 @@ export function describeProtection(view: ProtectionView): ProtectionAnswer {
     may_fail_for_writes: describeMayFail(view.writes),
     at_best: describeMayFail(view.atBest),
     less_protected_objects: view.lessProtected,
+    nodes_with_losses: view.nodesWithLosses,
     unverified: view.unverified,
   };
 }

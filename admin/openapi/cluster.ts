@@ -75,6 +75,10 @@ export const cluster: Subject = {
       may_fail_for_writes: described(ref('MayFail'), 'What may fail now with writes going on.'),
       at_best: described(ref('MayFail'), 'may_fail once everything is up and in place.'),
       less_protected_objects: described(integer, 'Objects that lack shards, or have too many in one domain.'),
+      nodes_with_losses: described(
+        list(integer),
+        'Nodes that lost shards, and count as failed until compared.',
+      ),
       unverified: described(list(text), 'What is not known yet.'),
     }),
     MayFail: object({

@@ -140,7 +140,7 @@ test('a node that has lost its shards counts as failed until it has been compare
     unverified: [expect.stringContaining('compared')],
   });
   await apply(scanWanted({ node: 1, why: 'empty', isLoss: true, nonce: randomBytes(8) }));
-  expect((await protection()).reads).toMatchObject({ node: 1, host: 0 });
+  expect(await protection()).toMatchObject({ reads: { node: 1, host: 0 }, nodesWithLosses: [1] });
 });
 
 describe('the start line', () => {

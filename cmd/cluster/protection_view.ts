@@ -56,6 +56,7 @@ export function viewProtection(situation: Situation, stored: StoredPlacements): 
     writes: writeTolerance(situation),
     atBest: readTolerance({ members, codes: [...codes, ...stored.codes], voters: allUp }),
     lessProtected: countOf(stored.queued),
+    nodesWithLosses: stored.nodesWithLosses,
     unverified: whatIsUnknown(stored),
   };
 }

@@ -85,6 +85,27 @@ it('names a failed disk instead of advising to start a process that runs', () =>
   ]);
 });
 
+it('advises one command for the node and the replica of one disk', () => {
+  const answer: object = {
+    failed_disks: ['/mnt/b/shards', '/mnt/b/db', '/mnt/c/db'].map((path) => ({ ...failed, path })),
+  };
+  const paths = findingsOf(answer as HealthAnswer).map(
+    ({ remedy = '' }) => /replace (\S+)'/.exec(remedy)?.[1],
+  );
+  expect(paths).toEqual(['/mnt/b', '/mnt/b', '/mnt/c/db']);
+});
+
+it('warns until a replaced disk has its shards and its vote again', () => {
+  const answer: object = {
+    replication: [{ id: 2, role: 'learner', up: true, lag_entries: 0 }],
+    protection: { may_fail: { databases: 0 }, at_best: { databases: 1 }, nodes_with_losses: [1] },
+  };
+  expect(findingsOf(answer as HealthAnswer)).toMatchObject([
+    { severity: 'warning', problem: 'node 1 has lost shards, which are being looked for and rebuilt' },
+    { severity: 'warning', problem: 'a database is catching up, and does not vote yet' },
+  ]);
+});
+
 it.each([
   ['up', 'repair needs about 0 s; stop no node until then'],
   ['down', 'repair needs about 0 s once the nodes are up; stop no node until then'],

@@ -1,3 +1,4 @@
+import { basename, dirname } from 'node:path';
 import type { FailedDiskView } from '../../../admin/cluster_view.ts';
 import { failedDiskText } from '../../../admin/failed_disks.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
@@ -43,9 +44,9 @@ const startHost = 'start s3d on its host as it was started before, by its servic
 
 /** Deleting an object of a versioned bucket only adds a delete marker. */
 const deleteObjects = 'delete objects, in a versioned bucket with their versions';
-const contentSpace = `add space, or ${deleteObjects}; while space is scarce, it comes back within about a minute`;
+const contentSpace = `add space, or ${deleteObjects}; their space comes back after [gc] delay, or within about a minute once too few disks have room`;
 const databaseSpace =
-  'enlarge the disk, or remove other files from it; deletions still work, but free little of the metadata at once';
+  'enlarge the disk, or remove other files from it; deleting objects still works, but frees much only if they are stored inline';
 
 const nodeStatus = 'admin node status';
 const dbStatus = 'admin db status';
@@ -58,7 +59,8 @@ export function findingsOf(health: HealthAnswer): Finding[] {
   return [
     ...obstacles.map((text) => obstacle('requests fail', text)),
     ...ofWrites.map((text) => obstacle('uploads fail', text)),
-    ...(health.failed_disks ?? []).map(failedDiskFinding),
+    ...(health.failed_disks ?? []).map((disk, _, all) => failedDiskFinding(disk, all)),
+    ...refillFindings(health),
     ...databaseFindings(health),
     ...nodeFindings(health),
     ...diskFindings(health),
@@ -88,8 +90,15 @@ function obstacle(effect: string, text: string): Finding {
   return { ...found, commands: [recentProblems] };
 }
 
-function failedDiskFinding(disk: FailedDiskView): Finding {
-  const replace = inText(`s3d disk replace ${shellQuote(disk.path)}`);
+/** Returns the path for `disk replace`. `init` puts `shards` and `db` side by side on a disk, and one command serves both. */
+function replacedPath({ host, path }: FailedDiskView, all: readonly FailedDiskView[]): string {
+  const disk = dirname(path);
+  const isOfInit = all.some((one) => one.host === host && one.path === `${disk}/shards`);
+  return isOfInit && ['shards', 'db'].includes(basename(path)) ? disk : path;
+}
+
+function failedDiskFinding(disk: FailedDiskView, all: readonly FailedDiskView[]): Finding {
+  const replace = inText(`s3d disk replace ${shellQuote(replacedPath(disk, all))}`);
   const remedy =
     disk.state === 'opening'
       ? 'wait; it is used as soon as it has been read'
@@ -101,6 +110,27 @@ function failedDiskFinding(disk: FailedDiskView): Finding {
 /** Returns whether the finding about its disk explains why a node or database doesn't answer. Its process runs then. */
 function hasFailedDisk(health: HealthAnswer, user: Pick<FailedDiskView, 'role' | 'id'>): boolean {
   return health.failed_disks?.some(({ role, id }) => role === user.role && id === user.id) ?? false;
+}
+
+/** Returns what answers again after the loss of its disk, but can't stand in for another failure yet. */
+function refillFindings({ protection, replication = [] }: HealthAnswer): Finding[] {
+  if (protection === undefined || protection === null) return [];
+  const found = { severity: 'warning', remedy: 'wait, and take no other disk out until then' } as const;
+  // A read replica is a learner too, but its absence costs nothing.
+  const isVoteMissing =
+    (protection.may_fail.databases ?? 0) < (protection.at_best.databases ?? 0) &&
+    replication.every(({ up }) => up) &&
+    replication.some(({ role }) => role === 'learner');
+  return [
+    ...protection.nodes_with_losses.map((id) => ({
+      ...found,
+      problem: `node ${id} has lost shards, which are being looked for and rebuilt`,
+      commands: ['admin heal status'],
+    })),
+    ...(isVoteMissing
+      ? [{ ...found, problem: 'a database is catching up, and does not vote yet', commands: [dbStatus] }]
+      : []),
+  ];
 }
 
 function databaseFindings(health: HealthAnswer): Finding[] {

@@ -257,6 +257,8 @@ Protection = TypedDict("Protection", {
     "at_best": "MayFail",
     # Objects that lack shards, or have too many in one domain.
     "less_protected_objects": int,
+    # Nodes that lost shards, and count as failed until compared.
+    "nodes_with_losses": list[int],
     # What is not known yet.
     "unverified": list[str],
 })

@@ -258,6 +258,8 @@ export interface Protection {
   at_best: MayFail;
   /** Objects that lack shards, or have too many in one domain. */
   less_protected_objects: number;
+  /** Nodes that lost shards, and count as failed until compared. */
+  nodes_with_losses: number[];
   /** What is not known yet. */
   unverified: string[];
 }
