@@ -41,3 +41,19 @@ test('the weight that the cluster uses, or none, is fine', async () => {
   expect(await warningsOf({ weight: 2 })).toEqual([]);
   expect(await warningsOf({})).toEqual([]);
 });
+
+test('a removed node keeps only a process without other nodes from starting', async () => {
+  const state = new MemoryState();
+  const all = [at, { ...at, id: 4, port: 2 }].map((node) => ({ ...node, path: 'shards' }));
+  const seeded = seedMembers(all);
+  const members = seeded.members.map((one) => (one.id === 3 ? { ...one, state: 'removed' as const } : one));
+  await state.set('state', membersKey, encodeMembers({ ...seeded, members }));
+  const start = (own: readonly NodeConfig[]) => {
+    const config = { discovery: { seeds: [] }, file: 'cluster.toml', nodes: all };
+    const context: unknown = { config, roles: { nodes: own }, shutdown, logger: quietLogger };
+    const nodes: unknown = { follow: () => undefined, members: [] };
+    return openMembership(context as ProcessContext, { state, nodes: nodes as LiveNodes });
+  };
+  expect((await start(all)).current.members.map(({ state }) => state)).toEqual(['removed', 'active']);
+  await expect(start(all.slice(0, 1))).rejects.toThrow('node 3 was removed from the cluster');
+});

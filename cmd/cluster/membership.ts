@@ -30,7 +30,7 @@ const retryMs = 2000;
 /**
  * Reads the member set (the list of the cluster's shard nodes) and follows its changes. The first process of a cluster
  * creates the set from its config. Shard nodes of this process that aren't members yet join the cluster.
- * @throws UsageError for a node that was removed, or that another process already runs, and for a config with another
+ * @throws UsageError if all nodes of this process were removed, for a node that another process already runs, and for a config with another
  *   placement than the cluster
  */
 export async function openMembership(
@@ -110,7 +110,17 @@ async function settle(context: ProcessContext, registry: MemberRegistry): Promis
     const member =
       registry.current.members.find((candidate) => candidate.id === node.id) ??
       (await join(context, registry, node));
-    if (member.state === 'removed') refuseRemoved(node);
+    if (member.state === 'removed') {
+      // A host goes on with its other disks after the node of a dead one was removed.
+      const isRemoved = ({ id }: NodeConfig): boolean =>
+        registry.current.members.some((one) => one.id === id && one.state === 'removed');
+      if (context.roles.nodes.every(isRemoved)) refuseRemoved(node);
+      context.logger.warn(
+        { node: node.id },
+        `node ${node.id} was removed from the cluster and stores nothing`,
+      );
+      continue;
+    }
     if (member.host !== node.host || member.port !== node.port) {
       await move(context, registry, { node, member });
     }
