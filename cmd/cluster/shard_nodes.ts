@@ -96,7 +96,7 @@ export function diskOf({ log }: ShardStore): NodeDisk {
 export async function openStampedStore(
   directory: string,
   stamp: Stamp,
-  options: Pick<ShardStoreOptions, 'maxUnsyncedBytes' | 'onReindex' | 'onDamage' | 'fileSystem'> = {},
+  options: Omit<ShardStoreOptions, 'directory' | 'stamp'> = {},
 ): Promise<ShardStore> {
   try {
     return await ShardStore.open({ directory, stamp, ...options });
@@ -126,6 +126,9 @@ async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardS
   const store = await openStampedStore(node.path, stamp, {
     ...(roles.development && !hasOwnDisk ? { maxUnsyncedBytes: sharedUnsyncedBytes } : {}),
     fileSystem: observedFileSystem(fileSystem, disk),
+    mustExist: !context.isNew,
+    canFailAlone: !context.isEssential,
+    signal,
     onDamage: () => disk?.foundDamage(),
     onReindex: (read) => {
       if (performance.now() - reportedAt < reindexReportMs) return;

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { formatAddress } from '../../base/address.ts';
+import { exitNow } from '../../base/files/exit_now.ts';
 import type { Logger } from '../../base/logger.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { requireMovedMetadata } from '../config/metadata.ts';
@@ -215,7 +216,7 @@ function watchSignals(end: (signal: NodeJS.Signals) => void, logger: Logger): ()
   const onSignal = (signal: NodeJS.Signals): void => {
     if (stopping) {
       logger.warn({ signal }, 'a second signal: stopping without draining');
-      process.exit(exitCodes.failure);
+      exitNow(exitCodes.failure);
     }
     stopping = true;
     end(signal);

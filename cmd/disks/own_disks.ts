@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { FailedDiskView } from '../../admin/cluster_view.ts';
+import { isolateDisks } from '../../base/level/threads/disk_threads.ts';
 import { withTimeout } from '../../base/waiting.ts';
 import type { Config } from '../config/config.ts';
 import { hasSeeds } from '../config/discovery.ts';
@@ -10,10 +11,10 @@ import { directoriesOf, type DataDirectory } from './directories.ts';
 import { hangMs } from './disk_watch.ts';
 import { InService } from './in_service.ts';
 import { noMark, probe } from './probe.ts';
-import { Supervisor } from './supervisor.ts';
+import { Supervisor, type Session } from './supervisor.ts';
 
 /** Context of a shard node or replica. Its `shutdown` and `fatal` concern only the node or replica. */
-export interface DiskContext extends ProcessContext {
+export interface DiskContext extends ProcessContext, Pick<Session, 'isNew'> {
   /** Aborts when the directory goes out of service, with the failure, or when the process stops. */
   readonly signal: AbortSignal;
   /** Whether the process ends if this directory fails. */
@@ -29,6 +30,8 @@ interface Members<Member, Part> {
 
 /** Time for which the start waits to learn whether a directory has its mark. */
 const markMs = 3000;
+const sharedLibrary =
+  'LevelDB could not be loaded once for each disk, so a disk that hangs can stall the writes of others; set TMPDIR to a folder from which programs may be run';
 
 /** The directories of this process's shard nodes and replicas. Each one goes out of service alone if its disk fails. */
 export class OwnDisks {
@@ -94,6 +97,9 @@ export class OwnDisks {
   ): Promise<InService<Part>> {
     const ids = members.map(({ id }) => id);
     this.#directories = this.#directories.filter((one) => one.role !== role || ids.includes(one.id));
+    // A gateway can serve many requests without this process's disks, so none of them may block its thread.
+    if (context.roles.gateway)
+      isolateDisks({ onSharedLibrary: (reason) => context.logger.warn({ reason }, sharedLibrary) });
     const parts = new InService<Part>(ids, context);
     const failure = Promise.withResolvers<never>();
     let fatal: (error: Error) => void = failure.reject;
@@ -104,11 +110,11 @@ export class OwnDisks {
       const supervisor: Supervisor<Part> = new Supervisor({
         directory,
         isEssential,
-        open: async ({ shutdown, signal, fail }) => {
+        open: async ({ fail, ...session }) => {
           if (supervisor.error !== undefined) await this.beforeReopening();
           const onReload: ProcessContext['onReload'] = (name, reload) =>
-            context.onReload(name, async () => (signal.aborted ? undefined : reload()));
-          return open({ ...context, shutdown, fatal: fail, onReload, signal, isEssential }, member);
+            context.onReload(name, async () => (session.signal.aborted ? undefined : reload()));
+          return open({ ...context, ...session, fatal: fail, onReload, isEssential }, member);
         },
         enter: (part) => parts.enter(member.id, part),
         onChange: () => this.#changed(fatal),

@@ -9,6 +9,8 @@ import { noMark, probe } from './probe.ts';
 
 /** One period in which a directory is open. */
 export interface Session {
+  /** Whether the directory has no mark yet, and is to be made. */
+  readonly isNew: boolean;
   /** Closes what was opened, when the directory goes out of service or the process stops. */
   readonly shutdown: Shutdown;
   /** Aborts when the session ends. If a failure ended it, the reason is a `ProbeFailedError` or the reported error. */
@@ -128,7 +130,12 @@ export class Supervisor<Part> {
     const { directory, open, enter, logger } = this.#options;
     const ended = new AbortController();
     const failure = Promise.withResolvers<never>();
-    const session = { shutdown: new Shutdown(logger), signal: ended.signal, fail: failure.reject };
+    const session = {
+      isNew: volume === undefined,
+      shutdown: new Shutdown(logger),
+      signal: ended.signal,
+      fail: failure.reject,
+    };
     let leave: (() => Promise<void>) | undefined;
     const end = async (error?: Error): Promise<boolean> => {
       this.#end = undefined;

@@ -1,3 +1,4 @@
+import { exitNow } from '../../base/files/exit_now.ts';
 import type { Logger } from '../../base/logger.ts';
 import { withTimeout } from '../../base/waiting.ts';
 
@@ -65,7 +66,7 @@ export class Shutdown {
 export function exitWithin(limitMs: number, report: (held: readonly string[]) => void): void {
   const end = (): void => {
     report([...new Set(process.getActiveResourcesInfo())]);
-    process.exit();
+    exitNow();
   };
   // The timer itself must not keep the process running.
   setTimeout(end, limitMs).unref();

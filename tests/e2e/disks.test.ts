@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { globSync } from 'node:fs';
+import { mkdtemp, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
@@ -146,6 +147,23 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
     expect(await failed()).toEqual(directories(1, state));
     await use();
     await disk.restore();
+    await untilWhole();
+  });
+
+  test('after a crash, a disk with a bad sector in its LevelDB files is left out', async () => {
+    await server.kill('SIGKILL');
+    const { path } = disks[2]!;
+    const files = globSync([`${path}/shards/index/CURRENT`, `${path}/db/state-*/**/CURRENT`]);
+    expect(files).toHaveLength(2);
+    for (const current of files) {
+      await rename(current, `${current}.good`);
+      // Reading the start of this file fails with EIO, as a bad sector does.
+      await symlink('/proc/self/mem', current);
+    }
+    await start();
+    await expect.poll(failed).toEqual(directories(2, 'failing'));
+    await use();
+    for (const current of files) await rename(`${current}.good`, current);
     await untilWhole();
   });
 
