@@ -6,8 +6,17 @@ export interface Disk {
   readonly sizeBytes: number;
 }
 
+/** Calls that have not returned, by their path. Callers share them, so that polling a disk that hangs takes one thread. */
+const running = new Map<string, Promise<Disk>>();
+
 /** Returns the size and free space of the disk with this file or directory. */
-export async function diskOf(path: string): Promise<Disk> {
+export function diskOf(path: string): Promise<Disk> {
+  const call = running.get(path) ?? measure(path).finally(() => running.delete(path));
+  running.set(path, call);
+  return call;
+}
+
+async function measure(path: string): Promise<Disk> {
   const { bavail, blocks, bsize } = await statfs(path);
   return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
 }
