@@ -46,6 +46,12 @@ export interface CompactedSegment {
   readonly kept: boolean;
 }
 
+/**
+ * Thrown when the remaining copies of a segment no longer fit, as when several stores compact on one disk. The copies that
+ * were made are then dead bytes.
+ */
+export class CompactionPostponedError extends LogFullError {}
+
 /** Limits for copies that are being written at the same time. */
 const MAX_UNDERWAY_BYTES = 8 * 1024 * 1024;
 const MAX_UNDERWAY = 256;
@@ -76,6 +82,7 @@ interface MovedShard {
   readonly shardKey: Buffer;
   readonly entry: LiveEntry;
   readonly places: Map<number, BlockPlace>;
+  copiedBytes: number;
 }
 
 /**
@@ -93,8 +100,7 @@ interface MovedShard {
  * 4. Delete the segment's file and sync the directory.
  * 5. Only now forget the tombstones that were needed to invalidate close records in this segment.
  *
- * @throws LogFullError if the remaining copies no longer fit, as when several stores compact on one disk. The copies
- * that were made are then dead bytes.
+ * @throws CompactionPostponedError, LogFullError
  */
 export async function compactSegment(
   source: CompactionSource,
@@ -149,16 +155,18 @@ async function copyAndDrop(
         shardKey,
         entry: found.entry,
         places: new Map<number, BlockPlace>(),
+        copiedBytes: 0,
       };
       moved.set(name, shard);
       if (found.block !== undefined) {
         const { block } = found;
         if (movedBytes - checkedBytes >= ROOM_CHECK_BYTES) {
           checkedBytes = movedBytes;
-          if (!(await source.hasRoomFor(index.liveBytesOf(segment) - movedBytes)))
-            throw new LogFullError(`no space left to compact segment ${segment}`);
+          if (!(await source.hasRoomFor(index.liveBytesOf(segment) - stillLiveBytes(index, moved))))
+            throw new CompactionPostponedError(`no space left to compact segment ${segment}`);
         }
         movedBytes += position.lengthBytes;
+        shard.copiedBytes += position.lengthBytes;
         await log.ready(position.lengthBytes);
         await copies.add(record.payload.length, async () => {
           shard.places.set(block, await copyBlock(source, record));
@@ -200,6 +208,14 @@ async function copyAndDrop(
   }
   index.forgetDrop(segment);
   return { segment, movedBytes, freedBytes: sizeBytes - movedBytes, kept: false };
+}
+
+/** Returns the copied bytes of those shards that haven't been deleted or replaced since. */
+function stillLiveBytes(index: ShardIndex, moved: ReadonlyMap<string, MovedShard>): number {
+  let bytes = 0;
+  for (const { shardKey, entry, copiedBytes } of moved.values())
+    if (index.get(shardKey)?.order === entry.order) bytes += copiedBytes;
+  return bytes;
 }
 
 /**

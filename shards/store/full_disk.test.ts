@@ -3,8 +3,9 @@ import { mkdir, mkdtemp, rm, statfs, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { LogFullError } from '../../wal/errors.ts';
+import { CompactionPostponedError } from './compaction.ts';
 import { verifyStore } from './inspect.ts';
 import type { ShardKey } from '../shard_storage.ts';
 import { ShardStore } from './shard_store.ts';
@@ -185,6 +186,18 @@ it('leaves room for deletions instead of copying a segment that does not fit', a
   expect(await store.compact({ minDeadFraction: 0.1 })).toEqual([]);
   for (const name of names.splice(5)) await store.delete(key(name));
   expect(await store.compact()).toMatchObject([{ segment: 1, kept: false }]);
+  await expectAll(store, names);
+});
+
+it('stops copying a segment when something else takes the room for the rest', async () => {
+  await using store = await open(0, 256 * MIB);
+  const names = Array.from({ length: 40 }, (_, name) => name);
+  for (const name of names) await store.put(key(name), options, chunks(contentOf(name)));
+  await store.log.roll();
+  vi.spyOn(store.log, 'freeBytes').mockResolvedValueOnce(Infinity).mockResolvedValueOnce(MIB);
+  await expect(store.compact({ minDeadFraction: 0 })).rejects.toThrow(CompactionPostponedError);
+  expect(await store.sealDead(0.5)).toBe(true);
+  expect(await store.compact()).toMatchObject([{ segment: 2, movedBytes: 0, kept: false }]);
   await expectAll(store, names);
 });
 

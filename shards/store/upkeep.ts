@@ -1,8 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FileSystem } from '../../base/files/file_system.ts';
-import { LogFullError } from '../../wal/errors.ts';
 import type { ScrubReport } from '../../wal/scrub.ts';
-import type { CompactedSegment } from './compaction.ts';
+import { CompactionPostponedError, type CompactedSegment } from './compaction.ts';
 import { Scrubber } from './scrubber.ts';
 import type { ShardStore } from './shard_store.ts';
 
@@ -112,9 +111,9 @@ export class Upkeep {
         if (isDue) dueAtMs = performance.now() + compactionIntervalMs;
         if (isDue || (await this.#pressure()) !== undefined) await this.#compact();
       } catch (error) {
-        if (!stopped()) this.#options.onError(error);
-        // The full disk may be the work of other stores on it. They must not all try again at the same moment.
-        if (error instanceof LogFullError) await this.#pause(Math.random() * SPACE_CHECK_MS);
+        // The stores on one disk must not all try again at the same moment.
+        if (error instanceof CompactionPostponedError) await this.#pause(Math.random() * SPACE_CHECK_MS);
+        else if (!stopped()) this.#options.onError(error);
       }
       await this.#pause(Math.min(compactionIntervalMs, SPACE_CHECK_MS));
     }
