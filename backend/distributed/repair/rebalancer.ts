@@ -1,6 +1,5 @@
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { essential } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../global_state.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { scanPages } from '../../state_rows.ts';
@@ -126,7 +125,7 @@ export class Rebalancer {
     for (;;) {
       if (run.signal.aborted || !(await run.keep())) return 'waiting';
       row = await this.#page(row, { goal, signal: run.signal });
-      await this.#store(row);
+      await state.set('state', rebalanceKey, encodeRebalanceRow(row));
       await this.#room.publish({ isPassOver: row.at === undefined });
       if (row.at === undefined) return isStopped ? 'waiting' : this.#finish(row);
       if (clock.monotonicMs() >= endMs) return 'more';
@@ -275,18 +274,10 @@ export class Rebalancer {
     };
   }
 
-  /** Stores the row, also on a nearly full database, because lost shards are rebuilt only as far as the pass gets. */
-  #store(row: RebalanceRow): Promise<void> {
-    return this.#options.state.batch({
-      conditions: [essential],
-      operations: [{ type: 'put', table: 'state', key: rebalanceKey, value: encodeRebalanceRow(row) }],
-    });
-  }
-
   /** Stores the progress inside a page, for operators alone: a run that continues goes through the whole page again. */
   async #show(row: RebalanceRow): Promise<void> {
     try {
-      await this.#store(row);
+      await this.#options.state.set('state', rebalanceKey, encodeRebalanceRow(row));
     } catch (error) {
       this.#options.logger.warn({ err: error }, 'the progress of rebalancing could not be stored');
     }

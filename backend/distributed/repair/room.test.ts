@@ -75,14 +75,6 @@ describe('rebalancing', () => {
     expect([await holding(0), await fullNodesInTheWay(cluster.state)]).toEqual([0, []]);
   });
 
-  it('rebuilds lost shards although the disk of the database is nearly full', async () => {
-    await open('abcdef');
-    cluster.setHost('a', 'down');
-    cluster.state.isNearlyFull = true;
-    await settle(cluster.rebalancer({ downMs: 0 }));
-    expect(await holding(0)).toBe(0);
-  });
-
   it('reports an empty node again if the first report failed', async () => {
     await open('abcdef');
     await cluster.remove(0);

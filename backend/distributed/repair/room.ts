@@ -1,6 +1,5 @@
 import { encode } from 'cborg';
 import { decodeList } from '../../../base/cbor_record.ts';
-import { essential } from '../../../s3db/database.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import type { StorageUsage } from '../../../shards/shard_storage.ts';
 import { RESERVE_BYTES } from '../../../shards/store/shard_store.ts';
@@ -96,10 +95,10 @@ export class Room {
   /** Records for `fullNodesInTheWay` what the job waits for. Only a pass that is over shows that a wait has ended. */
   async publish({ isPassOver }: { readonly isPassOver: boolean }): Promise<void> {
     const { state, clock } = this.#options;
-    const row = { table: 'state', key: Buffer.concat([noRoomPrefix, Buffer.from(this.#job)]) };
+    const key = Buffer.concat([noRoomPrefix, Buffer.from(this.#job)]);
     const nowMs = clock.monotonicMs();
     if (this.#stored === undefined || nowMs - this.#stored.readMs >= rereadMs) {
-      const value = await state.get('state', row.key);
+      const value = await state.get('state', key);
       this.#stored = { nodes: value === undefined ? [] : decodeNodes(value), readMs: nowMs };
     }
     const stored = this.#stored;
@@ -113,14 +112,8 @@ export class Room {
     if (isPassOver) this.#awaited.clear();
     if (nodes.join() === stored.nodes.join()) return;
     this.#stored = undefined;
-    await state.batch({
-      conditions: [essential],
-      operations: [
-        nodes.length === 0
-          ? { type: 'delete', ...row }
-          : { type: 'put', ...row, value: encode([version, nodes]) },
-      ],
-    });
+    if (nodes.length === 0) await state.delete('state', key);
+    else await state.set('state', key, encode([version, nodes]));
   }
 
   async #ask(node: ShardNode): Promise<StorageUsage | undefined> {

@@ -72,6 +72,7 @@ describe('crowded content', () => {
     await cluster.write(10, { isQueued: false });
     zone('up', 'ghi');
     await cluster.scanner().scanIfDue(run);
+    expect(await crowded()).toBe(10);
     await spreader.turn(run);
     zone('down', 'abc');
     expect([await crowded(), await cluster.isReadable()]).toEqual([0, true]);
@@ -188,6 +189,8 @@ describe('rebuilt and moved shards', () => {
     await open('aaaabbbbcccc');
     await cluster.write(30);
     cluster.nodes.pop();
+    // For some objects, the next node in order is then on another host.
+    cluster.node(10).current = 'suspect';
     for (const id of cluster.ids) await cluster.tools.repairer.repair(id, { ...run, suspected: [] });
     expect((await cluster.placements()).flat()).not.toContain(11);
     await expectSpread();

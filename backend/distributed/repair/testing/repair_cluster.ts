@@ -117,7 +117,12 @@ export class RepairCluster {
   }
 
   setHost(host: string, state: MemoryNode['current']): void {
-    for (const node of this.nodes) if (node.host === host) node.current = state;
+    for (const node of this.nodes.filter((candidate) => candidate.host === host)) {
+      node.current = state;
+      // Reads ask nodes that are down as a last resort.
+      if (state === 'down') node.die();
+      else node.resume();
+    }
   }
 
   /** Orders the removal of a member. */
