@@ -14,7 +14,6 @@ import {
 } from '../members/failure_domains.ts';
 import { crowdedKey, crowdedOperation } from './repair_rows.ts';
 
-/** @param members must not change later, see `domainsFor` */
 export function isCrowded(members: readonly DomainNode[], content: ContentLayout): boolean {
   const { placement } = content;
   return (

@@ -42,6 +42,8 @@ export interface RebalanceRow {
   readonly passStartedMs: number;
   /** Number of objects (or parts of multipart objects) that this pass could not move. */
   readonly waiting: number;
+  /** Number of those that may still have a shard on a member that is being emptied. Earlier versions don't record it. */
+  readonly holding?: number;
   readonly passMoved: number;
   readonly passMovedBytes: number;
   /** Number of objects (or parts of multipart objects) moved since `startedMs`. */
@@ -97,6 +99,7 @@ export function decodeRebalanceRow(value: Uint8Array): RebalanceRow {
     finishedMs: fields.number('finishedMs'),
     passStartedMs: fields.number('passStartedMs'),
     waiting: fields.number('waiting'),
+    ...(fields.has('holding') ? { holding: fields.number('holding') } : {}),
     passMoved: fields.number('passMoved'),
     passMovedBytes: fields.number('passMovedBytes'),
     movedObjects: fields.number('movedObjects'),

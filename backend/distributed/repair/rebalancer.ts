@@ -6,7 +6,7 @@ import { scanPages } from '../../state_rows.ts';
 import type { ContentIndex } from '../content_index.ts';
 import { decodeEpochRow, epochPrefix } from '../epochs.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
-import { isEmptying, type Member, type MemberSet } from '../members/members.ts';
+import type { Member, MemberSet } from '../members/members.ts';
 import { Placer } from '../members/placer.ts';
 import type { Pace } from '../../../base/pace.ts';
 import type { Membership, ShardNode } from '../ports.ts';
@@ -52,7 +52,7 @@ const showMs = 2000;
  * joined, is being removed, changed its weight or was down for long. It processes all content in order of ID, starting
  * where the last run (in any process) ended. Repeating a step does no harm, so it is enough to store this position.
  *
- * A member counts as empty after a pass that found nothing to move and that began when no write by an older member set
+ * A member counts as empty after a pass that left no shard on it and that began when no write by an older member set
  * could be committed any more (see `Epochs`).
  *
  * Full nodes keep their shards and are passed over for further ones. When one of them has ample room again, another pass
@@ -144,11 +144,9 @@ export class Rebalancer {
   }
 
   /** Records that the current members need no moves, for those who wait for that. */
-  async #settled(row: RebalanceRow, goal: Goal): Promise<RebalanceOutcome> {
-    const { membersVersion, emptying } = goal;
+  async #settled(row: RebalanceRow, { membersVersion }: Goal): Promise<RebalanceOutcome> {
     // The report at the end of the pass may have failed, or its process may have ended before it.
-    const isUnreported = emptying.length > 0 && this.#reportedGoal !== goal.name;
-    if (isUnreported && !(await isRebalanceStopped(this.#options.state))) return this.#finish(row);
+    await this.#reportEmptied(row);
     if ((row.membersVersion ?? 0) < membersVersion) await this.#show({ ...row, membersVersion });
     await this.#room.publish({ isPassOver: true });
     return 'settled';
@@ -168,6 +166,7 @@ export class Rebalancer {
       finishedMs: 0,
       passStartedMs: clock.nowMs(),
       waiting: 0,
+      holding: 0,
       passMoved: 0,
       passMovedBytes: 0,
       movedObjects: again ? before.movedObjects : 0,
@@ -184,17 +183,23 @@ export class Rebalancer {
     const page = await contents.list({ startAfter: row.at, limit: contentsPerPage });
     await Promise.all([this.#placer.refreshSpace(this.#options.nodes()), this.#room.refresh()]);
     const passedOver = new Map(row.passedOver?.map(({ node, shardBytes }) => [node, shardBytes]));
-    const plan = (content: ContentLayout): PlannedMove =>
-      this.#plan(content, { goal: work.goal, passedOver });
+    const plan: Plan = (content, avoided = []) =>
+      this.#plan(content, { goal: work.goal, passedOver, avoided });
     const queue: PlannedMove[] = [];
-    let { waiting } = row;
+    // If an earlier version began the pass, any content that waits may hold a member.
+    const counted = { waiting: row.waiting, holding: row.holding ?? row.waiting };
+    const counts = { ...counted };
+    const countWaiting = ({ before }: PlannedMove): void => {
+      counts.waiting += 1;
+      if (before.some((id) => id !== null && work.goal.leaving.has(id))) counts.holding += 1;
+    };
     for (const { locator } of page.contents) {
       const content = decodeLocator(locator);
       if (content.sizeBytes === 0) continue;
       if (work.goal.isRepairOnly && !work.goal.lost.some((id) => content.placement.includes(id))) continue;
       const planned = plan(content);
       if (planned.bytes > 0) queue.push(planned);
-      else if (planned.isStuck) waiting += 1;
+      else if (planned.isStuck) countWaiting(planned);
     }
     queue.reverse();
     const unfinished = new Set(queue);
@@ -203,7 +208,7 @@ export class Rebalancer {
     const left = { objects: queue.length, bytes: queue.reduce((sum, { bytes }) => sum + bytes, 0) };
     const progress = (): RebalanceRow => ({
       ...row,
-      waiting,
+      ...counts,
       passedOver: [...passedOver].map(([node, shardBytes]) => ({ node, shardBytes })),
       passMoved: row.passMoved + moved,
       passMovedBytes: row.passMovedBytes + movedBytes,
@@ -216,9 +221,8 @@ export class Rebalancer {
     const stop = { isOrdered: false };
     const lanes = Array.from({ length: this.#options.atOnce ?? 4 }, async () => {
       for (let next = queue.pop(); next !== undefined && !stop.isOrdered; next = queue.pop()) {
-        const { content } = next;
-        const outcome = await this.#move(() => plan(content), work.signal);
-        if (outcome.state === 'waiting') waiting += 1;
+        const outcome = await this.#move(next.content, { plan, signal: work.signal });
+        if (outcome.state === 'waiting') countWaiting(next);
         if (outcome.movedBytes > 0) moved += 1;
         movedBytes += outcome.movedBytes;
         unfinished.delete(next);
@@ -238,7 +242,7 @@ export class Rebalancer {
     await Promise.all(lanes);
     work.signal.throwIfAborted();
     // The page is gone through again when rebalancing goes on.
-    if (unfinished.size > 0) return { ...progress(), waiting: row.waiting };
+    if (unfinished.size > 0) return { ...progress(), ...counted };
     return {
       ...progress(),
       at: page.next,
@@ -250,26 +254,33 @@ export class Rebalancer {
   /** Plans the move of one object, and notes in `passedOver` the full nodes that it should have had a shard on. */
   #plan(
     content: ContentLayout,
-    { goal, passedOver }: { readonly goal: Goal; readonly passedOver: Map<number, number> },
+    of: {
+      readonly goal: Goal;
+      readonly passedOver: Map<number, number>;
+      readonly avoided: readonly number[];
+    },
   ): PlannedMove {
+    const { goal, passedOver, avoided } = of;
     const before = content.placement;
     const shardBytes = shardLength(content);
-    const isUsable = ({ id }: ShardNode): boolean => before.includes(id) || this.#room.fits(id, shardBytes);
+    const fits = ({ id }: ShardNode): boolean => before.includes(id) || this.#room.fits(id, shardBytes);
     const ideal = goal.choose(content, () => true);
-    const full = ideal.filter((node) => !isUsable(node));
-    const nodes = full.length === 0 ? ideal : goal.choose(content, isUsable);
+    const full = ideal.filter((node) => !fits(node));
+    const isUsable = (node: ShardNode): boolean => fits(node) && !avoided.includes(node.id);
+    const nodes = ideal.every(isUsable) ? ideal : goal.choose(content, isUsable);
     for (const { id } of full) passedOver.set(id, Math.max(passedOver.get(id) ?? 0, shardBytes));
-    const lacksRoom = nodes.length < ideal.length;
-    if (lacksRoom) this.#room.waitFor(full);
+    const lacksNodes = nodes.length < ideal.length;
+    if (lacksNodes) this.#room.waitFor(full);
     const after = wantedPlacement(content, nodes);
     const shards = after.filter((id, index) => id !== before[index]).length;
-    const isStuck = lacksRoom || after.some((id) => id !== null && goal.leaving.has(id));
+    const isStuck = lacksNodes || after.some((id) => id !== null && goal.leaving.has(id));
     return {
       content,
       nodes,
       before,
       after,
       isStuck,
+      isForced: before.some((id) => id !== null && (goal.leaving.has(id) || goal.lost.includes(id))),
       bytes: Math.ceil(content.sizeBytes / content.data) * shards,
     };
   }
@@ -294,40 +305,65 @@ export class Rebalancer {
   }
 
   /** Moves one object. Plans each attempt anew, because a node may have turned out to be full. */
-  async #move(plan: () => PlannedMove, signal: AbortSignal): Promise<MoveOutcome> {
-    const { mover, nodes } = this.#options;
+  async #move(
+    content: ContentLayout,
+    { plan, signal }: { readonly plan: Plan; readonly signal: AbortSignal },
+  ): Promise<MoveOutcome> {
+    const avoided: number[] = [];
+    let movedBytes = 0;
     try {
-      return await this.#room.passingOver(async () => {
-        const planned = plan();
-        const outcome = await mover.place(planned.content.contentId, { goal: () => planned.nodes, signal });
-        const leaves = ({ id }: ShardNode): boolean =>
-          planned.before.includes(id) && !planned.after.includes(id);
-        if (outcome.movedBytes > 0 && nodes().some((node) => node.state() === 'down' && leaves(node)))
-          this.#rebuilt += 1;
-        return planned.isStuck ? { ...outcome, state: 'waiting' } : outcome;
-      });
+      for (;;) {
+        const { state, ...outcome } = await this.#room.passingOver(() =>
+          this.#place(plan(content, avoided), signal),
+        );
+        movedBytes += outcome.movedBytes;
+        const blocked = outcome.blocked?.filter((id) => !avoided.includes(id)) ?? [];
+        // A shard that must leave its node doesn't wait for the deletion of an old copy if another node can take it.
+        if (blocked.length === 0 || !plan(content).isForced) {
+          // A later pass takes such a shard to where it belongs.
+          return { state: avoided.length > 0 && state === 'placed' ? 'waiting' : state, movedBytes };
+        }
+        avoided.push(...blocked);
+      }
     } catch (error) {
       signal.throwIfAborted();
       this.#log.warn(
-        { err: error, contentId: Buffer.from(plan().content.contentId).toString('hex') },
+        { err: error, contentId: Buffer.from(content.contentId).toString('hex') },
         'could not move content; will retry',
       );
-      return { state: 'waiting', movedBytes: 0 };
+      return { state: 'waiting', movedBytes };
     }
   }
 
+  async #place(planned: PlannedMove, signal: AbortSignal): Promise<MoveOutcome> {
+    const { mover, nodes } = this.#options;
+    const { content, before, after } = planned;
+    const outcome = await mover.place(content.contentId, { goal: () => planned.nodes, signal });
+    const isRebuilt = (node: ShardNode): boolean =>
+      node.state() === 'down' && before.includes(node.id) && !after.includes(node.id);
+    if (outcome.movedBytes > 0 && nodes().some(isRebuilt)) this.#rebuilt += 1;
+    return planned.isStuck ? { ...outcome, state: 'waiting' } : outcome;
+  }
+
   async #finish(row: RebalanceRow): Promise<RebalanceOutcome> {
-    const { logger, members, onEmptied } = this.#options;
-    if (!isDone(row)) return 'waiting';
-    logger.info(
-      { objects: row.movedObjects, bytes: row.movedBytes },
-      'rebalancing finished: all content is on the right nodes',
-    );
-    const set = members();
-    const emptied = set.members.filter((member) => isEmptying(member) && this.#goal().name === row.goal);
-    if (emptied.length > 0) await onEmptied(emptied);
-    this.#reportedGoal = row.goal;
-    return 'settled';
+    if (isDone(row)) {
+      this.#options.logger.info(
+        { objects: row.movedObjects, bytes: row.movedBytes },
+        'rebalancing finished: all content is on the right nodes',
+      );
+    }
+    await this.#reportEmptied(row);
+    return isDone(row) ? 'settled' : 'waiting';
+  }
+
+  /** Reports the members that a finished pass has emptied. Content that waits to move between others doesn't matter. */
+  async #reportEmptied(row: RebalanceRow): Promise<void> {
+    const { name, emptying } = this.#goal();
+    const isEmpty = row.fenced && (row.holding ?? row.waiting) === 0;
+    if (!isEmpty || emptying.length === 0 || name !== row.goal || name === this.#reportedGoal) return;
+    if (await isRebalanceStopped(this.#options.state)) return;
+    await this.#options.onEmptied(emptying);
+    this.#reportedGoal = name;
   }
 
   /** Returns whether all writes that can still be committed use this version of the member set or a newer one. */
@@ -345,7 +381,7 @@ export class Rebalancer {
   /** Returns the placement that content should have now. */
   #goal(): Goal {
     const { nodes, members } = this.#options;
-    return goalOf(members(), { all: [...nodes()], lost: this.lostNodes(), placer: this.#placer });
+    return goalOf(members(), { all: nodes(), lost: this.lostNodes(), placer: this.#placer });
   }
 
   /** Returns the members that this process has seen down for too long. It sees their states only when this is called. */
@@ -372,9 +408,14 @@ interface PlannedMove extends PlacementChange {
   readonly nodes: readonly ShardNode[];
   /** Whether a shard stays on a node that it should leave, because no other node is available. */
   readonly isStuck: boolean;
+  /** Whether a shard is on a member that is lost or being emptied. */
+  readonly isForced: boolean;
   /** Bytes of the shards that change their node. */
   readonly bytes: number;
 }
+
+/** Plans the move of content, without the `avoided` nodes. */
+type Plan = (content: ContentLayout, avoided?: readonly number[]) => PlannedMove;
 
 /** Returns whether the finished pass found nothing more to do. */
 function isDone(row: RebalanceRow): boolean {

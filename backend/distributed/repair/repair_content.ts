@@ -1,6 +1,5 @@
 import { ShardDamagedError, ShardNotFoundError } from '../../../shards/errors.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
-import { LogFullError } from '../../../wal/errors.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { ContentDamagedError } from '../../data_store.ts';
 import type { Codec, Pieces } from '../erasure/codec.ts';
@@ -10,7 +9,7 @@ import { ShardFetch } from '../read/shard_fetch.ts';
 import { ShardPut } from '../write/shard_put.ts';
 import { blockLength, shardLength, stripeBytes, stripeCount } from '../stripes.ts';
 import { withDeadline } from '../waiting.ts';
-import { NodeFullError } from './room.ts';
+import { isDiskFull, NodeFullError } from './room.ts';
 
 /** Amount of content that is fetched at once. A bigger stripe is fetched as a whole. */
 const windowBytes = 4 * 1024 * 1024;
@@ -208,7 +207,7 @@ export async function storeShards(
         const why = put.overdue(context.timing);
         if (why !== undefined) put.abandon(new UnavailableError(why));
         if (put.phase === 'failed') {
-          if (put.error instanceof LogFullError) throw new NodeFullError(put.node.id, { cause: put.error });
+          if (isDiskFull(put.error)) throw new NodeFullError(put.node.id, { cause: put.error });
           throw new UnavailableError(`node ${put.node.id} does not take shard ${put.index}`, {
             cause: put.error,
           });

@@ -183,7 +183,7 @@ export class RepairScanner {
     const last = contents.at(-1)?.contentId;
     if (first === undefined || last === undefined) return { found: 0, crowded: 0, silent: [] };
     // The rows were read before the nodes are asked. Since a row is written after its shards, its shards must exist.
-    const members = [...this.#options.nodes()];
+    const members = this.#options.nodes();
     const held = new Map<number, ReadonlyMap<string, number> | undefined>();
     await Promise.all(
       members.map(async (node) => {

@@ -15,7 +15,7 @@ import { crowdingOperation } from './crowding.ts';
 import { findMovedShards, rebuildShards, surveyShards } from './repair_content.ts';
 import type { RepairContext, ShardSurvey, ShardTarget } from './repair_content.ts';
 import type { RepairRow } from './repair_rows.ts';
-import { findRetired, notRetired, retireOperation } from './retired_rows.ts';
+import { findRetired, notRetired, retireOperation, type IsRetired } from './retired_rows.ts';
 import { Room } from './room.ts';
 import { shardLength } from '../stripes.ts';
 import { withDeadline } from '../waiting.ts';
@@ -133,7 +133,7 @@ export class Repairer {
       const now = await contents.find(contentId);
       return now !== undefined && Buffer.compare(now, locator) === 0;
     }
-    const members = [...nodes()];
+    const members = nodes();
     const after = movedContent(content, moved);
     // A full node may still have a damaged copy of its shard.
     const left = moved.flatMap(({ index }) =>
@@ -184,9 +184,9 @@ export class Repairer {
    */
   #targets(
     content: ContentLayout,
-    of: { readonly lost: readonly number[]; readonly isRetired?: (index: number, node: number) => boolean },
+    of: { readonly lost: readonly number[]; readonly isRetired?: IsRetired },
   ): ShardTarget[] {
-    const members = [...this.#options.nodes()];
+    const members = this.#options.nodes();
     const fits = ({ id }: ShardNode): boolean => this.room.fits(id, shardLength(content));
     const targets: ShardTarget[] = [];
     const moving = new Map<number, ShardNode | undefined>();

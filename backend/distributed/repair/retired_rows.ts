@@ -20,6 +20,9 @@ export interface RetiredShard {
   readonly node: number;
 }
 
+/** Tells whether an old copy of this shard of some content waits for deletion on this node. */
+export type IsRetired = (index: number, node: number) => boolean;
+
 /** Decoded row of a retired shard: when it was moved away, and its epoch. */
 interface RetiredRow {
   readonly retiredMs: number;
@@ -44,10 +47,7 @@ export function retiredPrefixOf(contentId: Uint8Array): Uint8Array {
  * may be stored in such a place, because the deletion could hit the new shard instead of the old copy. The batch that
  * places the shard needs `notRetired` as well, because a copy may have been retired in the meantime.
  */
-export async function findRetired(
-  state: GlobalState,
-  contentId: Uint8Array,
-): Promise<(index: number, node: number) => boolean> {
+export async function findRetired(state: GlobalState, contentId: Uint8Array): Promise<IsRetired> {
   const prefix = retiredPrefixOf(contentId);
   const page = await state.scan({ table: 'state', prefix, limit: 1000 });
   const places = new Set(page.items.map(({ key }) => Buffer.from(key).toString('hex')));

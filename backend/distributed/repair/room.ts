@@ -27,6 +27,11 @@ export class NodeFullError extends UnavailableError {
   }
 }
 
+/** Returns whether an error of a node says that its disk is full. */
+export function isDiskFull(error: unknown): boolean {
+  return error instanceof Error && 'code' in error && error.code === 'log_full';
+}
+
 type RoomOptions = Pick<RepairPorts, 'state' | 'nodes' | 'clock' | 'logger'>;
 
 /**

@@ -8,7 +8,7 @@ import type { ShardNode } from '../ports.ts';
 import { crowdingOperation, isWeaker } from './crowding.ts';
 import { copyShard, rebuildShards, surveyShards, type RepairContext } from './repair_content.ts';
 import { repairContext, type RepairerOptions } from './repairer.ts';
-import { findRetired, notRetired, retireOperation } from './retired_rows.ts';
+import { findRetired, notRetired, retireOperation, type IsRetired } from './retired_rows.ts';
 import { NodeFullError } from './room.ts';
 import { withDeadline } from '../waiting.ts';
 
@@ -20,6 +20,8 @@ export interface MoveOutcome {
   readonly state: 'placed' | 'gone' | 'waiting';
   /** Number of shard bytes that were moved. */
   readonly movedBytes: number;
+  /** Target nodes that must first delete an old copy of their shard, which takes up to `[gc] delay`. */
+  readonly blocked?: readonly number[];
 }
 
 /** Returns the nodes that content should be on, in order of preference. All of them accept new shards. */
@@ -48,6 +50,21 @@ export function wantedPlacement(
 function isPlaced(content: ContentLayout, goal: readonly { readonly id: number }[]): boolean {
   if (content.sizeBytes === 0) return true;
   return wantedPlacement(content, goal).every((id, index) => id === content.placement[index]);
+}
+
+/** Swaps the targets of moves, where that keeps a shard away from a node with an old copy of it. */
+function avoidingOldCopies(planned: readonly Move[], isRetired: IsRetired): Move[] {
+  const moves = [...planned];
+  for (const [at, move] of moves.entries()) {
+    if (!isRetired(move.index, move.to.id)) continue;
+    const other = moves.find(
+      ({ index, to }) => !isRetired(move.index, to.id) && !isRetired(index, move.to.id),
+    );
+    if (other === undefined) continue;
+    moves[moves.indexOf(other)] = { ...other, to: move.to };
+    moves[at] = { ...move, to: other.to };
+  }
+  return moves;
 }
 
 function placementAfter(content: ContentLayout, moves: readonly Move[]): (number | null)[] {
@@ -96,21 +113,26 @@ export class ShardMover {
     const use = await epochs.acquire();
     try {
       // Plan after acquiring the epoch, which is valid for the current members.
-      const planned = this.#moves(content, options.goal(contentId));
       const isRetired = await findRetired(this.#options.state, contentId);
+      const planned = avoidingOldCopies(this.#moves(content, options.goal(contentId)), isRetired);
+      const blocked = planned.flatMap(({ index, to }) => (isRetired(index, to.id) ? [to.id] : []));
+      const waiting = {
+        state: 'waiting',
+        movedBytes: 0,
+        ...(blocked.length > 0 ? { blocked } : {}),
+      } as const;
       const possible = planned.filter(
-        ({ index, to }) =>
-          // The goal may be older than the epoch and contain a member that no longer accepts shards.
-          to.emptying !== true && to.state() === 'up' && !isRetired(index, to.id),
+        // The goal may be older than the epoch and contain a member that no longer accepts shards.
+        ({ to }) => to.emptying !== true && to.state() === 'up' && !blocked.includes(to.id),
       );
-      const members = [...this.#options.nodes()];
+      const members = this.#options.nodes();
       // Some of the moves alone can crowd a failure domain. Then only the shards of absent nodes move now.
       const isHarmful = possible.length < planned.length && weakens(content, { moves: possible, members });
       const moves = isHarmful ? possible.filter(({ from }) => from?.state() !== 'up') : possible;
-      if (moves.length === 0) return { state: planned.length === 0 ? 'placed' : 'waiting', movedBytes: 0 };
+      if (moves.length === 0) return planned.length === 0 ? { state: 'placed', movedBytes: 0 } : waiting;
       const after = { ...content, placement: placementAfter(content, moves), layout: content.layout + 1 };
       // Content changes its erasure set with all shards or not at all. In two sets, it would suffer the losses of both.
-      if (setsOf(after.placement, members).size > 1) return { state: 'waiting', movedBytes: 0 };
+      if (setsOf(after.placement, members).size > 1) return waiting;
       const context = this.#context(content, options.signal);
       const oldEpochs = await this.#copy(context, { moves, epoch: use.epoch });
       const retiredMs = clock.nowMs();
@@ -134,12 +156,9 @@ export class ShardMover {
         ],
         operations: [...retired, crowdingOperation(members, after)],
       });
-      const { shardBytes } = context;
       if (replaced) {
-        return {
-          state: moves.length === planned.length ? 'placed' : 'waiting',
-          movedBytes: moves.length * shardBytes,
-        };
+        const movedBytes = moves.length * context.shardBytes;
+        return moves.length === planned.length ? { state: 'placed', movedBytes } : { ...waiting, movedBytes };
       }
       // Another process may have placed the same shards, so delete them only if the content is gone. Otherwise, the
       // audit deletes those that no metadata references.

@@ -224,6 +224,32 @@ describe('rebuilt and moved shards', () => {
     await expectSpread();
   });
 
+  it.each([
+    ['is lost', async () => cluster.setHost('c', 'down'), [6, 7, 8]],
+    [
+      'is removed, beside a full one',
+      async () => {
+        cluster.node(7).freeBytes = 0;
+        await cluster.remove(6);
+      },
+      [6],
+    ],
+  ])('do not wait for the deletion of old copies when their new node %s', async (_, fault, gone) => {
+    await open();
+    await writeCrowded(30);
+    await cluster.scanner().scanIfDue(run);
+    await spreader.turn(run);
+    await fault();
+    const rebalancer = cluster.rebalancer({ downMs: 0 });
+    await rebalancer.turn(run);
+    expect((await cluster.placements()).flat().filter((id) => gone.includes(id!))).toEqual([]);
+    const removed = gone.filter((id) => cluster.node(id).emptying);
+    await expect
+      .poll(() => rebalancer.turn(run).then(() => cluster.emptied), { interval: 20 })
+      .toEqual(removed);
+    expect(await cluster.isReadable()).toBe(true);
+  });
+
   it('stay if only those of the moves are possible that would crowd a host', async () => {
     await open();
     await cluster.write(1);

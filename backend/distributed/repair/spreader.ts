@@ -11,7 +11,7 @@ import { isCrowded, isWeaker } from './crowding.ts';
 import { LimitedLog } from './limited_log.ts';
 import type { RepairPorts } from './repair_ports.ts';
 import { crowdedPrefix, decodeRepairRow, rereadPauseMs } from './repair_rows.ts';
-import { findRetired } from './retired_rows.ts';
+import { findRetired, type IsRetired } from './retired_rows.ts';
 import { Room } from './room.ts';
 import type { ShardMover } from './shard_mover.ts';
 
@@ -29,8 +29,6 @@ interface Pass {
   at: Uint8Array | undefined;
   waiting: number;
 }
-
-type IsRetired = (index: number, node: number) => boolean;
 
 const rowsPerPage = 200;
 /** Number of objects (or parts of multipart objects) moved in parallel. */
@@ -96,7 +94,7 @@ export class Spreader {
     if (items.length === 0) return true;
     await pace.take(items.length, signal);
     await this.#room.refresh();
-    const members = [...nodes()];
+    const members = nodes();
     const left = [...items].reverse();
     const lanes = Array.from({ length: atOnce }, async () => {
       for (let row = left.pop(); row !== undefined; row = left.pop()) {

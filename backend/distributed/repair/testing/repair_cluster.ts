@@ -4,7 +4,6 @@ import { hash, randomBytes } from 'node:crypto';
 import type { Logger } from '../../../../base/logger.ts';
 import { Pace } from '../../../../base/pace.ts';
 import { ManualClock } from '../../../../base/testing/manual_clock.ts';
-import { LogFullError } from '../../../../wal/errors.ts';
 import { encodeContent } from '../../../engine/rows/rows.ts';
 import { EngineContentIndex } from '../../content_index.ts';
 import type { CodeShape } from '../../erasure/codec.ts';
@@ -37,7 +36,7 @@ class DiskNode extends MemoryNode {
   override async put(...args: Parameters<MemoryNode['put']>): ReturnType<MemoryNode['put']> {
     if (this.freeBytes > 0) return super.put(...args);
     this.refusals += 1;
-    throw new LogFullError('no space left');
+    throw Object.assign(new Error('no space left'), { code: 'log_full' });
   }
 }
 
