@@ -204,6 +204,7 @@ export class DistributedDataStore implements DataStore {
       slowNodes: this.#slowNodes.reads,
       memory: this.#readAhead,
       signal: options.signal,
+      locate: () => new EngineContentIndex(this.#options.state).locate(content.contentId),
       onFaulty: (indexes) => {
         this.#reporter.report(content, indexes);
       },

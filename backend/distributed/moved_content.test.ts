@@ -102,6 +102,16 @@ describe('content that moves while it is read', () => {
     );
   });
 
+  it('is found without waiting for the nodes that it left, if they are down', async () => {
+    await bytesOf(await engine.getObject({ ...where, authorize: anyone, range: { start: 0, end: 1 } }));
+    await move(3);
+    const left = nodes.slice(0, 3);
+    for (const node of left) Object.assign(node, { current: 'down', gets: 0 }).die();
+    const read = await engine.getObject({ ...where, authorize: anyone, range: { start: 0, end: 99 } });
+    expect((await bytesOf(read)).equals(content.subarray(0, 100))).toBe(true);
+    expect(Math.max(...left.map((node) => node.gets))).toBe(1);
+  });
+
   it('is refused, and not cut off, where it is lost indeed', async () => {
     for (const node of nodes.slice(0, 2)) node.shards.clear();
     await expect(engine.getObject({ ...where, authorize: anyone })).rejects.toMatchObject({

@@ -1,12 +1,13 @@
 import { given } from '../../../base/given.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { sleep, type Clock } from '../../../base/clock.ts';
-import type { ContentRange } from '../../data_store.ts';
+import type { ContentRange, Locator } from '../../data_store.ts';
 import { OwnedStream } from '../../../base/owned_stream.ts';
 import type { Codec } from '../erasure/codec.ts';
-import type { ContentLayout } from '../locator.ts';
+import { decodeLocator, type ContentLayout } from '../locator.ts';
 import type { ShardNode, Timing } from '../ports.ts';
 import type { SlowNodes } from '../slow_nodes.ts';
+import { withDeadline } from '../waiting.ts';
 import type { HedgeDelay } from './hedge_delay.ts';
 import { blockWindow, fullWindow, type ReadAheadMemory, type WindowPlan } from './read_ahead.ts';
 import { WindowReader } from './window_reader.ts';
@@ -15,6 +16,8 @@ import { WindowReader } from './window_reader.ts';
 const slowClient = { bytesPerMs: 1000, graceMs: 1000 };
 /** Pause before stripes are requested again because too few nodes answered. */
 const retryPauseMs = 250;
+/** Deadline for asking the metadata whether content has moved. */
+const locateMs = 1000;
 
 interface ContentReaderOptions {
   readonly content: ContentLayout;
@@ -29,6 +32,8 @@ interface ContentReaderOptions {
   readonly slowNodes: SlowNodes;
   readonly memory: ReadAheadMemory;
   readonly signal?: AbortSignal | undefined;
+  /** Returns the content's locator as the metadata has it now. `content` may come from a cache. */
+  readonly locate?: () => Promise<Locator | undefined>;
   /** Called with the indexes of shards that were missing or damaged. */
   readonly onFaulty: (indexes: readonly number[]) => void;
 }
@@ -160,7 +165,7 @@ class ContentReader {
   async #take(window: OpenWindow, part: number): Promise<readonly Uint8Array[]> {
     const { clock, timing, signal } = this.#options;
     const giveUpMs = clock.monotonicMs() + timing.unavailableMs;
-    for (;;) {
+    for (let attempt = 0; ; attempt += 1) {
       try {
         const pieces = await window.reader.take(part);
         signal?.throwIfAborted();
@@ -168,11 +173,26 @@ class ContentReader {
       } catch (error) {
         signal?.throwIfAborted();
         if (!(error instanceof UnavailableError) || clock.monotonicMs() >= giveUpMs) throw error;
+        // The nodes may not be needed any more. The caller then reads at the new place.
+        if (attempt === 0 && (await this.#hasMoved())) throw error;
         this.#reportFaults(window);
         await sleep(retryPauseMs, { clock, ...given({ signal }) });
         signal?.throwIfAborted();
         window.reader = this.#fetch(window.plan);
       }
+    }
+  }
+
+  async #hasMoved(): Promise<boolean> {
+    const { locate, content, clock } = this.#options;
+    if (locate === undefined) return false;
+    try {
+      const locator = await withDeadline(locate(), { clock, ms: locateMs });
+      return locator !== undefined && decodeLocator(locator).layout !== content.layout;
+    } catch (error) {
+      // Without the metadata, the known nodes are the only chance.
+      if (error instanceof UnavailableError) return false;
+      throw error;
     }
   }
 
