@@ -28,10 +28,7 @@ function capacityNote({ members, rs }: LayoutSources, nodes: readonly NodeView[]
   return `the weights can't be met, so the disks fill unevenly: the usable capacity is ${Math.round(share * 100)}%${room}, limited by ${first}; ${remedy}`;
 }
 
-/**
- * Returns a note if the metadata is less protected than the content: if the first failure of a kind that the content
- * survives stops the database, or if the failures that it survives can take all replicas.
- */
+/** Returns a note if failures that the content survives can stop the database, or take all its replicas. */
 function metadataNote({ members, codes, voters = [] }: Situation): string | undefined {
   if (voters.length === 0) return undefined;
   const ofCodes = codes.map((code) => contentTolerance({ members, codes: [code] }));
@@ -39,15 +36,18 @@ function metadataNote({ members, codes, voters = [] }: Situation): string | unde
     const survived = Math.max(...ofCodes.map((tolerance) => tolerance[level] ?? 0));
     const sizes = voterSizes(voters, { members, level });
     const losesAll = sizes.length <= survived;
-    if (survived < 1 || (!losesAll && tolerable(sizes, voters.length - majorityOf(voters)) > 0)) return [];
+    const stopping = tolerable(sizes, voters.length - majorityOf(voters)) + 1;
+    if (stopping > survived) return [];
     const kind = level === 'node' ? 'disk' : level;
-    const effect = losesAll ? `${counted(sizes.length, kind)} can take all of it` : `1 ${kind} can stop it`;
+    const effect = losesAll
+      ? `${counted(sizes.length, kind)} can take all of it`
+      : `${counted(stopping, kind)} can stop it`;
     return [`the loss of ${effect}, while the content survives that of ${survived}`];
   });
   if (gaps.length === 0) return undefined;
   const hosts = [...new Set(voters.map(({ host }) => host))];
   return (
     `the metadata is less protected than the content, with ${counted(voters.length, 'database replica')} on ${hosts.join(', ')}: ` +
-    `${gaps.join('; ')}. Add replicas elsewhere, and keep backups of the metadata`
+    `${gaps.join('; ')}. Keep backups of the metadata, and add replicas elsewhere if you can`
   );
 }

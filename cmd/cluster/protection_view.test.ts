@@ -185,11 +185,15 @@ test.each<[Layout, string | undefined]>([
     { hosts: 'aaaa', dbs: 'a', rs: [2, 2] },
     'the loss of 1 disk can take all of it, while the content survives that of 2',
   ],
-  [{ hosts: 'aaaa', dbs: 'aaa', rs: [2, 2] }, undefined],
+  [
+    { hosts: 'aaaa', dbs: 'aaa', rs: [2, 2] },
+    'the loss of 2 disks can stop it, while the content survives that of 2',
+  ],
   [{ hosts: 'aaaa', dbs: 'a', rs: [4, 0] }, undefined],
   [{ hosts: 'aaaa', dbs: '', rs: [2, 2] }, undefined],
   [{ hosts: 'aaaaaaaa', dbs: 'aaa', rs: [4, 4] }, 'the loss of 3 disks can take all of it'],
-  [threeByThree, undefined],
+  [threeByThree, 'on a, b, c: the loss of 2 disks can stop it, while the content survives that of 2. Keep'],
+  [{ hosts: 'abcde', dbs: 'abcde', rs: [3, 2] }, undefined],
   [{ ...threeByThree, dbs: 'aab' }, 'the loss of 1 host can stop it'],
   [{ ...inZones, dbs: 'abc' }, 'the loss of 1 zone can stop it'],
 ])('the note about the metadata of %j: %s', async (layout, note) => {
