@@ -10,7 +10,7 @@ import {
   writeScrubOrder,
 } from '../../backend/distributed/repair/operator_rows.ts';
 import { decodeRebalanceRow, rebalanceKey } from '../../backend/distributed/repair/rebalance_row.ts';
-import { repairPrefix } from '../../backend/distributed/repair/repair_rows.ts';
+import { hasRepairs } from '../../backend/distributed/repair/repair_rows.ts';
 import { scanProgress, scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { essential } from '../../s3db/database.ts';
@@ -71,8 +71,7 @@ export function clusterMaintenance(context: ProcessContext, parts: MaintenancePa
     heal: async () => {
       // A comparison fills the repair queue before it ends. Read in this order, its findings are never missed.
       const progress = await scanProgress(state);
-      const queue = await state.scan({ table: 'state', prefix: repairPrefix, limit: 1 });
-      return { ...progress, hasRepairs: queue.items.length > 0 };
+      return { ...progress, hasRepairs: await hasRepairs(state) };
     },
     startHeal: async () => {
       const up = nodes.members.filter((node) => node.state() === 'up').map(({ id }) => id);
