@@ -37,6 +37,13 @@ export class LogFailedError extends WalError {
   }
 }
 
+/** Thrown when a call to the disk doesn't return. The log has failed then. */
+export class DiskStalledError extends LogFailedError {
+  constructor(timeoutMs: number) {
+    super(`the disk stalled for ${timeoutMs} ms`);
+  }
+}
+
 /**
  * Thrown when the disk is full, or has less free space than the log's reserve. Nothing was appended; later appends may
  * succeed.

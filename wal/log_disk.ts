@@ -1,7 +1,7 @@
 import { DiskCalls } from '../base/files/disk_calls.ts';
 import type { DirectoryLock, File, FileSystem } from '../base/files/file_system.ts';
 import { hasCode } from '../base/files/system_errors.ts';
-import { LogBusyError, LogClosedError, LogFailedError } from './errors.ts';
+import { LogBusyError, LogClosedError, DiskStalledError, LogFailedError } from './errors.ts';
 import type { LogOptions } from './log_options.ts';
 
 /** Read errors within this distance count as one place, because a scratch covers neighbouring sectors. */
@@ -26,7 +26,7 @@ export class LogDisk {
     this.#options = options;
     this.calls = new DiskCalls({
       busy: (waiting) => new LogBusyError(waiting, 'reads'),
-      stall: { timeoutMs, error: () => new LogFailedError(`the disk stalled for ${timeoutMs} ms`) },
+      stall: { timeoutMs, error: () => new DiskStalledError(timeoutMs) },
     });
     this.fileSystem = {
       open: (path, mode) => this.#openFile(path, mode),

@@ -2,7 +2,7 @@ import { hasCode } from '../../base/files/system_errors.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
 import { isDamage } from '../../s3db/replica/damage.ts';
 import { ShardStoreError } from '../../shards/errors.ts';
-import { WalError } from '../../wal/errors.ts';
+import { DiskStalledError, WalError } from '../../wal/errors.ts';
 import { CertificateError } from '../certificates/errors.ts';
 import { UsageError } from '../errors.ts';
 import { nameOf, type DataDirectory, type DiskProblem } from './directories.ts';
@@ -43,6 +43,7 @@ export function problemOf(error: unknown): DiskProblem {
   const reason = texts
     .filter((text, at) => !texts.slice(0, at).some((outer) => outer.includes(text)))
     .join(': ');
+  if (chain.some((one) => one instanceof DiskStalledError)) return { state: 'hanging', reason };
   const isReadOnly = chain.some((one) => hasCode(one, 'EROFS') || /read-only file system/i.test(one.message));
   return { state: isReadOnly ? 'read-only' : 'failing', reason };
 }
