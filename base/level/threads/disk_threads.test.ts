@@ -64,7 +64,7 @@ describe.skipIf(!canMountDisks)('Level databases on the threads of their disks (
     await expect(LevelStore.open(directory)).rejects.toMatchObject({ cause: { code: 'LEVEL_CORRUPTION' } });
   });
 
-  it('go on while the compaction of another disk hangs, with its mutex, and while that database closes', async () => {
+  it('go on while the compaction of another disk hangs and holds the mutex of its database', async () => {
     const options = { writeBufferBytes: 64 * 1024 };
     const hung = await LevelStore.open(join(first.path, 'hung'), options);
     const healthy = await LevelStore.open(join(second.path, 'healthy'), options);
@@ -78,16 +78,17 @@ describe.skipIf(!canMountDisks)('Level databases on the threads of their disks (
       (await readdir(join(first.path, 'hung'))).filter((name) => /\.(?:ldb|log)$/.test(name)).length;
     await expect.poll(tables).toBe(3);
     await first.hang();
-    await hung.getMany(Array.from({ length: 200 }, () => bytes('m')));
-    await write(healthy);
+    const compacting = hung.getMany(Array.from({ length: 200 }, () => bytes('m')));
+    for (let count = 0; count < 10; count += 1) await write(healthy);
+    let isWritten = false;
+    const writing = write(hung).then(() => (isWritten = true));
     const reads = Promise.all(Array.from({ length: 100 }, () => hung.get(bytes('a'))));
-    let isClosed = false;
-    const closing = hung.close().then(() => (isClosed = true));
-    for (let count = 0; count < 30; count += 1) await write(healthy);
+    for (let count = 0; count < 20; count += 1) await write(healthy);
     await healthy.close();
-    expect({ isClosed, shared }).toEqual({ isClosed: false, shared: [] });
+    expect({ isWritten, shared }).toEqual({ isWritten: false, shared: [] });
     await first.resume();
     expect((await reads).map(text)).toEqual(Array(100).fill(''));
-    await closing;
+    await Promise.all([compacting, writing]);
+    await hung.close();
   });
 });

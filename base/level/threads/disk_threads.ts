@@ -143,7 +143,9 @@ function remoteDatabase(thread: DiskThread, database: number): LevelDatabase {
       .catch((error: unknown) => (failure = new Error('an iterator could not be created', { cause: error })));
     let target: Uint8Array | undefined;
     return {
-      seek: (key) => void (target = new Uint8Array(key)),
+      seek: (key) => {
+        target = new Uint8Array(key);
+      },
       nextv: (size) => {
         const reading = thread.call({ kind: 'nextv', database, cursor, size, seek: target });
         target = undefined;

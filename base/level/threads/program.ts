@@ -36,7 +36,7 @@ process.dlopen = (module, path) => {
     if (folder !== undefined) rmSync(folder, { recursive: true });
   }
 };
-const { openOnThisThread } = await import('../level_store.ts');
+const openOnThisThread = await import('../level_store.ts').then(({ openOnThisThread: open }) => open);
 process.dlopen = dlopen;
 
 interface OpenDatabase {
