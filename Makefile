@@ -119,7 +119,7 @@ campaign: campaign-db campaign-cluster ## real processes under faults, everythin
 campaign-db: $(WASM) ## the database's part of it: kill, pause, partitions, lost disks; a linearizable history
 	node tests/campaign/database.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)
 
-campaign-cluster: $(WASM) ## the whole cluster's part: S3 through all gateways, nodes lost, added and removed; everything whole after
+campaign-cluster: $(WASM) ## the whole cluster's part: S3 through all gateways, nodes lost, added and removed; everything whole after. CAMPAIGN_OPTIONS='--layout 1x4', 3x4 or zones: hosts with real disks
 	node tests/campaign/cluster.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)
 
 bench: $(WASM) ## throughput, latency and memory, beside this machine's limits; BESIDE=../other-checkout MINUTES=10: beside that one

@@ -1,9 +1,10 @@
 /**
- * Tests a cluster of real processes under faults: `node tests/campaign/cluster.ts --minutes N [--seed S] [--engine postgres]`.
+ * Tests a cluster of real processes under faults: `node tests/campaign/cluster.ts --minutes N [--seed S]`.
  *
  * Three databases and five shard nodes with gateways run, and a sixth node joins and leaves. If network namespaces can
- * be created, each process has its own host. Clients write and read known content through all gateways, while a nemesis
- * injects one fault after another.
+ * be created, each process has its own host. `--engine postgres` replaces the databases. With `--layout 1x4`, `3x4` or
+ * `zones`, each host has one process and several real disks instead (`cluster/layouts.ts`). Clients write and read known
+ * content through all gateways, while a nemesis injects one fault after another.
  *
  * At the end, every object must be correct through every gateway, every shard must be intact, and there must be no
  * orphans. After all objects were deleted, nothing may be left. Enough operations must have succeeded, and enough faults
@@ -18,10 +19,14 @@ import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { z } from 'zod';
+import { canMountDisks } from '../cluster/disks.ts';
 import { Random } from '../sim/random.ts';
-import { Fleet, hostsOfFleet } from './cluster/fleet.ts';
+import type { Fleet } from './cluster/fleet.ts';
+import { HostFleet } from './cluster/host_fleet.ts';
+import { layouts } from './cluster/layouts.ts';
 import { Nemesis } from './cluster/nemesis.ts';
-import { SmallDisk } from './cluster/small_disk.ts';
+import { hostsOfNodeFleet, NodeFleet } from './cluster/node_fleet.ts';
+import { heal, whole } from './cluster/recovery.ts';
 import { Wholeness, type Findings } from './cluster/wholeness.ts';
 import { bucket, minimums, Workload } from './cluster/workload.ts';
 import { describeFaults, type FaultPlan } from './fault_plan.ts';
@@ -37,18 +42,28 @@ const { values, tokens } = parseArgs({
     minutes: { type: 'string', default: '4' },
     seed: { type: 'string' },
     workers: { type: 'string', default: '6' },
-    rate: { type: 'string', default: '12' },
+    rate: { type: 'string' },
     rest: { type: 'string', default: '3' },
     engine: { type: 'string', default: 's3db' },
+    layout: { type: 'string' },
     only: { type: 'string' },
     artifacts: { type: 'string', default: 'artifacts/campaign' },
   },
 });
 const seed = readSeed(values.seed);
 const engine = z.enum(['s3db', 'postgres']).parse(values.engine);
+const layout =
+  values.layout === undefined ? undefined : layouts[z.enum(['1x4', '3x4', 'zones']).parse(values.layout)];
+if (layout !== undefined && engine !== 's3db') throw new RangeError('--layout needs the engine s3db');
 const minutes = Number(values.minutes);
 const interrupted = new AbortController();
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interrupted.abort());
+for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+  process.once(signal, () => {
+    interrupted.abort();
+    // The final checks take a while. A second signal skips them, and the exit ends the servers.
+    process.once(signal, () => process.exit(1));
+  });
+}
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const repetition = commandToRepeat({
   target: 'campaign-cluster',
@@ -66,18 +81,20 @@ const settleMs = 300_000;
 const violations: string[] = [];
 const operations = new OperationCounts();
 const plans: FaultPlan[] = [];
-const artifacts = join(values.artifacts, `${new Date().toISOString().replace(/[:.]/g, '-')}-cluster`);
+const artifacts = join(
+  values.artifacts,
+  `${new Date().toISOString().replace(/[:.]/g, '-')}-${values.layout ?? 'cluster'}`,
+);
 await mkdir(artifacts, { recursive: true });
 const nemesisLog = createWriteStream(join(artifacts, 'nemesis.log'));
 const callLog = createWriteStream(join(artifacts, 'calls.jsonl'));
 
 const directory = await mkdtemp(join(tmpdir(), 's3d-campaign-'));
-const network = await openNetwork(hostsOfFleet);
-const smallDisk = await SmallDisk.mount(directory);
+const network = await openNetwork(layout?.hosts.length ?? hostsOfNodeFleet);
 say(
   [
     `${minutes} minutes, ${network.description}`,
-    smallDisk === undefined ? 'no small disk' : 'a small disk',
+    canMountDisks ? 'real disks' : 'no real disks',
     (await canStepClocks()) ? 'clocks that step' : 'no clocks that step (without libfaketime)',
   ].join(', '),
 );
@@ -109,30 +126,34 @@ process.exit(violations.length === 0 ? 0 : 1);
 
 async function campaign(on: TestNetwork): Promise<object> {
   const random = new Random(seed);
-  const fleet = await Fleet.start({ network: on, engine, directory, logDirectory: join(artifacts, 'logs') });
+  const options = { network: on, directory, logDirectory: join(artifacts, 'logs') };
+  const fleet = await (layout === undefined
+    ? NodeFleet.start(options, engine)
+    : HostFleet.start(options, layout));
   const wholeness = await Wholeness.open(fleet);
-  const nemesis = await Nemesis.open({
-    fleet,
-    network: on,
-    wholeness,
-    random: random.fork(),
-    log: say,
-    onViolation: violate,
-    smallDisk,
-    only: values.only,
-    restMs: Number(values.rest) * 1000,
-  });
-  plans.push(nemesis.plan);
+  const forFaults = random.fork();
   const workload = new Workload({
     fleet,
     operations,
     random: random.fork(),
     workers: Number(values.workers),
-    callsPerSecond: Number(values.rate),
+    // The faults of the other layouts read all objects, which costs as much again.
+    callsPerSecond: Number(values.rate ?? (layout === undefined ? 12 : 6)),
     log: (entry) => callLog.write(`${JSON.stringify(entry)}\n`),
     onViolation: violate,
   });
+  const scene = {
+    fleet,
+    network: on,
+    wholeness,
+    workload,
+    random: forFaults,
+    log: say,
+    onViolation: violate,
+  };
   try {
+    const nemesis = await Nemesis.open(scene, { only: values.only, restMs: Number(values.rest) * 1000 });
+    plans.push(nemesis.plan);
     await makeBucket(fleet);
     const startMs = performance.now();
     const minutesSince = (): number => (performance.now() - startMs) / 60_000;
@@ -146,11 +167,10 @@ async function campaign(on: TestNetwork): Promise<object> {
     say('--- the end');
     await workload.stop();
     for (const what of operations.shortfalls(minimums, time)) violate(what);
-    await nemesis.heal();
-    await nemesis.whole('the last fault');
-    for (const what of fleet.unexpected) violate(what);
+    await heal(scene);
+    await whole(scene, 'the last fault');
     await workload.verify();
-    const whole = await settled(
+    const full = await settled(
       { wholeness, fleet },
       'every object',
       ({ missing, orphans }) => missing.length + orphans.length === 0,
@@ -164,25 +184,27 @@ async function campaign(on: TestNetwork): Promise<object> {
     const recoveries = nemesis.recoveriesMs.map(Math.round).sort((a, b) => a - b);
     return {
       ...workload.counts,
-      contents: whole.contents,
-      shards: whole.shards,
+      contents: full.contents,
+      shards: full.shards,
       leftAtTheEnd: empty.shards,
       medianFaultMs: recoveries[Math.floor(recoveries.length / 2)] ?? 0,
       slowestFaultMs: recoveries.at(-1) ?? 0,
     };
   } finally {
+    for (const what of fleet.unexpected) violate(what);
     // After a violation, the connections may be in any state. An error here doesn't matter, but the processes below
     // must end.
     await wholeness.close().catch(() => undefined);
     await fleet.close();
-    await smallDisk?.close();
   }
 }
 
 /** Creates the bucket. On a busy machine, the cluster may need some attempts after its start. */
 async function makeBucket(fleet: Fleet): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
-    const { status, body } = await fleet.caller(0).call({ method: 'PUT', path: `/${bucket}` });
+    const { status, body } = await fleet
+      .caller(fleet.gateways[0] ?? 0)
+      .call({ method: 'PUT', path: `/${bucket}` });
     // An attempt that was answered with 503 may have created the bucket nevertheless.
     if (status === 200 || (status === 409 && attempt > 1)) return;
     if (status !== 503 || attempt === 20) throw new Error(`the bucket could not be made: ${body.toString()}`);

@@ -46,6 +46,14 @@ describe.skipIf(!canMountDisks)('a disk for tests (needs root)', () => {
     await writeFile(path, 'more');
   });
 
+  it('keeps only what was synced when the power fails', async () => {
+    const { disk } = await diskWithOpenFile();
+    await writeFile(join(disk.path, 'unsynced'), 'content');
+    await disk.cutPower();
+    expect(await readFile(join(disk.path, 'file'), 'utf8')).toBe('content');
+    expect(await readFile(join(disk.path, 'unsynced'), 'utf8').catch(() => '')).toBe('');
+  });
+
   it('holds a write back while it hangs', async () => {
     const { disk, path, file } = await diskWithOpenFile();
     await disk.hang();

@@ -112,11 +112,14 @@ export class Disk {
 
   /** Stays mounted, and answers EIO when a file is opened, read or written. `stat` and `statfs` still work. */
   async fail(): Promise<void> {
-    this.#assertMounted();
-    await this.resume();
-    // Flag 0 writes the cache out first, which a read-only file system refuses. Flag 2 doesn't.
-    await run('perl', ['-e', shutDown, this.path, this.#state === 'read-only' ? '2' : '0']);
-    this.#state = 'failing';
+    // A read-only file system can't write its cache out.
+    await this.#shutDown({ losesCache: this.#state === 'read-only' });
+  }
+
+  /** Loses what wasn't synced, as a power failure does, and works again. Kill its users first. */
+  async cutPower(): Promise<void> {
+    await this.#shutDown({ losesCache: true });
+    await this.restore();
   }
 
   /** Refuses every write, as ext4 does after an error. Reads go on. What wasn't synced may be lost. */
@@ -208,13 +211,20 @@ export class Disk {
     return join(this.path, 'ballast-of-test');
   }
 
+  async #shutDown({ losesCache }: { readonly losesCache: boolean }): Promise<void> {
+    this.#assertMounted();
+    await this.resume();
+    await run('perl', ['-e', shutDown, this.path, losesCache ? '2' : '0']);
+    this.#state = 'failing';
+  }
+
   async #mount(): Promise<void> {
     // The kernel detaches the loop device when the file system is unmounted and its last file is closed.
     await run('mount', [
       '-t',
       'ext4',
       '-o',
-      'loop,noatime,noinit_itable,errors=remount-ro',
+      'loop,discard,noatime,noinit_itable,errors=remount-ro',
       this.#image,
       this.path,
     ]);

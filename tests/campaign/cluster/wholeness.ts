@@ -19,6 +19,8 @@ export interface Findings {
   readonly orphans: readonly string[];
   /** Number of objects with shards on nodes that aren't members. */
   readonly misplaced: number;
+  /** For each content that isn't deleted, the node of each shard that is really there. */
+  readonly holders: readonly (readonly number[])[];
 }
 
 /**
@@ -45,14 +47,20 @@ export class Wholeness {
 
   /**
    * Compares everything once.
-   * @param options `readAll` reads every shard to its end, which reveals damage
+   * @param options `readAll` reads every shard to its end, which reveals damage; the nodes in `without` count as lost
    */
-  async look(options: { readonly readAll: boolean }): Promise<Findings> {
-    const members = (await this.members()).filter((member) => member.state !== 'removed');
+  async look(options: {
+    readonly readAll: boolean;
+    readonly without?: readonly number[];
+  }): Promise<Findings> {
+    const members = (await this.members()).filter(
+      ({ id, state }) => state !== 'removed' && options.without?.includes(id) !== true,
+    );
     const clients = new Map(members.map((member) => [member.id, this.#client(member)]));
     const named = new Set<string>();
     const missing: string[] = [];
-    const suspects: { contentId: Uint8Array; locator: Uint8Array; lacks: string[] }[] = [];
+    const suspects: { contentId: Uint8Array; locator: Uint8Array; lacks: string[]; nodes: number[] }[] = [];
+    const holders: number[][] = [];
     let contents = 0;
     let misplaced = 0;
     const index = new EngineContentIndex(this.#state);
@@ -81,17 +89,23 @@ export class Wholeness {
         const lacks = found.flatMap((there, i) =>
           there ? [] : [`${name}/${i} on node ${content.placement[i] ?? '-'}`],
         );
-        if (lacks.length > 0) suspects.push({ contentId, locator, lacks });
+        const nodes = content.placement.flatMap((node, i) =>
+          node !== null && found[i] === true ? [node] : [],
+        );
+        if (lacks.length > 0) suspects.push({ contentId, locator, lacks, nodes });
+        else holders.push(nodes);
       }
       startAfter = page.next;
     } while (startAfter !== undefined);
-    for (const { contentId, locator, lacks } of suspects) {
+    for (const { contentId, locator, lacks, nodes } of suspects) {
       // If the content was deleted or moved during the check, the result doesn't count.
       const now = await index.find(contentId);
-      if (now !== undefined && Buffer.compare(now, locator) === 0) missing.push(...lacks);
+      if (now === undefined || Buffer.compare(now, locator) !== 0) continue;
+      missing.push(...lacks);
+      holders.push(nodes);
     }
     const { orphans, shards } = await this.#orphans(members, named);
-    return { contents, shards, missing, orphans, misplaced };
+    return { contents, shards, missing, orphans, misplaced, holders };
   }
 
   async close(): Promise<void> {

@@ -11,7 +11,7 @@ async function work(status: number): Promise<{ operations: OperationCounts; viol
   const violations: string[] = [];
   const workload = new Workload({
     fleet: {
-      runningNodes: [0],
+      runningGateways: [0],
       caller: () => ({
         async call({ method }): Promise<S3Answer> {
           await sleep(1);

@@ -21,7 +21,7 @@ export const minimums: readonly Minimum[] = [
 ];
 
 export interface WorkloadOptions {
-  readonly fleet: Pick<Fleet, 'runningNodes'> & { caller(node: number): Pick<S3Caller, 'call'> };
+  readonly fleet: Pick<Fleet, 'runningGateways'> & { caller(node: number): Pick<S3Caller, 'call'> };
   readonly operations: OperationCounts;
   readonly random: Random;
   readonly workers: number;
@@ -55,6 +55,8 @@ const outcomes = { done: 'succeeded', refused: 'failed', unknown: 'unknown' } as
 export class Workload {
   readonly #options: WorkloadOptions;
   readonly #owned: OwnedKey[] = [];
+  /** The keys that each worker uses at present. */
+  readonly #keysOf: OwnedKey[][];
   readonly #shared = new Map<string, SharedWrite[]>();
   readonly counts = { calls: 0, verified: 0, wroteBytes: 0 };
   #stopping = false;
@@ -64,17 +66,55 @@ export class Workload {
 
   constructor(options: WorkloadOptions) {
     this.#options = options;
+    this.#keysOf = Array.from({ length: options.workers }, (_, worker) =>
+      Array.from({ length: keysPerWorker }, (_, i) => this.#newKey(`w${worker}/k${i}`)),
+    );
   }
 
   start(): void {
-    this.#running = Promise.all(
-      Array.from({ length: this.#options.workers }, (_, worker) => this.#work(worker)),
-    );
+    this.#stopping = false;
+    this.#running = Promise.all(this.#keysOf.map((mine) => this.#work(mine)));
   }
 
   async stop(): Promise<void> {
     this.#stopping = true;
     await this.#running;
+  }
+
+  /** Runs an action while no request of a worker is under way. */
+  async paused(action: () => Promise<void>): Promise<void> {
+    await this.stop();
+    await action();
+    this.start();
+  }
+
+  /**
+   * Writes a small object that no worker overwrites, so that later faults meet what was written during this one.
+   * @returns whether the write was acknowledged
+   */
+  async writeLasting(random: Random): Promise<boolean> {
+    const owned = this.#newKey(`lasting/${this.#owned.length}`);
+    const value = this.#value(owned.key, 1 + random.below(50_000));
+    const outcome = await this.#change(random, { method: 'PUT', path: `/${bucket}/${owned.key}`, value });
+    record(owned, { value, outcome });
+    return outcome === 'done';
+  }
+
+  /**
+   * Reads and checks every key that has one writer. Call it only while no worker runs.
+   * @param when the moment, for messages
+   * @throws if a key can't be read
+   */
+  async verifyOwned(when: string): Promise<void> {
+    await this.#forEach(this.#owned, async (owned) => {
+      const answer = await this.#readSurely(owned.key);
+      if (!fits(answer, owned.possible)) {
+        this.#options.onViolation(
+          `${when} ${owned.key} holds ${describe(answer)}, not ${names(owned.possible)}`,
+        );
+      }
+      this.counts.verified += 1;
+    });
   }
 
   /**
@@ -83,15 +123,9 @@ export class Workload {
    */
   async verify(): Promise<void> {
     const { onViolation, fleet } = this.#options;
-    await this.#forEach(this.#owned, async (owned) => {
-      const answer = await this.#readSurely(owned.key);
-      if (!fits(answer, owned.possible)) {
-        onViolation(`at the end ${owned.key} holds ${describe(answer)}, not ${names(owned.possible)}`);
-      }
-      this.counts.verified += 1;
-    });
+    await this.verifyOwned('at the end');
     for (const [key, writes] of this.#shared) {
-      const answers = await Promise.all(fleet.runningNodes.map((node) => this.#readSurely(key, node)));
+      const answers = await Promise.all(fleet.runningGateways.map((node) => this.#readSurely(key, node)));
       const possible = lastOf(writes);
       const [first] = answers;
       if (first !== undefined && !fits(first, possible)) {
@@ -129,14 +163,14 @@ export class Workload {
     );
   }
 
-  async #work(worker: number): Promise<void> {
+  #newKey(key: string): OwnedKey {
+    const owned = { key, possible: [absent], frozen: false };
+    this.#owned.push(owned);
+    return owned;
+  }
+
+  async #work(mine: OwnedKey[]): Promise<void> {
     const random = this.#options.random.fork();
-    const mine = Array.from({ length: keysPerWorker }, (_, i): OwnedKey => ({
-      key: `w${worker}/k${i}`,
-      possible: [absent],
-      frozen: false,
-    }));
-    this.#owned.push(...mine);
     while (!this.#stopping) {
       await this.#pace();
       let owned = random.pick(mine);
@@ -146,9 +180,8 @@ export class Workload {
         else {
           if (owned.frozen) {
             // Replaces this key by a new one. The old one is checked at the end.
-            const next: OwnedKey = { key: `${owned.key}.`, possible: [absent], frozen: false };
+            const next = this.#newKey(`${owned.key}.`);
             mine[mine.indexOf(owned)] = next;
-            this.#owned.push(next);
             owned = next;
           }
           await this.#write(random, owned);
@@ -192,11 +225,7 @@ export class Workload {
         if (outcome === 'refused') return;
       }
     }
-    if (outcome === 'done') owned.possible = [next];
-    else if (outcome === 'unknown') {
-      owned.possible = [...owned.possible, next];
-      owned.frozen = true;
-    }
+    record(owned, { value: next, outcome });
   }
 
   async #writeShared(random: Random): Promise<void> {
@@ -366,7 +395,7 @@ export class Workload {
 
   async #anyNode(random: Random): Promise<number> {
     for (;;) {
-      const running = this.#options.fleet.runningNodes;
+      const running = this.#options.fleet.runningGateways;
       if (running.length > 0) return random.pick(running);
       await sleep(200);
     }
@@ -412,12 +441,21 @@ export class Workload {
       last = answer === undefined ? 'no answer' : describe(answer);
       await sleep(1000);
     }
-    throw new Error(`${method} ${path} fails with all nodes up: ${last}`);
+    throw new Error(`${method} ${path} fails although enough nodes are up: ${last}`);
   }
 
   #value(key: string, sizeBytes: number): Value {
     this.#sequence += 1;
     return { name: `${key} #${this.#sequence}`, sizeBytes };
+  }
+}
+
+/** Notes what a key may hold after a write. */
+function record(owned: OwnedKey, write: { readonly value: Value; readonly outcome: Outcome }): void {
+  if (write.outcome === 'done') owned.possible = [write.value];
+  else if (write.outcome === 'unknown') {
+    owned.possible = [...owned.possible, write.value];
+    owned.frozen = true;
   }
 }
 

@@ -2,18 +2,11 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isOverloaded } from '../operation_counts.ts';
 import type { Scene } from './faults/scene.ts';
-import { hostOf, type Fleet } from './fleet.ts';
+import type { Fleet } from './fleet.ts';
 import { bucket } from './workload.ts';
 
-/** Pause between two writes of the same gateway, in milliseconds. */
-const betweenMs = 100;
 /** Size of each object. Its shards need packets of the full size. */
 const objectBytes = 10_000;
-/**
- * Maximum milliseconds for which a gateway may complete no write although it reaches a majority of the databases and
- * enough nodes. Normally, it is one or two seconds; the rest is for machines on which all processes share two cores.
- */
-const maxPauseMs = 10_000;
 
 /** Checks that the gateways on all hosts but `lost` complete writes all the time while `run` runs. */
 export async function keepsWriting(
@@ -22,12 +15,12 @@ export async function keepsWriting(
   run: () => Promise<void>,
 ): Promise<void> {
   const { fleet, log, onViolation } = scene;
-  const gateways = fleet.runningNodes.filter((node) => !lost.includes(hostOf(node)));
+  const gateways = fleet.runningGateways.filter((node) => !lost.includes(fleet.hostOf(node)));
   if (gateways.length === 0) return run();
   const { node, ms } = await longestWritePause(fleet, gateways, run);
-  const what = `the longest time without a write was ${Math.round(ms)} ms, through node ${node}`;
+  const what = `the longest time without a write was ${Math.round(ms)} ms, through gateway ${node}`;
   log(what);
-  if (ms > maxPauseMs && !isOverloaded()) onViolation(what);
+  if (ms > fleet.writeProbe.maxPauseMs && !isOverloaded()) onViolation(what);
 }
 
 /**
@@ -67,7 +60,7 @@ async function pauseOf(
     const nowMs = performance.now();
     ms = Math.max(ms, nowMs - lastMs);
     if (answer?.status === 200) lastMs = nowMs;
-    await sleep(betweenMs);
+    await sleep(fleet.writeProbe.betweenMs);
   }
   return { node, ms };
 }

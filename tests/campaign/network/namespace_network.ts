@@ -74,8 +74,12 @@ export class NamespaceNetwork implements TestNetwork {
     return `${this.#subnet}.${host}.2`;
   }
 
-  prefix(host: number): readonly string[] {
-    return host === 0 ? [] : ['ip', 'netns', 'exec', this.#namespace(host)];
+  prefix(host: number, mounts?: 'shared mounts'): readonly string[] {
+    if (host === 0) return [];
+    const namespace = this.#namespace(host);
+    return mounts === undefined
+      ? ['ip', 'netns', 'exec', namespace]
+      : ['nsenter', `--net=/run/netns/${namespace}`];
   }
 
   async cut(cuts: readonly Cut[]): Promise<void> {

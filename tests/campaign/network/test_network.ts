@@ -46,8 +46,11 @@ export interface TestNetwork {
   /** Whether `delay` is supported. */
   readonly canDelay: boolean;
   address(host: number): string;
-  /** Returns the command prefix that runs a command on the host. */
-  prefix(host: number): readonly string[];
+  /**
+   * Returns the command prefix that runs a command on the host. The command sees the mounts of the moment at which it
+   * starts; with `shared mounts`, it also sees those that come and go later.
+   */
+  prefix(host: number, mounts?: 'shared mounts'): readonly string[];
   /** Loses all packets in exactly these directions from now on, without notice to either side. */
   cut(cuts: readonly Cut[]): Promise<void>;
   /** Delays one host from now on, or none. Its connections break when the delay begins and when it ends. */

@@ -1,17 +1,18 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Disk } from '../../../cluster/disks.ts';
 import { describeDelays, drawHangingDisk, drawSlowDisk } from '../../disk_delays.ts';
 import { flipBit, writtenFiles } from '../../bit_flips.ts';
 import { FaultNotPossibleError, type Fault } from '../../fault.ts';
-import { databaseIds } from '../fleet.ts';
-import type { SmallDisk } from '../small_disk.ts';
+import { databaseIds, nodeOnSmallDisk, type NodeFleet } from '../node_fleet.ts';
 import { wholeMs, type Scene } from './scene.ts';
 
 /** Bits are flipped only after this position of a segment, so that its header stays. */
 const flipsFrom = 4096;
 
 /** Returns the disk faults: lost, damaged and slow disks, and a full disk if there is a small one. */
-export function diskFaults(scene: Scene, smallDisk: SmallDisk | undefined): Fault[] {
+export function diskFaults(scene: Scene<NodeFleet>): Fault[] {
+  const { smallDisk } = scene.fleet;
   const faults: Fault[] = [
     { name: 'a wiped disk', run: () => wipe(scene) },
     { name: 'a disk from an older copy', run: () => useOlderCopy(scene) },
@@ -23,8 +24,8 @@ export function diskFaults(scene: Scene, smallDisk: SmallDisk | undefined): Faul
   return faults;
 }
 
-async function wipe({ fleet, random, log, nodes }: Scene): Promise<void> {
-  const id = random.pick(nodes());
+async function wipe({ fleet, random, log }: Scene<NodeFleet>): Promise<void> {
+  const id = random.pick(fleet.gateways);
   log(`node ${id} loses its disk`);
   await fleet.kill(`node-${id}`);
   await fleet.wipe(id);
@@ -33,8 +34,8 @@ async function wipe({ fleet, random, log, nodes }: Scene): Promise<void> {
 }
 
 /** Simulates a power failure in which one disk is lost and then restored from its last snapshot. */
-async function useOlderCopy({ fleet, random, log, nodes }: Scene): Promise<void> {
-  const id = random.pick(nodes());
+async function useOlderCopy({ fleet, random, log }: Scene<NodeFleet>): Promise<void> {
+  const id = random.pick(fleet.gateways);
   log(`the disk of node ${id} is copied`);
   await fleet.kill(`node-${id}`);
   const copy = await fleet.copyDisk(id);
@@ -42,15 +43,15 @@ async function useOlderCopy({ fleet, random, log, nodes }: Scene): Promise<void>
   await sleep(random.between(5000, 20_000));
   log(`kill -9 of all nodes; node ${id} comes back with the copy`);
   // All nodes are killed at once, so that no process remembers the state of the node.
-  const all = nodes();
+  const all = fleet.gateways;
   await Promise.all(all.map((node) => fleet.kill(`node-${node}`)));
   await fleet.restoreDisk(id, copy);
   await Promise.all(all.map((node) => fleet.startNode(node)));
 }
 
-async function flipBits(scene: Scene): Promise<void> {
+async function flipBits(scene: Scene<NodeFleet>): Promise<void> {
   const { fleet, random, log, wholeness, onViolation } = scene;
-  const id = random.pick(scene.nodes());
+  const id = random.pick(fleet.gateways);
   const files = await writtenFiles(join(fleet.directoryOf(id), 'log'), flipsFrom);
   const segments = files.filter(({ path }) => path.endsWith('.seg'));
   if (segments.length === 0) throw new FaultNotPossibleError(`node ${id} has nothing that could be damaged`);
@@ -71,10 +72,10 @@ async function flipBits(scene: Scene): Promise<void> {
   }
 }
 
-async function slow({ fleet, random, log, nodes }: Scene): Promise<void> {
+async function slow({ fleet, random, log }: Scene<NodeFleet>): Promise<void> {
   const name =
     random.chance(0.7) || fleet.postgres !== undefined
-      ? `node-${random.pick(nodes())}`
+      ? `node-${random.pick(fleet.gateways)}`
       : `db-${random.pick(databaseIds)}`;
   const delays = drawSlowDisk(random);
   log(`the disk of ${name} is slow: ${describeDelays(delays)}`);
@@ -87,10 +88,10 @@ async function slow({ fleet, random, log, nodes }: Scene): Promise<void> {
 }
 
 /** Makes a disk hang for some seconds, up to three times. */
-async function hang({ fleet, random, log, nodes }: Scene): Promise<void> {
+async function hang({ fleet, random, log }: Scene<NodeFleet>): Promise<void> {
   const name =
     random.chance(0.7) || fleet.postgres !== undefined
-      ? `node-${random.pick(nodes())}`
+      ? `node-${random.pick(fleet.gateways)}`
       : `db-${random.pick(databaseIds)}`;
   const disk = fleet.diskOf(name);
   for (let times = random.between(1, 3); times > 0; times -= 1) {
@@ -103,9 +104,9 @@ async function hang({ fleet, random, log, nodes }: Scene): Promise<void> {
   }
 }
 
-async function fill({ random, log }: Scene, smallDisk: SmallDisk): Promise<void> {
-  const { node, bytes } = await smallDisk.fill();
-  log(`the disk of node ${node} is full: ${bytes} bytes go to something else`);
+async function fill({ random, log }: Scene<NodeFleet>, smallDisk: Disk): Promise<void> {
+  await smallDisk.fill(200 * 1024 * 1024);
+  log(`the disk of node ${nodeOnSmallDisk} is full`);
   await sleep(random.between(10_000, 20_000));
   await smallDisk.empty();
 }

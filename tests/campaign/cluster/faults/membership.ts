@@ -1,20 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FaultNotPossibleError, type Fault } from '../../fault.ts';
+import type { NodeFleet } from '../node_fleet.ts';
+import { whole } from '../recovery.ts';
 import { killNodes } from './processes.ts';
 import { wholeMs, type Scene } from './scene.ts';
 
 /** Adds, removes and replaces nodes. */
 export class Membership {
-  readonly #scene: Scene;
-  /** The node that was added last, which will be removed again. */
-  #extra: number | undefined;
+  readonly #scene: Scene<NodeFleet>;
 
-  constructor(scene: Scene) {
+  constructor(scene: Scene<NodeFleet>) {
     this.#scene = scene;
-  }
-
-  get nodes(): readonly number[] {
-    return [0, 1, 2, 3, 4, ...(this.#extra === undefined ? [] : [this.#extra])];
   }
 
   get faults(): Fault[] {
@@ -40,9 +36,10 @@ export class Membership {
   }
 
   async #join(): Promise<void> {
-    if (this.#extra !== undefined) {
-      await this.#remove(this.#extra);
-      await this.#scene.whole('a removal');
+    const { fleet } = this.#scene;
+    if (fleet.extraNode !== undefined) {
+      await this.#remove(fleet.extraNode);
+      await whole(this.#scene, 'a removal');
     }
     await this.#add();
     // Kills a node while shards are moved, so that moves are interrupted too.
@@ -57,15 +54,16 @@ export class Membership {
     log(`node ${id} joins`);
     if (random.chance(0.5)) await fleet.admin('POST', '/nodes', { id, ...fleet.addressOf(id) });
     await fleet.startNode(id);
-    this.#extra = id;
+    fleet.extraNode = id;
     return id;
   }
 
   /** Returns the node that was added last. Adds one if there is none, because five nodes can't lose a member. */
   async #extraNode(): Promise<number> {
-    if (this.#extra !== undefined) return this.#extra;
+    const { fleet } = this.#scene;
+    if (fleet.extraNode !== undefined) return fleet.extraNode;
     const id = await this.#add();
-    await this.#scene.whole('a node joined');
+    await whole(this.#scene, 'a node joined');
     return id;
   }
 
@@ -86,7 +84,7 @@ export class Membership {
       if (member?.state === 'removed') {
         await fleet.kill(`node-${id}`);
         await fleet.wipe(id);
-        this.#extra = undefined;
+        fleet.extraNode = undefined;
         const { missing, misplaced } = await wholeness.look({ readAll: false });
         if (misplaced > 0) {
           onViolation(
@@ -103,7 +101,7 @@ export class Membership {
   async #drainAndBack(): Promise<void> {
     const { fleet } = this.#scene;
     await this.#extraNode();
-    const id = this.#scene.random.pick(this.nodes);
+    const id = this.#scene.random.pick(fleet.gateways);
     this.#scene.log(`node ${id} is drained, and taken back`);
     await fleet.admin('POST', `/nodes/${id}/drain`);
     await sleep(this.#scene.random.between(1000, 15_000));

@@ -2,17 +2,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Fault } from '../../fault.ts';
 import { drawSlowNetwork } from '../../slow_network.ts';
 import { cutsBetween, type Cut, type Packets } from '../../network/test_network.ts';
-import { databaseIds, hostOf, hostsOfFleet } from '../fleet.ts';
+import { databaseIds, hostsOfNodeFleet, type NodeFleet } from '../node_fleet.ts';
 import { keepsWriting } from '../write_pauses.ts';
 import type { Scene } from './scene.ts';
 
-const hosts = Array.from({ length: hostsOfFleet }, (_, i) => i + 1);
+const hosts = Array.from({ length: hostsOfNodeFleet }, (_, i) => i + 1);
 
 /** Returns the faults that this network supports. */
-export function networkFaults(scene: Scene): Fault[] {
-  const { network, random, nodes } = scene;
+export function networkFaults(scene: Scene<NodeFleet>): Fault[] {
+  const { fleet, network, random } = scene;
   const cuts = [
-    { name: 'a node that is cut off', run: () => cutOff(scene, hostOf(random.pick(nodes()))) },
+    { name: 'a node that is cut off', run: () => cutOff(scene, fleet.hostOf(random.pick(fleet.gateways))) },
     { name: 'a database that is cut off', run: () => cutOff(scene, random.pick(databaseIds)) },
     { name: 'packets lost one way', run: () => oneWay(scene) },
     { name: 'two hosts that do not reach each other', run: () => separate(scene) },
@@ -23,16 +23,16 @@ export function networkFaults(scene: Scene): Fault[] {
   ];
   const delays = [
     { name: 'lost datagrams', run: () => loseDatagrams(scene) },
-    { name: 'a slow network to a node', run: () => slow(scene, hostOf(random.pick(nodes()))) },
+    { name: 'a slow network to a node', run: () => slow(scene, fleet.hostOf(random.pick(fleet.gateways))) },
     { name: 'a slow network to a database', run: () => slow(scene, random.pick(databaseIds)) },
   ];
   const all = [...(network.canCut ? cuts : []), ...(network.canDelay ? delays : [])];
   // The others expect a quorum of databases, or a way around TCP. A single PostgreSQL server has neither.
-  return all.filter(({ name }) => scene.fleet.postgres === undefined || /node|UDP|datagrams/.test(name));
+  return all.filter(({ name }) => fleet.postgres === undefined || /node|UDP|datagrams/.test(name));
 }
 
 /** Cuts off a host, sometimes for as long as it takes to replace a switch. */
-async function cutOff(scene: Scene, host: number): Promise<void> {
+async function cutOff(scene: Scene<NodeFleet>, host: number): Promise<void> {
   const { network, random, log } = scene;
   log(`host ${host} is cut off from all others`);
   const others = hosts.filter((other) => other !== host);
@@ -43,7 +43,7 @@ async function cutOff(scene: Scene, host: number): Promise<void> {
   });
 }
 
-async function oneWay(scene: Scene): Promise<void> {
+async function oneWay(scene: Scene<NodeFleet>): Promise<void> {
   const { network, random, log } = scene;
   const cuts = Array.from({ length: random.between(1, 3) }, (): Cut => {
     const [from = 1, to = 2] = random.shuffled(hosts);
@@ -64,7 +64,7 @@ async function oneWay(scene: Scene): Promise<void> {
 }
 
 /** Cuts the link between two hosts. All others still reach both. */
-async function separate(scene: Scene): Promise<void> {
+async function separate(scene: Scene<NodeFleet>): Promise<void> {
   const { network, random, log } = scene;
   const [one = 1, other = 2] = random.shuffled(hosts);
   log(`hosts ${one} and ${other} do not reach each other`);
@@ -74,7 +74,7 @@ async function separate(scene: Scene): Promise<void> {
   });
 }
 
-async function flap(scene: Scene): Promise<void> {
+async function flap(scene: Scene<NodeFleet>): Promise<void> {
   const { network, random, log } = scene;
   const host = random.pick(hosts);
   const others = hosts.filter((other) => other !== host);
@@ -91,7 +91,7 @@ async function flap(scene: Scene): Promise<void> {
 }
 
 /** Blocks some packets between all hosts, or to and from one of them, as a firewall or a tunnel does. */
-async function block(scene: Scene, packets: Packets): Promise<void> {
+async function block(scene: Scene<NodeFleet>, packets: Packets): Promise<void> {
   const { network, random, log } = scene;
   const some = random.chance(0.5) ? hosts : [random.pick(hosts)];
   log(`${packets} packets are blocked ${some.length > 1 ? 'everywhere' : `for host ${some.join()}`}`);
@@ -108,9 +108,9 @@ async function block(scene: Scene, packets: Packets): Promise<void> {
 }
 
 /** Loses a tenth of the datagrams to and from a node, on a network that is fast otherwise. */
-async function loseDatagrams(scene: Scene): Promise<void> {
-  const { fleet, network, random, log, nodes } = scene;
-  const host = hostOf(random.pick(nodes()));
+async function loseDatagrams(scene: Scene<NodeFleet>): Promise<void> {
+  const { fleet, network, random, log } = scene;
+  const host = fleet.hostOf(random.pick(fleet.gateways));
   log(`10 % of the datagrams of host ${host} are lost`);
   const quality = { toMs: [0, 1], fromMs: [0, 1], lossShare: 0.1, random: random.fork() } as const;
   await keepsWriting(scene, [], async () => {
@@ -119,7 +119,7 @@ async function loseDatagrams(scene: Scene): Promise<void> {
   });
 }
 
-async function slow({ fleet, network, random, log }: Scene, host: number): Promise<void> {
+async function slow({ fleet, network, random, log }: Scene<NodeFleet>, host: number): Promise<void> {
   const { quality, description } = drawSlowNetwork(random);
   log(`the way to host ${host} is slow: ${description}`);
   await network.delay({ ...quality, host, listeners: fleet.listeners });
