@@ -102,14 +102,17 @@ describe('content that moves while it is read', () => {
     );
   });
 
-  it('is found without waiting for the nodes that it left, if they are down', async () => {
+  it.each([
+    ['are down', 'down', 0],
+    ['have just failed', 'up', 1],
+  ])('is found without waiting for the nodes that it left, if they %s', async (_, current, attempts) => {
     await bytesOf(await engine.getObject({ ...where, authorize: anyone, range: { start: 0, end: 1 } }));
     await move(3);
     const left = nodes.slice(0, 3);
-    for (const node of left) Object.assign(node, { current: 'down', gets: 0 }).die();
+    for (const node of left) Object.assign(node, { current, gets: 0 }).die();
     const read = await engine.getObject({ ...where, authorize: anyone, range: { start: 0, end: 99 } });
     expect((await bytesOf(read)).equals(content.subarray(0, 100))).toBe(true);
-    expect(Math.max(...left.map((node) => node.gets))).toBe(1);
+    expect(Math.max(...left.map((node) => node.gets))).toBe(attempts);
   });
 
   it('is refused, and not cut off, where it is lost indeed', async () => {

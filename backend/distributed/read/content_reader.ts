@@ -82,6 +82,12 @@ class ContentReader {
 
   /** Resolves when the first stripe has arrived. */
   async begin(): Promise<void> {
+    const { nodes, content } = this.#options;
+    // Asking a node that is away takes seconds.
+    const isShort = nodes().filter((node) => node?.state() === 'up').length < content.data;
+    if (isShort && (await this.#hasMoved()))
+      throw new UnavailableError('the content has moved to other nodes');
+    this.#options.signal?.throwIfAborted();
     const window = this.#current();
     if (window !== undefined) await this.#take(window, 0);
   }
