@@ -6,6 +6,7 @@ import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
 import { essential, type Condition } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
+import { windowWarnings } from '../config/archive.ts';
 import { runtimeKeys } from '../config/runtime_keys.ts';
 import { requireRuntimeKey, withValue, type Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow as row, withValues } from '../config/stored_values.ts';
@@ -117,6 +118,9 @@ export class StoredSettings implements ConfigControl {
     for (const [key, valueOf] of Object.entries(runtimeKeys)) {
       const [from, to] = [this.#settings.current, config].map(valueOf);
       if (!isDeepStrictEqual(from, to)) this.#logger.info({ key, from, to }, 'a setting changed');
+    }
+    if (config.gc.delay !== this.#settings.current.gc.delay) {
+      for (const warning of windowWarnings(config)) this.#logger.warn({}, warning);
     }
     this.#settings.use(config);
   }

@@ -181,3 +181,17 @@ test('an archive in the bucket of a second s3d has no gap after the leader is ki
   await store.delete(part);
   await expect(admin('verify', '-to', time)).rejects.toThrow(`${part} is missing`);
 });
+
+test('the archiver and the restore follow a delay that was set at run time', async () => {
+  const extra = '[archive]\ntarget = "archive"\nbase_interval = "1s"';
+  await configure({ nodes: 1, databases: 1, rs: { data: 1, parity: 0 }, extra });
+  await start(['-backend', 'distributed']);
+  await admin('archive', '-once');
+  const firstPeriod = async (): Promise<string> =>
+    (await admin('archive', '-once')).replace(/^.*restored: (\S+).*$/s, '$1');
+  const from = await firstPeriod();
+  const set = await runInProcess(['admin', 'config', 'set', 'gc.delay=1ms', '-config', config.file]);
+  expect(set.output).toContain('gc.delay = "1ms"');
+  await expect.poll(firstPeriod, patience).not.toBe(from);
+  expect(await admin('verify', '-to', 'latest')).toContain('is longer ago than [gc] delay (1ms)');
+});
