@@ -29,7 +29,9 @@ async function startOn(disk: { readonly folder: string; readonly sizeMib: number
   const logFile = join(config.directory, 'log');
   const start = async (): Promise<ServerProcess> => {
     const started = await ServerProcess.start({ name: 's3d', args: ['-config', config.file], logFile });
-    onTestFinished(async () => void (await started.kill('SIGKILL')));
+    onTestFinished(async () => {
+      await started.kill('SIGKILL');
+    });
     return started;
   };
   const server = await start();
@@ -38,7 +40,7 @@ async function startOn(disk: { readonly folder: string; readonly sizeMib: number
   return {
     mount,
     log: () => readFile(logFile, 'utf8'),
-    restart: () => server.kill('SIGKILL').then(start),
+    restart: () => server.kill('SIGTERM').then(start),
     /** Resolves with false if the answer is 503. */
     put: (Key: string, Body: Buffer) =>
       s3.send(new PutObjectCommand({ Bucket, Key, Body })).then(

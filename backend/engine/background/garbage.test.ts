@@ -96,16 +96,16 @@ describe('while space is scarce', () => {
   it('the oldest garbage goes first, in growing steps, and the log says how far back a restore reaches', async () => {
     await open();
     const startMs = nowMs;
-    await discard(...'abcdefgh');
+    await discard('a', 'b', 'c', 'd', 'e', 'f', 'g', 'h');
     expect(await collect()).toHaveLength(8);
     scarce = ['content'];
-    expect(await collect()).toEqual([...'bcdefgh']);
-    expect(await collect()).toEqual([...'defgh']);
+    expect(await collect()).toEqual(['b', 'c', 'd', 'e', 'f', 'g', 'h']);
+    expect(await collect()).toEqual(['d', 'e', 'f', 'g', 'h']);
     expect(warnings.at(-1)).toEqual({ restoreFrom: new Date(startMs + 2 * minuteMs + 1).toISOString() });
     scarce = [];
-    expect(await collect()).toEqual([...'defgh']);
+    expect(await collect()).toEqual(['d', 'e', 'f', 'g', 'h']);
     scarce = ['content'];
-    expect(await collect()).toEqual([...'efgh']);
+    expect(await collect()).toEqual(['e', 'f', 'g', 'h']);
   });
 
   it('what was just deleted stays, and everything while deletion is halted', async () => {

@@ -264,6 +264,8 @@ export class TreeBucket {
         return {
           conditions: [rowUnchanged('multipart', upload.key, upload)],
           operations,
+          // The file is in its place already, and the parts become garbage.
+          freesSpace: true,
           result: undefined,
         };
       });
