@@ -79,7 +79,7 @@ describe('a second s3d', { timeout: 400_000 }, () => {
     expect(code).not.toBe(0);
   });
 
-  test('on the folder of a cluster in development mode is refused likewise', async () => {
+  test('on the folder of a cluster in one process is refused likewise', async () => {
     const config = await makeConfig({ nodes: 5, databases: 1 });
     const { pid } = await serve(config, '-backend', 'distributed');
     const { code, stderr } = await s3d('-config', config.file, '-backend', 'distributed');
@@ -102,7 +102,7 @@ describe('a second s3d', { timeout: 400_000 }, () => {
     expect(refusedReplica.code).not.toBe(0);
   });
 
-  test('on the port of the first in development mode is told of that port, not of those that follow from it', async () => {
+  test('on the port of the first in one process is told of that port, not of those that follow from it', async () => {
     const config = await makeConfig({ nodes: 5, databases: 1 });
     await serve(config, '-backend', 'distributed');
     const other = join(config.directory, 'other');
@@ -120,7 +120,7 @@ describe('a second s3d', { timeout: 400_000 }, () => {
     expect(code).not.toBe(0);
   });
 
-  test('runs beside the first in development mode, by the same config with another port', async () => {
+  test('runs beside the first in one process, by the same config with another port', async () => {
     const config = await makeConfig({ nodes: 5, databases: 1 });
     await serve(config, '-backend', 'distributed');
     const other = ['-backend', 'distributed', '-base-path', join(config.directory, 'other')];

@@ -43,7 +43,7 @@ test('a node of the config that moves to a new host gets a certificate for it', 
   expect(await certs('-node', '4', '-host', '127.0.0.1')).toMatch(/^nothing to do: .*$/);
 });
 
-test('without [[db]], the certificate has the name of the database that development mode adds', async () => {
+test('without [[db]], the certificate has the name of the database that a process with all nodes adds', async () => {
   const development = await writeTestConfig({ nodes: 5, databases: 0 });
   await makeCertificates(parseFlags(['-config', development.file], {}));
   const certificate = new X509Certificate(await readFile(join(development.basePath, 'certs/127.0.0.1.pem')));
