@@ -108,7 +108,7 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
       config,
       settings: new Settings(config),
       roles,
-      identity: await openIdentity(flags, config, { make: roles.development }),
+      identity: await openIdentity(flags, config, { make: roles.isWholeStore }),
       logger,
       shutdown,
       clock: Date.now,

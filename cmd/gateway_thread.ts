@@ -35,7 +35,7 @@ const log = new LogHistory();
 const logger = openLogger(flags.logLevel, { isShared: true, history: log });
 const shutdown = new Shutdown(logger);
 const reloads = new Reloads(logger);
-const roles = { gateway: true, nodes: [], dbs: [], development: false, certificateHost };
+const roles = { gateway: true, nodes: [], dbs: [], isWholeStore: false, certificateHost };
 const tracer = await openTracer({ config, roles, logger, shutdown });
 const diagnostics = new ProcessDiagnostics({ config, log, tracer });
 if (diagnosticsPort !== undefined) answerMainThread(diagnosticsPort, diagnostics);

@@ -191,7 +191,7 @@ async function isLeftOut(
   { db, discovery }: ReplicaToRun,
 ): Promise<boolean> {
   const hasLeft = (): boolean => discovery.list?.left.includes(db.id) === true;
-  if (!roles.gateway || (roles.development && db.require_mark !== true) || flags.dbNode !== -1 || !hasLeft())
+  if (!roles.gateway || (roles.isWholeStore && db.require_mark !== true) || flags.dbNode !== -1 || !hasLeft())
     return false;
   // It may have been announced again while this process was down.
   await discovery.search();
@@ -242,13 +242,13 @@ async function openReplica(
     onFatal: fatal,
     canFailAlone: !context.isEssential,
   };
-  const own = { name: `database ${db.id}`, host: db.host, bind: db.bind, flag: roles.development };
+  const own = { name: `database ${db.id}`, host: db.host, bind: db.bind, flag: roles.isWholeStore };
   const table = `[[db]] id ${db.id}`;
   const added = 'a [[db]] table';
   const listeners = [
     // A second process with the same config fails when it opens the database ports. The error should name `port`
     // instead, because changing it with `-port` also moves the database ports.
-    ...(roles.development ? [s3Listener(config)] : []),
+    ...(roles.isWholeStore ? [s3Listener(config)] : []),
     { ...own, port: db.port, key: config.embeds_database === true ? added : `port of ${table}` },
     { ...own, port: db.raft_port, key: config.embeds_database === true ? added : `raft_port of ${table}` },
   ];

@@ -78,7 +78,7 @@ export async function openDistributed(
   followScrubOrder(context, { state, own });
   publishFailedDisks(context, { state, disks });
   const [first] = roles.nodes;
-  const holder = roles.development || first === undefined ? 'gateway' : `gateway-${first.id}`;
+  const holder = roles.isWholeStore || first === undefined ? 'gateway' : `gateway-${first.id}`;
   const membership: { registry?: MemberRegistry } = {};
   const data = await DistributedDataStore.open({
     inlineBytes: config.objects.inline,

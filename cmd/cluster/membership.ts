@@ -204,7 +204,7 @@ async function move(
   at: { readonly node: NodeConfig; readonly member: Member },
 ): Promise<void> {
   const { node, member } = at;
-  if (!context.roles.development && (await answers(context, member))) {
+  if (!context.roles.isWholeStore && (await answers(context, member))) {
     throw new UsageError(
       `-node ${node.id}: node ${node.id} answers at ${member.host}:${member.port}, but the config says ${node.host}:${node.port}; give this one another id, or stop that one`,
     );

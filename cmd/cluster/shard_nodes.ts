@@ -69,7 +69,7 @@ async function openOwnNode(context: DiskContext, node: NodeConfig): Promise<OwnN
   const opened = diskOf(store);
   const upkeep = startUpkeep(context, { node, store });
   add('upkeep', () => upkeep.stop());
-  if (!context.roles.development || context.threads !== undefined) {
+  if (!context.roles.isWholeStore || context.threads !== undefined) {
     const server = await listen(context, { node, store, scrubber: upkeep.scrubber });
     add('transport', () => server.close());
   }
@@ -124,7 +124,7 @@ async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardS
   let reportedAt = -Infinity;
   const hasOwnDisk = node.require_mark === true;
   const store = await openStampedStore(node.path, stamp, {
-    ...(roles.development && !hasOwnDisk ? { maxUnsyncedBytes: sharedUnsyncedBytes } : {}),
+    ...(roles.isWholeStore && !hasOwnDisk ? { maxUnsyncedBytes: sharedUnsyncedBytes } : {}),
     fileSystem: observedFileSystem(fileSystem, disk),
     mustExist: !context.isNew,
     canFailAlone: !context.isEssential,
@@ -196,7 +196,7 @@ function upkeepTuning({ gc, compaction, scrub }: Config): UpkeepTuning {
 function listeningDriver({ config, roles, threads }: ProcessContext): DriverName | Driver {
   const driver = transportDriver(config);
   if (threads === undefined) return driver;
-  return roles.development ? threads.servers.driver : threads.servers.beside(selectDriver(driver));
+  return roles.isWholeStore ? threads.servers.driver : threads.servers.beside(selectDriver(driver));
 }
 
 async function listen(

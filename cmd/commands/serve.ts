@@ -81,7 +81,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
         settings: new Settings(config),
         roles,
         identity: await openIdentity(flags, config, {
-          make: roles.development || config.backend === 'filesystem',
+          make: roles.isWholeStore || config.backend === 'filesystem',
         }),
         logger,
         tracer,
@@ -181,7 +181,7 @@ async function firstSteps(
   url: string,
 ): Promise<string[]> {
   const [auth] = config.auth;
-  const isOneProcess = roles.development || roles.nodes.length === 0;
+  const isOneProcess = roles.isWholeStore || roles.nodes.length === 0;
   if (auth === undefined || !isOneProcess) return [];
   const isPublic = isExampleKey({ accessKeyId: auth.access_key_id, secretAccessKey: auth.secret_access_key });
   if (isPublic && !isLoopback(config.host)) return [];

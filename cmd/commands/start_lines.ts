@@ -15,7 +15,7 @@ export function startLines(
       `warning: ${nameOf(disk)} is out of service; its disk, ${disk.path}, is ${disk.state}: ${disk.reason}`,
     ),
   );
-  const isInOneFolder = roles.development && !directories.some(({ requiresMark }) => requiresMark);
+  const isInOneFolder = roles.isWholeStore && !directories.some(({ requiresMark }) => requiresMark);
   if (isInOneFolder || roles.nodes.length === 0) return [folder, ...problems];
   // A replica that has left the cluster is in the roles, but not among the directories.
   const dbs = directories.filter(({ role }) => role === 'db');

@@ -69,7 +69,7 @@ test('a loopback host is not taken for private if bind or a proxy exposes it', a
   expect(adminUsesTls(await load('tls = false'))).toBe(false);
   expect(adminUsesTls(await load('tls = false\nbind = "0.0.0.0"'))).toBe(true);
   const { auth } = await loadConfig('config/dev.toml');
-  const roles = { gateway: true, nodes: [], dbs: [], development: false };
+  const roles = { gateway: true, nodes: [], dbs: [], isWholeStore: false };
   const start = async (text: string): Promise<void> =>
     refuseExampleKeys({ ...(await load(text)), auth }, roles);
   await start('bind = "127.0.0.2"');

@@ -21,14 +21,14 @@ const spread: Config = {
 describe('chooseRoles', () => {
   test('the filesystem backend is a gateway and nothing else', () => {
     const filesystem: Config = { ...dev, backend: 'filesystem' };
-    expect(roles('', filesystem)).toEqual({ gateway: true, nodes: [], dbs: [], development: false });
+    expect(roles('', filesystem)).toEqual({ gateway: true, nodes: [], dbs: [], isWholeStore: false });
     expect(() => roles('-node 1', filesystem)).toThrow('-node: the filesystem backend has no shard nodes');
     expect(() => roles('-db-node 1', filesystem)).toThrow('-db-node: the filesystem backend has no database');
   });
 
   test('without -node, one process runs every node and database of the config', () => {
     const chosen = roles('-backend distributed', cluster);
-    expect(chosen.development).toBe(true);
+    expect(chosen.isWholeStore).toBe(true);
     expect(chosen.nodes).toHaveLength(5);
     expect(chosen.dbs.map((db) => db.id)).toEqual([1, 2, 3]);
   });
@@ -48,7 +48,7 @@ describe('chooseRoles', () => {
     expect(roles('-backend distributed -node 1', cluster)).toMatchObject({
       dbs: [],
       gateway: true,
-      development: false,
+      isWholeStore: false,
     });
   });
 

@@ -17,7 +17,7 @@ export interface Roles {
   readonly nodes: readonly NodeConfig[];
   readonly dbs: readonly DbConfig[];
   /** Whether this process runs all nodes of the config. */
-  readonly development: boolean;
+  readonly isWholeStore: boolean;
   /** Host whose certificate this process uses as a gateway. Default: see `hostOf`. */
   readonly certificateHost?: string;
 }
@@ -52,7 +52,7 @@ function usualRoles(flags: Flags, config: Config, isLocal: IsLocal): Roles {
     );
   }
   if (flags.dbOnly) {
-    return { gateway: false, nodes: [], dbs: [chooseDb(flags, config, dbs, isLocal)], development: false };
+    return { gateway: false, nodes: [], dbs: [chooseDb(flags, config, dbs, isLocal)], isWholeStore: false };
   }
   if (config.backend === 'filesystem') {
     if (flags.node !== -1)
@@ -61,7 +61,7 @@ function usualRoles(flags: Flags, config: Config, isLocal: IsLocal): Roles {
       throw new UsageError(
         '-db-node: the filesystem backend has no database; to run only a database, add -db',
       );
-    return { gateway: true, nodes: [], dbs: [], development: false };
+    return { gateway: true, nodes: [], dbs: [], isWholeStore: false };
   }
   return flags.node === -1 ? wholeStoreRoles(flags, config, dbs, isLocal) : nodeRoles(flags, config, dbs);
 }
@@ -109,7 +109,7 @@ function wholeStoreRoles(flags: Flags, config: Config, dbs: readonly DbConfig[],
     );
   }
   const chosen = flags.dbNode === -1 ? dbs : [dbById(flags, config, dbs)];
-  return { gateway: true, nodes: config.nodes, dbs: chosen, development: true };
+  return { gateway: true, nodes: config.nodes, dbs: chosen, isWholeStore: true };
 }
 
 function nodeRoles(flags: Flags, config: Config, dbs: readonly DbConfig[]): Roles {
@@ -126,14 +126,14 @@ function nodeRoles(flags: Flags, config: Config, dbs: readonly DbConfig[]): Role
     );
   }
   if (flags.dbNode !== -1)
-    return { gateway: true, nodes: [node], dbs: [dbById(flags, config, dbs)], development: false };
+    return { gateway: true, nodes: [node], dbs: [dbById(flags, config, dbs)], isWholeStore: false };
   const alone = config.nodes.filter((entry) => entry.host === node.host).length === 1;
   const beside = dbs.filter((db) => db.host === node.host);
   return {
     gateway: true,
     nodes: [node],
     dbs: alone && beside.length === 1 ? beside : [],
-    development: false,
+    isWholeStore: false,
   };
 }
 
@@ -160,7 +160,7 @@ function hostRoles(flags: Flags, config: Config, host: string): Roles {
     gateway: true,
     nodes,
     dbs: beside.length === 1 ? beside : [],
-    development: false,
+    isWholeStore: false,
     certificateHost: host,
   };
 }
@@ -190,7 +190,7 @@ export function adminUsesTls(config: Pick<Config, 'tls' | 'host' | 'bind'>): boo
  */
 export function hostOf(roles: Roles, config: Config): string {
   if (roles.certificateHost !== undefined) return roles.certificateHost;
-  if (roles.development) return config.host;
+  if (roles.isWholeStore) return config.host;
   const [only, ...others] = roles.nodes;
   return only !== undefined && others.length === 0 ? only.host : config.host;
 }
