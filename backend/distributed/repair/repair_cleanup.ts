@@ -18,7 +18,7 @@ interface RepairCleanupOptions extends Pick<RepairPorts, 'contents' | 'state' | 
 const rowsPerPage = 500;
 /** Number of rows that a run checks in each part of the queue. They are at the front of the queue, so they are the most urgent ones. */
 const maxRows = 10_000;
-/** A pause is this many times as long as the run before it, so that a long queue costs at most 1% of a core. */
+/** The pause after a run that removed nothing is this many times as long, so that a long queue costs 1% of a core. */
 const pausePerRun = 100;
 const leaseKey = Buffer.from('repair-cleanup-lease');
 
@@ -30,6 +30,8 @@ const leaseKey = Buffer.from('repair-cleanup-lease');
 export class RepairCleanup {
   readonly #options: RepairCleanupOptions;
   readonly #loop: LeasedLoop;
+  /** Whether the last run removed rows. */
+  #hasRemoved = false;
 
   private constructor(options: RepairCleanupOptions) {
     this.#options = options;
@@ -40,9 +42,10 @@ export class RepairCleanup {
       key: leaseKey,
       leaseMs: 30_000,
       takesLeaseItself: true,
-      pauseMs: (runMs) => Math.max(pauseMs, pausePerRun * runMs),
+      pauseMs: (runMs) => (this.#hasRemoved ? pauseMs : Math.max(pauseMs, pausePerRun * runMs)),
       failure: 'could not remove repairs of deleted content from the repair queue; will retry',
       turn: async (run) => {
+        this.#hasRemoved = false;
         for (const prefix of queuePrefixes) await this.#clean(prefix, run);
       },
     });
@@ -70,6 +73,7 @@ export class RepairCleanup {
       const deleted = items.filter((_, i) => isDeleted[i]);
       // No condition is needed: content IDs are never used again, so deleted content never needs a repair.
       if (deleted.length > 0) {
+        this.#hasRemoved = true;
         await state.batch({
           conditions: [],
           operations: deleted.map(({ key }) => ({ type: 'delete', table: 'state', key })),

@@ -102,6 +102,26 @@ it('interrupts a page of slow moves when a node is lost', async () => {
   expect([await rebalancer.turn(run), place.mock.calls.length]).toEqual(['more', 1]);
 });
 
+it('cleans the queue again soon after a long run that removed rows', async () => {
+  cluster.node(0).shards.clear();
+  await cluster.scanner().scanIfDue(run);
+  for (const id of cluster.ids) await cluster.state.delete('objects', id);
+  const pauses: number[] = [];
+  let nowMs = 0;
+  const clock = {
+    ...systemClock,
+    monotonicMs: () => (nowMs += 100),
+    after: (ms: number, callback: () => void) => {
+      pauses.push(ms);
+      return systemClock.after(ms, callback);
+    },
+  };
+  const cleanup = RepairCleanup.open({ ...shared(), clock, pauseMs: 5 });
+  await expect.poll(() => pauses.length).toBeGreaterThan(0);
+  await cleanup.close();
+  expect([await hasRepairs(cluster.state), pauses[0]]).toEqual([false, 5]);
+});
+
 it('empties the queue of shards that were rebuilt elsewhere while their node stays down', async () => {
   cluster.node(0).shards.clear();
   await cluster.scanner().scanIfDue(run);
