@@ -40,6 +40,7 @@ export interface Address {
 export interface Replica {
   readonly id: number;
   readonly host: number;
+  readonly zone?: string | undefined;
   readonly port: number;
 }
 

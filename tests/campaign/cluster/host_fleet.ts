@@ -163,7 +163,7 @@ async function mountBays(directory: string, layout: Layout): Promise<Bay[]> {
         host,
         zone,
         node: bays.length,
-        replica: slot < replicas ? { id, host, port: 6660 + slot } : undefined,
+        replica: slot < replicas ? { id, host, zone, port: 6660 + slot } : undefined,
       });
     }
   }

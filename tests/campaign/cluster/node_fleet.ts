@@ -9,7 +9,7 @@ import { parsePostgresUrl } from '../../../s3db/postgres/url.ts';
 import { canMountDisks, Disk } from '../../cluster/disks.ts';
 import { PostgresServer, postgresTable } from '../../cluster/postgres_server.ts';
 import { Fleet, type Address, type FleetOptions, type Replica } from './fleet.ts';
-import type { Place } from './protection.ts';
+import type { Place, Tolerance } from './protection.ts';
 
 const run = promisify(execFile);
 const databasePort = 6660;
@@ -29,7 +29,6 @@ export const hostsOfNodeFleet = databaseIds.length + firstNodes + 1;
  */
 export class NodeFleet extends Fleet {
   readonly code = { data: 3, parity: 2 };
-  readonly allowed = { nodes: 2, hosts: 2 };
   /** A pause normally takes one or two seconds; the rest is for machines on which all processes share two cores. */
   readonly writeProbe = { betweenMs: 100, maxPauseMs: 10_000 };
   /** The node that was added last, while it is a member. */
@@ -71,6 +70,11 @@ export class NodeFleet extends Fleet {
     return this.#postgres === undefined
       ? databaseIds.map((id) => ({ id, host: id, port: databasePort }))
       : [];
+  }
+
+  /** The code allows for two hosts, but the quorum of three databases for one. */
+  get allowed(): Tolerance {
+    return { nodes: 2, hosts: this.#postgres === undefined ? 1 : 2 };
   }
 
   /** The nodes that are members now. */

@@ -16,34 +16,44 @@ export interface Tolerance {
 
 export const levels = ['nodes', 'hosts', 'zones'] as const;
 
-/**
- * Returns what may fail with all contents readable.
- * @param holders for each content, the node of each shard that is there; at least one content
- */
-export function toleranceOf(
-  holders: readonly (readonly number[])[],
-  { data, placeOf }: { readonly data: number; readonly placeOf: (node: number) => Place },
-): Tolerance {
-  const mayFail = (domainOf: (node: number) => string): number =>
-    holders.reduce(
-      (least, nodes) => Math.min(least, fewestFatalLosses(nodes.map(domainOf), data) - 1),
-      Infinity,
+/** What is there of a cluster. */
+export interface Remains {
+  /** For each content, the node of each shard. There is at least one content. */
+  readonly holders: readonly (readonly number[])[];
+  /** Number of shards that a read needs. */
+  readonly data: number;
+  readonly placeOf: (node: number) => Place;
+  /** Places of the database replicas, and how many of them a read needs. Absent with PostgreSQL. */
+  readonly database?: { readonly places: readonly Place[]; readonly quorum: number } | undefined;
+}
+
+/** Returns what may fail with all contents readable. */
+export function toleranceOf({ holders, data, placeOf, database }: Remains): Tolerance {
+  const contents = holders.map((nodes) => ({ places: nodes.map(placeOf), quorum: data }));
+  const mayFail = (level: keyof Place): number =>
+    Math.min(
+      ...[...contents, ...(database === undefined ? [] : [database])].map(({ places, quorum }) =>
+        survivedLosses(
+          places.map((place) => place[level] ?? ''),
+          quorum,
+        ),
+      ),
     );
-  const hasZones = holders.some((nodes) => nodes.some((node) => placeOf(node).zone !== undefined));
+  const hasZones = contents.some(({ places }) => places.some(({ zone }) => zone !== undefined));
   return {
-    nodes: mayFail(String),
-    hosts: mayFail((node) => placeOf(node).host),
-    ...(hasZones ? { zones: mayFail((node) => placeOf(node).zone ?? '') } : {}),
+    nodes: Math.min(...holders.map((nodes) => survivedLosses(nodes.map(String), data))),
+    hosts: mayFail('host'),
+    ...(hasZones ? { zones: mayFail('zone') } : {}),
   };
 }
 
-/** Returns how few domains must fail to leave less than `data` shards, given the domain of each shard. */
-function fewestFatalLosses(domains: readonly string[], data: number): number {
-  if (domains.length < data) return 0;
+/** Returns how many domains may fail with `needed` parts left, given the domain of each part. */
+function survivedLosses(domains: readonly string[], needed: number): number {
+  if (domains.length < needed) return -1;
   const after = (lost: string): number =>
-    fewestFatalLosses(
+    survivedLosses(
       domains.filter((domain) => domain !== lost),
-      data,
+      needed,
     );
   return 1 + Math.min(...[...new Set(domains)].map(after));
 }

@@ -2,12 +2,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually, type Scene } from './faults/scene.ts';
 import type { Fleet } from './fleet.ts';
+import type { Bay } from './host_fleet.ts';
 import { levels, toleranceOf, type Tolerance } from './protection.ts';
 
 /** The answer to `GET /health` for administrators, as far as the campaign reads it. */
 interface Health {
   readonly nodes: readonly { readonly id: number; readonly state: string; readonly membership: string }[];
-  readonly replication: readonly { readonly id: number; readonly role: string }[];
+  readonly replication: readonly { readonly id: number; readonly role: string; readonly up: boolean }[];
   readonly failed_disks: readonly {
     readonly role: string;
     readonly id: number;
@@ -84,14 +85,19 @@ function unrestOf(fleet: Fleet, { nodes, replication, failed_disks: disks, repai
 }
 
 /**
- * Checks that no gateway says that more may fail than the shards that are really there allow. Unless nodes are out, it
+ * Checks that no gateway says that more may fail than the shards that are really there allow. Unless disks are out, it
  * also waits until both are what the layout allows. Call it while nothing is written: then placements only get better,
  * so what a gateway said before the shards were counted must hold for them.
- * @param out nodes that are out of service, and that all gateways know to be so
+ * @param out disks that are out of service, as all gateways know
  */
-export async function checkProtection(scene: Scene, out: readonly number[] = []): Promise<void> {
-  const { fleet, wholeness, log, onViolation } = scene;
-  const { allowed } = fleet;
+export async function checkProtection(scene: Scene, out: readonly Bay[] = []): Promise<void> {
+  const { fleet, network, wholeness, log, onViolation } = scene;
+  const { allowed, replicas } = fleet;
+  const places = replicas
+    .filter((replica) => !out.some((bay) => bay.replica === replica))
+    .map(({ host, zone }) => ({ host: network.address(host), zone }));
+  const database =
+    replicas.length === 0 ? undefined : { places, quorum: Math.floor(replicas.length / 2) + 1 };
   const text = (tolerance: Tolerance): string =>
     levels.flatMap((level) => (level in allowed ? `${tolerance[level] ?? 'no'} ${level}` : [])).join(', ');
   // A gateway reuses its answer for a second.
@@ -100,18 +106,28 @@ export async function checkProtection(scene: Scene, out: readonly number[] = [])
     const answers = await Promise.all(fleet.runningGateways.map((gateway) => healthOf(fleet, gateway)));
     const claims = answers.flatMap(({ protection }) => protection ?? []);
     if (claims.length < answers.length) return 'a gateway does not say what may fail';
-    const { holders } = await wholeness.look({ readAll: false, without: out });
-    const real = toleranceOf(holders, { data: fleet.code.data, placeOf: (node) => fleet.placeOf(node) });
+    const { holders, unanswered } = await wholeness.look({
+      readAll: false,
+      without: out.map(({ node }) => node),
+    });
+    if (unanswered > 0) return `nodes gave no answer about ${unanswered} shards`;
+    const real = toleranceOf({
+      holders,
+      data: fleet.code.data,
+      placeOf: (node) => fleet.placeOf(node),
+      database,
+    });
     const said = claims.map((claim) => claim.may_fail);
     const comparison = `by the shards of ${holders.length} contents, ${text(real)} may fail; gateways say ${[...new Set(said.map(text))].join(' or ')}`;
+    const details = [...new Set(claims.map((claim) => JSON.stringify(claim)))].join(' or ');
     if (said.some((claim) => levels.some((level) => (claim[level] ?? -1) > (real[level] ?? -1)))) {
-      onViolation(`too much is promised: ${comparison}: ${JSON.stringify(claims)}`);
+      onViolation(`too much is promised: ${comparison}: ${details}`);
       return undefined;
     }
     const isBest =
       [real, ...said, ...claims.map((claim) => claim.at_best)].every((one) => text(one) === text(allowed)) &&
       claims.every((claim) => claim.less_protected_objects === 0);
-    if (out.length === 0 && !isBest) return `${comparison}: ${JSON.stringify(claims)}`;
+    if (out.length === 0 && !isBest) return `${comparison}: ${details}`;
     log(comparison);
     return undefined;
   });

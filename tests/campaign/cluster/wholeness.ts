@@ -19,6 +19,8 @@ export interface Findings {
   readonly orphans: readonly string[];
   /** Number of objects with shards on nodes that aren't members. */
   readonly misplaced: number;
+  /** Number of the missing shards whose node answered with an error or not at all. */
+  readonly unanswered: number;
   /** For each content that isn't deleted, the node of each shard that is really there. */
   readonly holders: readonly (readonly number[])[];
 }
@@ -63,6 +65,7 @@ export class Wholeness {
     const holders: number[][] = [];
     let contents = 0;
     let misplaced = 0;
+    let unanswered = 0;
     const index = new EngineContentIndex(this.#state);
     let startAfter: Uint8Array | undefined;
     do {
@@ -86,8 +89,9 @@ export class Wholeness {
             return isThere(client, shard, { ...options, sizeBytes: shardLength(content) });
           }),
         );
+        unanswered += found.filter((there) => there === undefined).length;
         const lacks = found.flatMap((there, i) =>
-          there ? [] : [`${name}/${i} on node ${content.placement[i] ?? '-'}`],
+          there === true ? [] : [`${name}/${i} on node ${content.placement[i] ?? '-'}`],
         );
         const nodes = content.placement.flatMap((node, i) =>
           node !== null && found[i] === true ? [node] : [],
@@ -105,7 +109,7 @@ export class Wholeness {
       holders.push(nodes);
     }
     const { orphans, shards } = await this.#orphans(members, named);
-    return { contents, shards, missing, orphans, misplaced, holders };
+    return { contents, shards, missing, orphans, misplaced, unanswered, holders };
   }
 
   async close(): Promise<void> {
@@ -157,11 +161,12 @@ export class Wholeness {
   }
 }
 
+/** Returns undefined if the node answers with an error or not at all. */
 async function isThere(
   client: ShardClient,
   shard: { readonly objectHash: Uint8Array; readonly index: number },
   expected: { readonly sizeBytes: number; readonly readAll: boolean },
-): Promise<boolean> {
+): Promise<boolean | undefined> {
   try {
     if (!expected.readAll) return (await client.stat(shard))?.sizeBytes === expected.sizeBytes;
     const { stat, body } = await client.get(shard);
@@ -170,6 +175,6 @@ async function isThere(
     return stat.sizeBytes === expected.sizeBytes && sizeBytes === expected.sizeBytes;
   } catch {
     // The shard is missing, damaged or unreachable. The next check shows whether this lasts.
-    return false;
+    return undefined;
   }
 }

@@ -24,16 +24,19 @@ export async function writesOn(scene: Scene): Promise<void> {
 /** Checks that every object is readable, and what the gateways say may fail further. Call it while no worker runs. */
 export async function readsWithout(scene: Scene, bays: readonly Bay[]): Promise<void> {
   const { fleet, workload } = scene;
-  const out = bays.map(({ node }) => node);
-  await workload.verifyOwned(`without nodes ${out.join(', ')}`);
-  await eventually(scene, `all gateways know that nodes ${out.join(', ')} are out`, async () => {
+  const out = bays.map(({ node }) => node).join(', ');
+  await workload.verifyOwned(`without nodes ${out}`);
+  await eventually(scene, `all gateways know that nodes ${out} are out`, async () => {
     for (const gateway of fleet.runningGateways) {
-      const up = (await healthOf(fleet, gateway)).nodes.find(
-        ({ id, state }) => out.includes(id) && state === 'up',
+      const { nodes, replication } = await healthOf(fleet, gateway);
+      const up = bays.find(
+        ({ node, replica }) =>
+          nodes.some(({ id, state }) => id === node && state === 'up') ||
+          replication.some((db) => db.id === replica?.id && db.up),
       );
-      if (up !== undefined) return `gateway ${gateway} says that node ${up.id} is up`;
+      if (up !== undefined) return `gateway ${gateway} says that node ${up.node} or its replica is up`;
     }
     return undefined;
   });
-  await checkProtection(scene, out);
+  await checkProtection(scene, bays);
 }
