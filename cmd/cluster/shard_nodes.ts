@@ -48,7 +48,9 @@ export interface OwnNode {
  */
 export async function openOwnNodes(context: ProcessContext, disks: OwnDisks): Promise<InService<OwnNode>> {
   const own = await disks.run(context, { role: 'node', members: context.roles.nodes, open: openOwnNode });
-  const tune = ({ upkeep }: OwnNode): undefined => void upkeep.tune(upkeepTuning(context.settings.current));
+  const tune = ({ upkeep }: OwnNode): undefined => {
+    upkeep.tune(upkeepTuning(context.settings.current));
+  };
   context.settings.onChange(() => own.current.forEach(tune));
   own.accompany('settings of the shard nodes', tune);
   if (context.meters !== undefined) shardStoreMetrics(context.meters.registry, own.current);

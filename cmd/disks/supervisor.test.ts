@@ -9,7 +9,8 @@ import { Supervisor, type Session } from './supervisor.ts';
 const ioError = Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO', syscall: 'read' });
 
 /** Supervises a directory whose disk and clock the test controls. */
-function rig({ requiresMark = true, isEssential = false, found = { volume: 'a' } as Probed } = {}) {
+function rig(options: { requiresMark?: boolean; isEssential?: boolean; found?: Probed } = {}) {
+  const { requiresMark = true, isEssential = false, found = { volume: 'a' } } = options;
   const clock = new ManualClock();
   const sessions: Session[] = [];
   const closed = vi.fn(async () => undefined);
@@ -26,7 +27,9 @@ function rig({ requiresMark = true, isEssential = false, found = { volume: 'a' }
     open,
     enter: () => {
       disk.serving++;
-      return async () => void disk.serving--;
+      return async () => {
+        disk.serving--;
+      };
     },
     onChange: () => undefined,
     fatal,

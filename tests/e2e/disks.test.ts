@@ -8,6 +8,7 @@ import { Agent } from 'node:https';
 import { parse } from 'smol-toml';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
+import type { HealthAnswer } from '../../cmd/commands/diagnostics/findings.ts';
 import { canMountDisks, Disk } from '../cluster/disks.ts';
 import { rawRequest } from '../cluster/raw_request.ts';
 import { runS3d } from '../cluster/run_s3d.ts';
@@ -37,11 +38,9 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
       { host: '127.0.0.1', port: port + 1000, ca },
       { target: path, isAnonymous: true, unsigned: { authorization: login } },
     );
-  const health = async () => JSON.parse((await admin('/health')).text);
+  const health = async () => JSON.parse((await admin('/health')).text) as Required<HealthAnswer>;
   const failed = async (): Promise<string[]> =>
-    (await health()).failed_disks
-      .map((disk: Record<string, string>) => `${disk['path']} ${disk['state']}`)
-      .sort();
+    (await health()).failed_disks.map(({ path, state }) => `${path} ${state}`).sort();
   const directories = (at: number, state: string): string[] =>
     [...(at < 3 ? ['db'] : []), 'shards'].map((name) => `${join(disks[at]!.path, name)} ${state}`);
 
@@ -62,7 +61,7 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
     await expect.poll(failed).toEqual([]);
     expect((await s3d('admin', 'heal', 'status', '-wait')).code).toBe(0);
     await expect
-      .poll(async () => (await health()).replication.map(({ role }: { role: string }) => role).sort())
+      .poll(async () => (await health()).replication.map(({ role }) => role).sort())
       .toEqual(['follower', 'follower', 'leader']);
   }
 
@@ -168,7 +167,7 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
   });
 
   test('requests go on while the disk of the leader hangs', async () => {
-    const at = (await health()).replication.findIndex(({ role }: { role: string }) => role === 'leader');
+    const at = (await health()).replication.findIndex(({ role }) => role === 'leader');
     await disks[at]!.hang();
     await use();
     await expect.poll(failed).toEqual(directories(at, 'hanging'));

@@ -156,7 +156,9 @@ function remoteDatabase(thread: DiskThread, database: number): LevelDatabase {
           },
         );
       },
-      close: async () => void (await thread.call({ kind: 'closeCursor', database, cursor })),
+      close: async () => {
+        await thread.call({ kind: 'closeCursor', database, cursor });
+      },
     };
   }
 
