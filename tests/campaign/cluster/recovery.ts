@@ -69,7 +69,7 @@ export async function whole(scene: Scene, after: string): Promise<void> {
 
 /** Returns what the cluster says is not as it should be. */
 function unrestOf(fleet: Fleet, { nodes, replication, failed_disks: disks, repair }: Health): string[] {
-  if (repair === null) return ['the database does not answer'];
+  if (repair === null) return ['the state of repair is unknown'];
   const votes = (id: number): boolean =>
     replication.some((db) => db.id === id && ['leader', 'follower'].includes(db.role));
   return [
