@@ -97,7 +97,7 @@ afterAll(async () => {
 });
 
 test('the server name chooses the certificate, on all threads and the admin listener', async () => {
-  const own = await readFile(path('certs/127.0.0.1.pem'), 'utf8');
+  const own = await readFile(path('certs/localhost.pem'), 'utf8');
   const expected = {
     'S3.test': first,
     'a.s3.test': wildcard,
