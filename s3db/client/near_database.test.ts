@@ -43,7 +43,11 @@ it('repeats a write elsewhere under the same request ID, unless it was refused',
   const realBatch = own.batch.bind(own);
   const batch = vi.spyOn(own, 'batch');
   const open = (): NearDatabase => new NearDatabase({ near: () => own, others });
-  for (const error of [new UnavailableError('no leader'), new ReplicaFailedError('the disk has failed')]) {
+  for (const error of [
+    new UnavailableError('no leader'),
+    new ReplicaFailedError('the disk has failed'),
+    new Error('IO error'),
+  ]) {
     batch.mockRejectedValueOnce(error);
     expect((await open().batch(put('1'))).index).toBeGreaterThan(0);
   }

@@ -1,8 +1,13 @@
 import { given } from '../../base/given.ts';
 import { withTimeout } from '../../base/waiting.ts';
 import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
-import { ReplicaFailedError } from '../driver/driver_errors.ts';
-import { ConditionFailedError, StorageFullError, UnavailableError, UnknownOutcomeError } from '../errors.ts';
+import {
+  ConditionFailedError,
+  InvalidRequestError,
+  StorageFullError,
+  UnavailableError,
+  UnknownOutcomeError,
+} from '../errors.ts';
 
 /** Database of a replica in this process. */
 export interface NearReplica extends Database {
@@ -76,7 +81,7 @@ export class NearDatabase implements Database {
     await this.#options.others.close();
   }
 
-  async #run<Options extends { readonly deadlineMs?: number }, T>(
+  async #run<Options extends { readonly deadlineMs?: number; readonly signal?: AbortSignal }, T>(
     options: Options,
     call: (database: Database, options: Options) => Promise<T>,
     { isWrite } = { isWrite: false },
@@ -97,7 +102,7 @@ export class NearDatabase implements Database {
       // A replica whose disk hangs would delay each call as long. So it isn't asked until it has answered this one.
       this.#avoidUntilMs = endMs + avoidMs;
     } catch (error) {
-      if (!isWorthRepeating(error)) throw error;
+      if (isFinal(error) || options.signal?.aborted === true) throw error;
       this.#avoidUntilMs = performance.now() + avoidMs;
       mayBeApplied &&= !(error instanceof UnavailableError);
       if (endMs - performance.now() < minAttemptMs) throw error;
@@ -120,8 +125,7 @@ export class NearDatabase implements Database {
 
 const late = Symbol('late');
 
-/** Returns whether another replica may have a better answer. */
-function isWorthRepeating(error: unknown): boolean {
-  if (error instanceof StorageFullError) return false;
-  return [UnavailableError, UnknownOutcomeError, ReplicaFailedError].some((kind) => error instanceof kind);
+/** Returns whether another replica would give the same answer. Any other error may come from the near replica's disk. */
+function isFinal(error: unknown): boolean {
+  return [ConditionFailedError, InvalidRequestError, StorageFullError].some((kind) => error instanceof kind);
 }

@@ -57,7 +57,7 @@ interface ClusterReplicaOptions {
    * entries.
    */
   readonly onVoter: () => void;
-  /** Called when stored data of this replica is found to be damaged. */
+  /** Called when stored data of this replica is found to be damaged, or can't be reached. */
   readonly onDamage: (error: unknown) => void;
   readonly onSnapshot: (direction: 'sent' | 'received', ok: boolean) => void;
   readonly reserveBytes?: number;
@@ -134,6 +134,7 @@ export class ClusterReplica {
       directory: options.directory,
       ...given({ reserveBytes: options.reserveBytes }),
       peerOf: (id) => this.#peerOf(id),
+      onDiskError: options.onDamage,
       isMajorityFull: () => this.#followerSpace.isMajorityFull,
     });
     this.#followerSpace = new FollowerSpace((id) => this.#peerOf(id));
@@ -262,11 +263,11 @@ export class ClusterReplica {
   /** Runs the leader's periodic tasks one after the other, each with a deadline. */
   async #runPeriodicTasks(): Promise<void> {
     const { files, logger, members, peers, preferredLeaders } = this.#options;
-    const freeBytes = await this.replica.freeBytes();
-    const status = this.driver.status();
-    const used = files.state.cluster.commandVersion;
-    const version = this.#gate.next(status, { newest: files.state.newestCommandVersion, used });
     try {
+      const freeBytes = await this.replica.freeBytes();
+      const status = this.driver.status();
+      const used = files.state.cluster.commandVersion;
+      const version = this.#gate.next(status, { newest: files.state.newestCommandVersion, used });
       if (version !== undefined) {
         const body = encodeBatch(turnOn(version, used));
         const requestId = mintRequestId(this.replica.timeMs());

@@ -25,6 +25,8 @@ interface ReplicaOptions {
   readonly directory: string;
   /** Returns the connection to another replica, or undefined if there is none. */
   readonly peerOf: (id: ReplicaId) => Peer | undefined;
+  /** Called if the directory can't be reached any more. */
+  readonly onDiskError?: (error: unknown) => void;
   /** Free disk space below which only essential writes are accepted. Default 256 MiB. */
   readonly reserveBytes?: number;
   /** Returns whether the followers that the leader needs for a majority are below their reserve. Default: never. */
@@ -218,11 +220,18 @@ export class Replica {
     );
   }
 
-  /** Returns the free disk space. The value is at most one second old. */
+  /**
+   * Returns the free disk space. The value is at most one second old.
+   * @throws UnavailableError if the directory is gone
+   */
   async freeBytes(): Promise<number> {
     const nowMs = performance.now();
     if (this.#free === undefined || nowMs - this.#free.checkedMs > freeSpaceCheckMs) {
-      this.#free = { bytes: freeSpaceOf(this.#options.directory), checkedMs: nowMs };
+      const bytes = freeSpaceOf(this.#options.directory).catch((error: unknown) => {
+        this.#options.onDiskError?.(error);
+        throw new UnavailableError("the disk of a database replica can't be reached", { cause: error });
+      });
+      this.#free = { bytes, checkedMs: nowMs };
     }
     this.#lastFreeBytes = await this.#free.bytes;
     return this.#lastFreeBytes;

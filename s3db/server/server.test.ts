@@ -328,6 +328,16 @@ describe('membership', () => {
     expect(cluster.servers.get(1)!.healthy).toBe(false);
     await client.close();
   });
+
+  it('stops a replica whose directory vanishes, without an unhandled error', async () => {
+    cluster = await TestCluster.create({ size: 1 });
+    const { promise: failed, resolve: onFatal } = Promise.withResolvers<Error>();
+    const server = await cluster.startServer(1, { onFatal });
+    await server.ready(60_000);
+    await rename(cluster.directoryOf(1), `${cluster.directoryOf(1)}.away`);
+    expect((await failed).message).toContain('ENOENT');
+    await server.abandon(await failed);
+  });
 });
 
 describe('DatabaseClient', () => {
