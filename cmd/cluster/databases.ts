@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
 import type { ReplicaDiscovery } from '../../s3db/client/replica_discovery.ts';
 import { ReplicaFollower } from '../../s3db/client/replica_follower.ts';
@@ -12,6 +13,7 @@ import { observedFileSystem } from '../../base/files/disk_observer.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { formatAddress } from '../../base/address.ts';
 import type { Logger } from '../../base/logger.ts';
+import { withTimeout } from '../../base/waiting.ts';
 import { metadataMemory } from '../config/metadata.ts';
 import { databaseMetricsReaders } from '../gateway/metrics_token.ts';
 import type { ProcessContext } from '../process/context.ts';
@@ -81,20 +83,25 @@ export async function startDatabases(
 }
 
 /**
- * Waits until the replicas know a leader. If the disk of one has failed, that may never be. Then the start goes on after
- * a while, so that the gateway can tell the operator why.
+ * Waits until a replica knows a leader, and then for a while for the others. If the disk of one has failed, there may
+ * never be a leader. Then the start goes on after a while, so that the gateway can tell the operator why.
  */
 async function untilReady(replicas: InService<OwnReplica>, logger: Logger): Promise<void> {
-  const isComplete = (): boolean => replicas.current.size === replicas.ids.length;
-  const ms = isComplete() ? readyMs : degradedReadyMs;
-  await Promise.all(
-    [...replicas.current.values()].map(({ server }) =>
-      server.ready(ms).catch((error: unknown) => {
-        if (isComplete() && replicas.current.get(server.id)?.server === server && ms === readyMs) throw error;
-        logger.warn({ db: server.id, err: error }, 'starting although this database is not ready');
-      }),
-    ),
-  );
+  const started = [...replicas.current.values()];
+  if (started.length === 0) return;
+  const isComplete = (): boolean =>
+    replicas.ids.every((id) => started.some((one) => one === replicas.current.get(id)));
+  const ready = started.map(({ server }) => server.ready(isComplete() ? readyMs : degradedReadyMs));
+  try {
+    await Promise.any(ready);
+    await withTimeout(Promise.allSettled(ready), { ms: degradedReadyMs, late: () => undefined });
+  } catch (error) {
+    const [first] = (error as AggregateError).errors as unknown[];
+    // The supervisor of a disk hears of a failure at the same time as this, and must be the first to act.
+    await nextTurn();
+    if (isComplete()) throw first;
+    logger.warn({ err: first }, 'starting although the database is not ready');
+  }
 }
 
 /**

@@ -1,5 +1,6 @@
 import { hasCode } from '../../base/files/system_errors.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
+import { RetiredError, SupersededError } from '../../s3db/cluster/bootstrap.ts';
 import { isDamage } from '../../s3db/replica/damage.ts';
 import { ShardStoreError } from '../../shards/errors.ts';
 import { DiskStalledError, WalError } from '../../wal/errors.ts';
@@ -32,6 +33,8 @@ export function isDiskError(error: unknown): boolean {
   const has = (...kinds: readonly (abstract new (...args: never[]) => Error)[]): boolean =>
     chain.some((one) => kinds.some((kind) => one instanceof kind));
   if (has(UsageError, CertificateError, DirectoryLockedError)) return false;
+  // An old disk has come back after its replica was replaced.
+  if (has(RetiredError, SupersededError)) return true;
   return has(DiskFailedError, WalError, ShardStoreError) || isDamage(error) || chain.some(isFileError);
 }
 

@@ -1,6 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
+import { RetiredError } from '../../s3db/cluster/bootstrap.ts';
+import { ReplicaFailedError } from '../../s3db/driver/driver_errors.ts';
 import { LogFailedError } from '../../wal/errors.ts';
 import { UsageError } from '../errors.ts';
 import { noMark, type Probed } from './probe.ts';
@@ -138,6 +140,19 @@ test('a store that fails is closed and opened again', async () => {
   expect([sessions[0]!.signal.aborted, closed.mock.calls.length]).toEqual([true, 1]);
   await pass(3);
   expect([sessions.length, disk.serving]).toEqual([2, 1]);
+});
+
+test('the old disk of a replica that was replaced goes out of service alone', async () => {
+  const { supervisor, pass, sessions, fatal } = rig();
+  await supervisor.start();
+  const cause = new RetiredError('move its directory away');
+  sessions[0]!.fail(new ReplicaFailedError(`the replica failed: ${cause.message}`, { cause }));
+  await pass(0);
+  expect(supervisor.problem).toEqual({
+    state: 'failing',
+    reason: 'the replica failed: move its directory away',
+  });
+  expect(fatal).not.toHaveBeenCalled();
 });
 
 describe('the process ends', () => {

@@ -53,9 +53,14 @@ type FirstBoot =
   | { readonly kind: 'founder'; readonly cluster: ClusterIdentity }
   | { readonly kind: 'newcomer'; readonly cluster: ClusterIdentity };
 
-/** Thrown when the cluster has removed this replica ID, so that its process must not continue. */
-class RetiredError extends Error {
+/** Thrown when the cluster has removed this replica ID, so that the replica must not continue. */
+export class RetiredError extends Error {
   override readonly name = 'RetiredError';
+}
+
+/** Thrown when another cluster has replaced this replica's cluster. */
+export class SupersededError extends Error {
+  override readonly name = 'SupersededError';
 }
 
 export const helloMethod = 'db.hello';

@@ -12,6 +12,7 @@ import {
   helloHandler,
   helloMethod,
   pause,
+  SupersededError,
   type Greeting,
 } from '../cluster/bootstrap.ts';
 import { ClusterReplica } from '../cluster/cluster_replica.ts';
@@ -695,11 +696,6 @@ export class S3dbServer {
     await this.#peers.close();
     await this.#transport?.close();
   }
-}
-
-/** Thrown when another cluster has replaced this replica's cluster. */
-class SupersededError extends Error {
-  override readonly name = 'SupersededError';
 }
 
 /** Opens the replica's files. Quarantines damaged data. */
