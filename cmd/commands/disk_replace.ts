@@ -27,6 +27,7 @@ export async function replaceDisk(call: Call): Promise<void> {
   for (const directory of directories) if (await needsMark(directory, disk)) empty.push(directory);
   const lost = empty.filter((directory) => isOnlyReplica(directory, config));
   const marked = empty.filter((directory) => !lost.includes(directory));
+  if (marked.length > 0 && !call.has('system-disk')) await requireMounted(disk, { config, directories });
   for (const { role, id, path } of marked) {
     const node = config.nodes.find((one) => role === 'node' && one.id === id);
     const db = config.db.find((one) => role === 'db' && one.id === id);
@@ -107,6 +108,27 @@ async function needsMark(directory: DataDirectory, disk: string): Promise<boolea
   throw new UsageError(
     `${directory.path} has no mark and isn't empty (${names.slice(0, 5).join(', ')}); nothing was changed`,
   );
+}
+
+/**
+ * Refuses a path on the system disk if the host's other nodes have disks of their own. A mark below a mount point would let
+ * s3d fill the system disk whenever that disk is missing.
+ * @throws UsageError
+ */
+async function requireMounted(
+  disk: string,
+  { config, directories }: { readonly config: Config; readonly directories: readonly DataDirectory[] },
+): Promise<void> {
+  if (!(await isOnSystemDisk((await namesIn(disk)) === undefined ? dirname(disk) : disk))) return;
+  const others = directoriesOf({ nodes: config.nodes, dbs: [] }).filter(
+    ({ host, path }) => host === directories[0]?.host && !directories.some((one) => one.path === path),
+  );
+  for (const other of others) {
+    if ('state' in (await probe(other, { write: false })) || (await isOnSystemDisk(other.path))) continue;
+    throw new UsageError(
+      `no disk is mounted at ${disk}: it is on the system disk, unlike ${other.path}; mount the new disk first, or add -system-disk if it belongs there`,
+    );
+  }
 }
 
 /** Returns the entries of a directory; undefined if it doesn't exist. */

@@ -9,6 +9,7 @@ import { parse } from 'smol-toml';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
 import type { HealthAnswer } from '../../cmd/commands/diagnostics/findings.ts';
+import { isOnSystemDisk } from '../../cmd/disks/marks.ts';
 import { canMountDisks, Disk } from '../cluster/disks.ts';
 import { rawRequest } from '../cluster/raw_request.ts';
 import { runS3d } from '../cluster/run_s3d.ts';
@@ -106,6 +107,8 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
       await use();
       await expect.poll(failed).toEqual(directories(at, 'missing'));
       await use();
+      if (at === 0 && (await isOnSystemDisk(folder)))
+        expect((await s3d('disk', 'replace', disk.path)).stderr).toContain('no disk is mounted');
       expect(await readdir(disk.path)).toEqual([]);
       await disk.replace();
       await use();
