@@ -83,7 +83,7 @@ export function protectionLines(protection: ProtectionAnswer | null | undefined)
       : `${mayFailText(reads)} may fail now with all objects readable${caveat}`,
     writes.nodes < 0
       ? 'writes fail now, for some storage classes or for all'
-      : `${mayFailText(writes)} may fail now with writes going on${stopping === undefined ? '' : `: they can stop without one ${stopping}`}`,
+      : `${mayFailText(writes)} may fail now with writes going on${stopping === undefined ? '' : `: one more failed ${stopping} can stop them`}`,
     ...(atBest === mayFailText(reads) ? [] : [`${atBest} may fail once everything is up and in place`]),
     ...(objects === 0
       ? []

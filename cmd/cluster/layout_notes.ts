@@ -42,7 +42,7 @@ function metadataNote({ members, codes, voters = [] }: Situation): string | unde
     const effect = losesAll
       ? `${counted(sizes.length, kind)} can take all of it`
       : `${counted(stopping, kind)} can stop it`;
-    return [`the loss of ${effect}, while the content survives that of ${survived}`];
+    return [`the loss of ${effect}, while the content survives the loss of ${counted(survived, kind)}`];
   });
   if (gaps.length === 0) return undefined;
   const hosts = [...new Set(voters.map(({ host }) => host))];

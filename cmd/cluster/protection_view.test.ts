@@ -154,7 +154,7 @@ describe('the start line', () => {
     const { sources, status } = clusterOf({ hosts: 'aaaabbbbcccc', rs: [8, 4] });
     expect(await startTolerance(sources)).toMatch(/or 1 host may fail.*; writes can stop without one host$/);
     expect(await status()).toContain(
-      '3 nodes, 0 hosts or 1 database may fail now with writes going on: they can stop',
+      '3 nodes, 0 hosts or 1 database may fail now with writes going on: one more failed host can stop them',
     );
   });
 
@@ -183,16 +183,19 @@ describe('the start line', () => {
 test.each<[Layout, string | undefined]>([
   [
     { hosts: 'aaaa', dbs: 'a', rs: [2, 2] },
-    'the loss of 1 disk can take all of it, while the content survives that of 2',
+    'the loss of 1 disk can take all of it, while the content survives the loss of 2 disks',
   ],
   [
     { hosts: 'aaaa', dbs: 'aaa', rs: [2, 2] },
-    'the loss of 2 disks can stop it, while the content survives that of 2',
+    'the loss of 2 disks can stop it, while the content survives the loss of 2 disks',
   ],
   [{ hosts: 'aaaa', dbs: 'a', rs: [4, 0] }, undefined],
   [{ hosts: 'aaaa', dbs: '', rs: [2, 2] }, undefined],
   [{ hosts: 'aaaaaaaa', dbs: 'aaa', rs: [4, 4] }, 'the loss of 3 disks can take all of it'],
-  [threeByThree, 'on a, b, c: the loss of 2 disks can stop it, while the content survives that of 2. Keep'],
+  [
+    threeByThree,
+    'on a, b, c: the loss of 2 disks can stop it, while the content survives the loss of 2 disks. Keep',
+  ],
   [{ hosts: 'abcde', dbs: 'abcde', rs: [3, 2] }, undefined],
   [{ ...threeByThree, dbs: 'aab' }, 'the loss of 1 host can stop it'],
   [{ ...inZones, dbs: 'abc' }, 'the loss of 1 zone can stop it'],

@@ -56,7 +56,7 @@ export function completeCommands(
   argv: readonly string[] = process.argv.slice(2),
   env = process.env,
 ): string {
-  return text.replaceAll(/'s3d ((?:admin|certs|format)\b[^'\n]*)'/g, (_whole, words: string) => {
+  return text.replaceAll(/'s3d ((?:admin|certs|disk|format)\b[^'\n]*)'/g, (_whole, words: string) => {
     const flags = configFlags.flatMap((of) => {
       const value = givenValue(argv, of, env);
       return value === undefined ? [] : [`-${of.flag}`, value];

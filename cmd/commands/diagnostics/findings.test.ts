@@ -90,7 +90,7 @@ it('advises one command for the node and the replica of one disk', () => {
     failed_disks: ['/mnt/b/shards', '/mnt/b/db', '/mnt/c/db'].map((path) => ({ ...failed, path })),
   };
   const paths = findingsOf(answer as HealthAnswer).map(
-    ({ remedy = '' }) => /replace (\S+)'/.exec(remedy)?.[1],
+    ({ remedy = '' }) => /replace (\S+)`/.exec(remedy)?.[1],
   );
   expect(paths).toEqual(['/mnt/b', '/mnt/b', '/mnt/c/db']);
 });

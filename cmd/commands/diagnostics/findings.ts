@@ -4,6 +4,7 @@ import { failedDiskText } from '../../../admin/failed_disks.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import { inText, shellQuote } from '../../config/command_line.ts';
+import { isLoopback } from '../../config/network.ts';
 import { roomText, type StatusAnswer } from '../node_status.ts';
 
 /** Answer to `GET /health`. Only administrators get the fields after `warnings`. */
@@ -98,7 +99,9 @@ function replacedPath({ host, path }: FailedDiskView, all: readonly FailedDiskVi
 }
 
 function failedDiskFinding(disk: FailedDiskView, all: readonly FailedDiskView[]): Finding {
-  const replace = inText(`s3d disk replace ${shellQuote(replacedPath(disk, all))}`);
+  const command = `s3d disk replace ${shellQuote(replacedPath(disk, all))}`;
+  // A command in single quotes is completed for this shell, which would be wrong for another host.
+  const replace = isLoopback(disk.host) ? inText(command) : `\`${command}\``;
   const remedy =
     disk.state === 'opening'
       ? 'wait; it is used as soon as it has been read'
