@@ -1,3 +1,4 @@
+import { causesOf } from '../../base/error_causes.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
 import { RetiredError, SupersededError } from '../../s3db/cluster/bootstrap.ts';
@@ -49,13 +50,6 @@ export function problemOf(error: unknown): DiskProblem {
   if (chain.some((one) => one instanceof DiskStalledError)) return { state: 'hanging', reason };
   const isReadOnly = chain.some((one) => hasCode(one, 'EROFS') || /read-only file system/i.test(one.message));
   return { state: isReadOnly ? 'read-only' : 'failing', reason };
-}
-
-/** Returns an error and its causes, from the outermost. */
-function causesOf(error: unknown): Error[] {
-  const chain: Error[] = [];
-  for (let cause = error; cause instanceof Error && chain.length < 8; cause = cause.cause) chain.push(cause);
-  return chain;
 }
 
 function isFileError(error: Error): boolean {

@@ -1,6 +1,6 @@
+import { causesOf } from '../../base/error_causes.ts';
 import { InvariantError } from '../../s3db/raft/invariant.ts';
 
-const maxCauses = 8;
 /** Messages of libraries that say less than the error's cause. */
 const uninformative = new Set(['Database failed to open']);
 
@@ -9,9 +9,7 @@ const uninformative = new Set(['Database failed to open']);
  * one line with the messages of the error and its causes. All other errors are bugs and are printed with their stack.
  */
 export function describeFailure(error: unknown): string {
-  const chain: Error[] = [];
-  for (let cause = error; cause instanceof Error && chain.length < maxCauses; cause = cause.cause)
-    chain.push(cause);
+  const chain = causesOf(error);
   const root = chain.at(-1);
   if (root === undefined) return String(error);
   if (!chain.every(isForOperators)) return chain[0]?.stack ?? root.message;

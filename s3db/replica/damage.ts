@@ -1,4 +1,5 @@
 import { LogDamagedError, RecordDamagedError } from '../../wal/errors.ts';
+import { causesOf } from '../../base/error_causes.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
 import { LevelDamagedError } from '../../base/level/damage.ts';
 import { ValueDamagedError } from '../tables/level_tables.ts';
@@ -32,10 +33,7 @@ export function needsQuarantine(
 }
 
 function isIoError(error: unknown): boolean {
-  for (let cause = error, depth = 0; cause instanceof Error && depth < 8; cause = cause.cause, depth++) {
-    if (hasCode(cause, 'EIO')) return true;
-  }
-  return false;
+  return causesOf(error).some((cause) => hasCode(cause, 'EIO'));
 }
 
 /**
@@ -44,9 +42,7 @@ function isIoError(error: unknown): boolean {
  * bug, which a rebuilt replica would also have).
  */
 export function isDamage(error: unknown): boolean {
-  for (let cause = error, depth = 0; cause instanceof Error && depth < 8; cause = cause.cause, depth++) {
-    if (kinds.some((kind) => cause instanceof kind)) return true;
-    if ('code' in cause && cause.code === 'LEVEL_CORRUPTION') return true;
-  }
-  return false;
+  return causesOf(error).some(
+    (cause) => kinds.some((kind) => cause instanceof kind) || hasCode(cause, 'LEVEL_CORRUPTION'),
+  );
 }

@@ -1,0 +1,10 @@
+/** The limit also ends a chain of causes that is a cycle. */
+const maxErrors = 8;
+
+/** Returns an error and its causes, from the outermost. Empty if the value is no error. */
+export function causesOf(error: unknown): Error[] {
+  const chain: Error[] = [];
+  for (let cause = error; cause instanceof Error && chain.length < maxErrors; cause = cause.cause)
+    chain.push(cause);
+  return chain;
+}
