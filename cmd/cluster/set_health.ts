@@ -1,5 +1,5 @@
 import type { SetView } from '../../admin/ring_view.ts';
-import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets, groupBySet } from '../../backend/distributed/members/erasure_sets.ts';
 import {
   isEmptying,
@@ -8,7 +8,6 @@ import {
   type MemberSet,
 } from '../../backend/distributed/members/members.ts';
 import type { Membership } from '../../backend/distributed/ports.ts';
-import { writeQuorum } from './write_readiness.ts';
 
 interface SetSources {
   readonly nodes: Membership;

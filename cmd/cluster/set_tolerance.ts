@@ -1,9 +1,8 @@
-import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import { takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
 import { counted } from '../../base/counted.ts';
 import { readTolerance, type Situation } from './tolerance.ts';
-import { writeQuorum } from './write_readiness.ts';
 
 /** Says how many failures of shard nodes a cluster with erasure sets tolerates. Undefined for the free ring. */
 export function setTolerance(

@@ -1,6 +1,6 @@
 /** Calculates what may fail. All figures are lower bounds: they hold whichever nodes, hosts, racks or zones fail. */
 import type { MayFail } from '../../admin/protection.ts';
-import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import {
   domainOf,
@@ -12,7 +12,6 @@ import {
 } from '../../backend/distributed/members/failure_domains.ts';
 import { takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
 import type { StoredPlacements } from './stored_placements.ts';
-import { writeQuorum } from './write_readiness.ts';
 
 /** Kinds of things that fail, the smallest first. */
 export const levels = ['node', 'host', 'rack', 'zone'] as const;

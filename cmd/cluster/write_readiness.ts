@@ -1,5 +1,5 @@
 import type { DatabaseView, DiskView, NodeView } from '../../admin/cluster_view.ts';
-import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 
@@ -48,11 +48,6 @@ export function databaseWriteObstacles(databases: readonly DatabaseView[]): stri
   return full.length > 0 && 2 * full.length >= voters.length
     ? ['the disks of most database replicas are full']
     : [];
-}
-
-/** Returns the number of nodes that a write needs. */
-export function writeQuorum({ data, parity }: CodeShape): number {
-  return data + Math.min(parity, 1);
 }
 
 export function isFull({ freeBytes = Infinity }: NodeView): boolean {

@@ -49,3 +49,8 @@ export function checkShape(shape: CodeShape): void {
     throw new RangeError(`data + parity must be at most 256, not ${data} + ${parity}`);
   }
 }
+
+/** Returns the number of shards that a write must store. */
+export function writeQuorum({ data, parity }: CodeShape): number {
+  return data + Math.min(parity, 1);
+}

@@ -1,5 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/logger.ts';
+import { writeQuorum } from '../erasure/codec.ts';
 import type { ContentLayout } from '../locator.ts';
 import type { ShardNode } from '../ports.ts';
 import { completeSets, ringOfSets, type CompleteSet } from './erasure_sets.ts';
@@ -35,7 +36,7 @@ export class Placer {
       void this.#space.refresh(nodes);
       return this.#order(nodes, content);
     }
-    const areEnough = (some: readonly ShardNode[]): boolean => some.length >= data + Math.min(parity, 1);
+    const areEnough = (some: readonly ShardNode[]): boolean => some.length >= writeQuorum(content);
     const isFit = (set: CompleteSet<ShardNode>): boolean => {
       void this.#space.refresh(set.nodes);
       const roomy = this.#withRoom(set.nodes, content);

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { hasCode } from '../../../base/files/system_errors.ts';
 import type { Clock } from '../../../base/clock.ts';
-import type { Codec, Pieces } from '../erasure/codec.ts';
+import { writeQuorum, type Codec, type Pieces } from '../erasure/codec.ts';
 import type { ShardNode, Timing } from '../ports.ts';
 import { ShardPut } from './shard_put.ts';
 import type { SlowNodes } from '../slow_nodes.ts';
@@ -104,7 +104,7 @@ export class ContentWriter {
     this.#startMs = options.clock.monotonicMs();
     const { data, parity } = options.codec;
     this.#total = data + parity;
-    this.#minDurable = parity === 0 ? data : data + 1;
+    this.#minDurable = writeQuorum(options.codec);
     const { order } = options.candidates;
     const states = new Map(order.map((node) => [node, node.state()]));
     const { slowNodes } = options;
