@@ -65,7 +65,7 @@ export interface FailedDiskView {
   readonly path: string;
   /** `opening`: the disk works, but its directory is still being read, for example to rebuild an index. */
   readonly state: 'missing' | 'read-only' | 'hanging' | 'failing' | 'opening';
-  /** What was observed, in words for the operator. */
+  /** Error message, or the result of the failed probe. */
   readonly reason: string;
 }
 

@@ -79,7 +79,7 @@ export const cluster: Subject = {
         list(integer),
         'Nodes that lost shards, and count as failed until compared.',
       ),
-      unverified: described(list(text), 'What is not known yet.'),
+      unverified: described(list(text), 'Checks that have not finished, one line each.'),
     }),
     MayFail: object({
       nodes: described(

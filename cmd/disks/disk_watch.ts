@@ -15,7 +15,7 @@ interface DiskWatchOptions {
 export const hangMs = 10_000;
 /** Pause between two probes. */
 export const tickMs = 1000;
-/** Of the probes of a working directory, only every so many write. */
+/** While a directory is in service, one in this many probes includes a synced write. */
 const probesPerWrite = 5;
 
 const hanging: DiskProblem = { state: 'hanging', reason: `it has not answered for ${hangMs / 1000} s` };

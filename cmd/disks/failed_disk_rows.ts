@@ -11,7 +11,7 @@ import type { OwnDisks } from './own_disks.ts';
 const prefix = 'failed-disk/';
 const version = 1;
 const states: readonly FailedDiskView['state'][] = ['missing', 'read-only', 'hanging', 'failing', 'opening'];
-/** More than a cluster can have shard nodes and replicas that run beside them. */
+/** Maximum number of failed disks that are read. */
 const maxRows = 1000;
 const readMs = 1000;
 const retryMs = 2000;

@@ -54,7 +54,7 @@ export interface S3dbServerOptions extends DbAddress {
   readonly onFatal: (error: ReplicaFailedError) => void;
   /**
    * Whether the process goes on without this replica. Data that the disk can't read is then left as it is, so that the
-   * operator hears of the disk. Default: it is quarantined like damaged data, and the replica is filled anew.
+   * disk is reported as failed. Default: it is quarantined like damaged data, and the replica is rebuilt from its peers.
    */
   readonly canFailAlone?: boolean;
   readonly timing?: DriverTiming;

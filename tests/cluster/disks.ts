@@ -143,7 +143,7 @@ export class Disk {
     await thaw?.();
   }
 
-  /** Makes the disk work again with its content, whatever its fault is. Unless it only hung, it is mounted anew. */
+  /** Ends any fault and keeps the disk's content. The disk is remounted, unless it only hung. */
   async restore(): Promise<void> {
     await this.resume();
     if (this.#state === 'working') return;

@@ -304,7 +304,7 @@ export class Rebalancer {
     }
   }
 
-  /** Moves one object. Plans each attempt anew, because a node may have turned out to be full. */
+  /** Moves one object. Each retry chooses its targets again, so that it skips nodes that were full. */
   async #move(
     content: ContentLayout,
     { plan, signal }: { readonly plan: Plan; readonly signal: AbortSignal },

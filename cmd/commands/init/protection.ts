@@ -1,4 +1,4 @@
-/** What a new cluster survives, and the choices of code and databases that follow from it. */
+/** Failure tolerance of a new cluster, and the choice of its erasure code and database hosts. */
 import {
   domainLevels,
   domainOf,

@@ -259,7 +259,7 @@ Protection = TypedDict("Protection", {
     "less_protected_objects": int,
     # Nodes that lost shards, and count as failed until compared.
     "nodes_with_losses": list[int],
-    # What is not known yet.
+    # Checks that have not finished, one line each.
     "unverified": list[str],
 })
 

@@ -260,7 +260,7 @@ export interface Protection {
   less_protected_objects: number;
   /** Nodes that lost shards, and count as failed until compared. */
   nodes_with_losses: number[];
-  /** What is not known yet. */
+  /** Checks that have not finished, one line each. */
   unverified: string[];
 }
 

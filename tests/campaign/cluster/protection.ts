@@ -16,7 +16,7 @@ export interface Tolerance {
 
 export const levels = ['nodes', 'hosts', 'zones'] as const;
 
-/** What is there of a cluster. */
+/** Parts of a cluster that have survived its failures. */
 export interface Remains {
   /** For each content, the node of each shard. There is at least one content. */
   readonly holders: readonly (readonly number[])[];
