@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { changeMode, rightsOf, takeRights } from '../../base/files/file_rights.ts';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { syncDirectory } from '../../base/files/durable_files.ts';
-import { readTextFile } from '../../base/files/text_file.ts';
+import { readTextFile, TextEncodingError } from '../../base/files/text_file.ts';
 import { shellQuote } from '../config/command_line.ts';
 import { CertificateError } from './errors.ts';
 
@@ -13,14 +13,15 @@ function errorCode(error: unknown): string | undefined {
 }
 
 /**
- * Returns a file's text, or undefined if there is no such file.
+ * Returns the text of a file whose values are ASCII, or undefined if there is no such file.
  * @throws CertificateError for all other errors
  */
 export async function readIfPresent(file: string): Promise<string | undefined> {
   try {
-    return await readTextFile(file);
+    return await readTextFile(file, { hasAsciiValues: true });
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return undefined;
+    if (error instanceof TextEncodingError) throw new CertificateError('malformed', file, error.problem);
     throw new CertificateError('unreadable', file, `can't be read (${errorCode(error) ?? String(error)})`);
   }
 }

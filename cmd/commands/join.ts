@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { parseAddress } from '../../base/address.ts';
-import { readTextFile } from '../../base/files/text_file.ts';
+import { readPemFile } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
 import { loadClusterSecret } from '../certificates/cluster_secret.ts';
 import { CertificateError } from '../certificates/errors.ts';
@@ -77,7 +77,7 @@ async function fetchConfig(
       service: joinService,
       region: of.region,
       ...credential,
-      ca: await readTextFile(caFile),
+      ca: await readPemFile(caFile),
     };
     const answer = await callAdmin(call).catch((error: unknown) => {
       // Only the cluster's CA is trusted with the cluster's keys. A certificate of `[tls]` may cover the URL's name, and

@@ -1,6 +1,5 @@
-import { isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
-import { withoutByteOrderMark } from '../../base/files/text_file.ts';
+import { decodeUtf8, TextEncodingError } from '../../base/files/text_file.ts';
 import { UsageError } from '../errors.ts';
 
 /**
@@ -10,11 +9,12 @@ import { UsageError } from '../errors.ts';
  */
 export async function readConfigText(file: string): Promise<string> {
   const bytes = await readBytes(file);
-  const wrongLine = lineWithOtherEncoding(bytes);
-  if (wrongLine !== undefined) {
-    throw new UsageError(`${file}:${wrongLine}: not UTF-8; save the file as UTF-8`);
+  try {
+    return decodeUtf8(bytes, file);
+  } catch (error) {
+    if (!(error instanceof TextEncodingError)) throw error;
+    throw new UsageError(`${file}:${error.line}: not UTF-8; save the file as UTF-8`);
   }
-  return withoutByteOrderMark(bytes.toString('utf8'));
 }
 
 async function readBytes(file: string): Promise<Buffer> {
@@ -23,18 +23,5 @@ async function readBytes(file: string): Promise<Buffer> {
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code ?? String(error);
     throw new UsageError(`${file}: the config file can't be read (${code}); give one with -config FILE`);
-  }
-}
-
-/** Returns the number of the first line that isn't UTF-8, or undefined. */
-function lineWithOtherEncoding(bytes: Buffer): number | undefined {
-  // UTF-16 without a byte-order mark can be valid UTF-8, but has zeros, which TOML doesn't allow.
-  if (isUtf8(bytes) && !bytes.includes(0)) return undefined;
-  let line = 1;
-  for (let at = 0; ; line++) {
-    const end = bytes.indexOf('\n', at);
-    const text = bytes.subarray(at, end < 0 ? bytes.length : end);
-    if (!isUtf8(text) || text.includes(0) || end < 0) return line;
-    at = end + 1;
   }
 }

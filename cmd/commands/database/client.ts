@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ClientEndpoint, type Answer, type Call } from '../../../s3db/client/client_endpoint.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import { formatAddress } from '../../../base/address.ts';
-import { readTextFile } from '../../../base/files/text_file.ts';
+import { readPemFile } from '../../../base/files/text_file.ts';
 import type { ReplicaDiscovery } from '../../../s3db/client/replica_discovery.ts';
 import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../cluster/discovery.ts';
 import { hasSeeds } from '../../config/discovery.ts';
@@ -54,7 +54,7 @@ export class DatabaseAdmin {
     }
     try {
       const { clusterId } = await loadClusterSecret(config.cluster.secret_file);
-      const ca = await readTextFile(caFile ?? join(certificateDirectory(config), 'ca.pem'));
+      const ca = await readPemFile(caFile ?? join(certificateDirectory(config), 'ca.pem'));
       const access = { config, ca, clusterId };
       const discovery = await openDiscovery(access, (message) => process.stderr.write(`s3d: ${message}\n`));
       const admin = new DatabaseAdmin(access, discovery);

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { hasCode } from '../../../../base/files/system_errors.ts';
-import { readTextFile } from '../../../../base/files/text_file.ts';
+import { readPemFile } from '../../../../base/files/text_file.ts';
 import { ArchiveFiles } from '../../../../s3db/backup/archive/archive_files.ts';
 import type { ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';
 import { DirectoryStore } from '../../../../s3db/backup/archive/directory_store.ts';
@@ -51,7 +51,7 @@ async function readAuthority(config: Config): Promise<string | undefined> {
   if (config.archive.ca_file === undefined) return undefined;
   const file = resolve(config.base_path, config.archive.ca_file);
   try {
-    return await readTextFile(file);
+    return await readPemFile(file);
   } catch (error) {
     if (hasCode(error, 'ENOENT'))
       throw new UsageError(`${config.file}: archive.ca_file: there is no ${file}`);
