@@ -8,7 +8,7 @@ import { openDistributed } from './cluster/distributed.ts';
 import { Settings } from './config/settings.ts';
 import { openPublicCertificates } from './gateway/public_certificates.ts';
 import { openUsers } from './gateway/runtime_users.ts';
-import { serveClients } from './gateway/s3_listener.ts';
+import { openS3App, serveClients } from './gateway/s3_listener.ts';
 import { isAddedByThreads, threadMeters } from './metrics/meters.ts';
 import type { ProcessContext } from './process/context.ts';
 import { LogHistory } from './process/diagnostics/log_history.ts';
@@ -64,10 +64,8 @@ const disks = await OwnDisks.check(config, roles);
 const { backend, state } = await openDistributed(context, { disks, metrics: meters.registry });
 const { credentials } = openUsers(context, state);
 const server = await serveClients(context, {
-  backend,
-  credentials,
+  app: openS3App(context, { backend, credentials, metrics: reportedMetrics() }),
   port,
-  metrics: reportedMetrics(),
   tls: config.tls ? await context.identity.certificate(certificateHost) : undefined,
   certificateFor: await openPublicCertificates(context),
 });

@@ -105,9 +105,10 @@ export function createS3App(options: S3AppOptions): S3App {
     const exchange = c.get('exchange');
     const { method, resource, query = Query.empty, headers } = exchange;
     const operation =
-      resource?.website === true && method !== 'OPTIONS'
+      c.env.translated?.operation ??
+      (resource?.website === true && method !== 'OPTIONS'
         ? serveWebsite
-        : selectOperation({ method, level: resource?.level ?? 'service', query, headers });
+        : selectOperation({ method, level: resource?.level ?? 'service', query, headers }));
     exchange.operation = operation.name;
     sampleBodies(exchange, services.requestLog());
     const call = callOf(exchange, services);

@@ -8,10 +8,12 @@ import type { Backend, Bucket, Owner } from '../backend/backend.ts';
 import type { Checksums } from '../backend/checksums/checksums.ts';
 import type { Policies } from '../auth/bucket_policy/policies.ts';
 import type { CorsRules } from './cors/rules.ts';
+import type { Refusal } from './errors.ts';
 import type { BodySample } from './http/body_sample.ts';
 import type { ClientBody } from './http/client_body.ts';
 import type { RequestHeaders } from './http/headers.ts';
 import type { Query } from './http/query.ts';
+import type { Reply } from './http/reply.ts';
 import type { RawTarget } from './http/target.ts';
 import type { S3Limits } from './limits.ts';
 import type { RequestLogSettings } from './log_settings.ts';
@@ -106,6 +108,8 @@ export interface AccessNotes {
   bucket?: Bucket;
   /** Whether only an ACL allowed the request. */
   aclRequired?: boolean;
+  /** Key and signer of a form, which has them in its body. */
+  form?: { readonly key: string; readonly caller: Caller };
   /** Source of a copy. */
   source?: { readonly bucket: Bucket; readonly key: string; readonly versionId: string | undefined };
   /** Results of a DeleteObjects, one for each key. */
@@ -173,6 +177,21 @@ export interface RequestWatcher {
   watch(exchange: Exchange, handle: () => Promise<void>): Promise<void>;
 }
 
+/**
+ * A request that another listener has authenticated, and translated into the terms of S3. It is limited, counted and
+ * logged like any other, and answered on its own connection.
+ */
+export interface TranslatedRequest {
+  readonly method: string;
+  readonly headers: RequestHeaders;
+  readonly caller: Caller;
+  readonly payload: PayloadCheck;
+  /** Runs one of S3's operations, and returns the answer in the format of the other listener. */
+  readonly operation: { readonly name: string; readonly handle: (call: Call) => Promise<Reply> };
+  /** Converts S3's answer to an error into the format of the other listener. */
+  readonly refused: (refusal: Refusal, reply: Reply) => Promise<Reply> | Reply;
+}
+
 /** Types for Hono's context. `incoming` is absent if the app is called in process. */
 export interface S3Env {
   Bindings: {
@@ -180,6 +199,7 @@ export interface S3Env {
     readonly outgoing?: ServerResponse;
     /** Request target exactly as in the request line. */
     readonly target?: string;
+    readonly translated?: TranslatedRequest;
     readonly expectsContinue?: boolean;
     /** Returns whether the server is shutting down. Then every answer closes its connection. */
     readonly draining?: () => boolean;

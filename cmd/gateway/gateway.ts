@@ -24,7 +24,7 @@ import { openPublicCertificates } from './public_certificates.ts';
 import type { ReadUsages } from './quotas.ts';
 import { adminUsesTls, hostOf } from '../config/roles.ts';
 import { openUsers } from './runtime_users.ts';
-import { serveClients } from './s3_listener.ts';
+import { openS3App, serveClients } from './s3_listener.ts';
 import type { StoredSettings } from './stored_settings.ts';
 
 /** Maximum time for running requests to finish when the process stops. */
@@ -70,6 +70,8 @@ export async function startGateway(
   shutdown.add('locks', async () => locks.close());
 
   const { port } = config;
+  const metrics = s3Metrics(registry);
+  const app = openS3App(context, { backend, credentials, metrics });
   let s3App: S3App | undefined;
   const adminOptions = {
     view,
@@ -142,16 +144,13 @@ export async function startGateway(
     return { url: adminUrl, lines: [`admin ${adminUrl}`] };
   }
 
-  const metrics = s3Metrics(registry);
   const server = await serveClients(context, {
-    backend,
-    credentials,
+    app,
     port,
-    metrics,
     tls: config.tls ? certificate : undefined,
     certificateFor,
   });
-  s3App = server.app;
+  s3App = app;
   shutdown.add('S3 listener', async () => {
     await notice.announce();
     s3App = undefined;

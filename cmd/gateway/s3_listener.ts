@@ -12,22 +12,17 @@ import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { notificationTypes } from './notifications.ts';
 
-/** Serves S3 to clients. The caller closes the server, and gives it new certificates. */
-export async function serveClients(
+/** Creates the S3 API of a thread, with its access log. Call it before the listeners that use the API are opened. */
+export function openS3App(
   context: ProcessContext,
   gateway: {
     readonly backend: Backend;
     readonly credentials: UserCredentials;
-    readonly port: number;
     readonly metrics: S3Metrics;
-    /** Certificate for HTTPS. Undefined: plain HTTP. */
-    readonly tls: TlsIdentity | undefined;
-    /** Chooses among the certificates of `[tls]`. */
-    readonly certificateFor: CertificateFor | undefined;
   },
-): Promise<S3Server & { readonly app: S3App }> {
-  const { config, shutdown, logger, clock, threads } = context;
-  const { backend, credentials, port, metrics, tls, certificateFor } = gateway;
+): S3App {
+  const { config, shutdown, logger, clock } = context;
+  const { backend, credentials, metrics } = gateway;
   const accessLog = new AccessLog({
     backend,
     clock,
@@ -38,7 +33,7 @@ export async function serveClients(
   if (context.meters !== undefined) accessLogMetrics(context.meters.registry, accessLog);
   // Parts are closed in reverse order. Register the log before the listener, so that it also gets the last requests.
   shutdown.add('access log', () => accessLog.close());
-  const app = createS3App({
+  return createS3App({
     backend,
     credentials,
     accounts: credentials,
@@ -60,13 +55,29 @@ export async function serveClients(
     notifications: notificationTypes(config),
     customerKeysOverHttp: config.encryption.customer_keys_over_http,
   });
+}
+
+/** Serves S3 to clients. The caller closes the server, and gives it new certificates. */
+export async function serveClients(
+  context: ProcessContext,
+  gateway: {
+    readonly app: S3App;
+    readonly port: number;
+    /** Certificate for HTTPS. Undefined: plain HTTP. */
+    readonly tls: TlsIdentity | undefined;
+    /** Chooses among the certificates of `[tls]`. */
+    readonly certificateFor: CertificateFor | undefined;
+  },
+): Promise<S3Server> {
+  const { config, logger, threads } = context;
+  const { app, port, tls, certificateFor } = gateway;
   const isShared = config.gateways > 1;
   return openListeners(config, [s3Listener(config)], () =>
     listenAny({ host: config.host, bind: config.bind, port }, async (address) => {
       // Another process of this user could otherwise share the port as well, and would get a part of the connections.
       if (threads !== undefined) await requireFreePort(port, address);
       const { proxy } = config;
-      const server = await serveS3({
+      return serveS3({
         app,
         host: address,
         port,
@@ -76,7 +87,6 @@ export async function serveClients(
         proxy,
         logger,
       });
-      return { ...server, app };
     }),
   );
 }

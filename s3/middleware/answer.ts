@@ -73,7 +73,7 @@ export class Answerer {
     });
     if (reply.status >= 500 && refusal.cause instanceof Error) exchange.failure = reasonOf(refusal.cause);
     try {
-      return await this.answer(c, reply);
+      return await this.answer(c, (await c.env.translated?.refused(refusal, reply)) ?? reply);
     } catch (failure) {
       if (!(failure instanceof ClientGoneError)) throw failure;
       this.#giveUp(exchange, outgoing);

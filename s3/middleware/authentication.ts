@@ -12,6 +12,12 @@ type AuthenticationOptions = Pick<Services, 'credentials' | 'region' | 'clock' |
 export function authentication(options: AuthenticationOptions): MiddlewareHandler<S3Env> {
   return async function authenticateRequest(c, next) {
     const exchange = c.get('exchange');
+    const { translated } = c.env;
+    if (translated !== undefined) {
+      exchange.caller = translated.caller;
+      exchange.payload = translated.payload;
+      return next();
+    }
     if (exchange.method === 'OPTIONS' || exchange.resource?.website === true) {
       // Browsers send preflight requests without credentials, even for a URL that is presigned for another method.
       // Websites are always read anonymously.

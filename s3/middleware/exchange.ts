@@ -23,7 +23,7 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
   const requestId = options.requestId ?? randomIds();
   return async function exchange(c, next) {
     const begun = performance.now();
-    const { incoming, outgoing } = c.env;
+    const { incoming, outgoing, translated } = c.env;
     const common = {
       requestId: requestId(),
       startedMs: begun,
@@ -56,12 +56,12 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
       });
       exchange = {
         ...common,
-        method: incoming.method ?? 'GET',
+        method: translated?.method ?? incoming.method ?? 'GET',
         target: splitTarget(c.env.target ?? incoming.url ?? '/'),
         remoteAddress: client.address,
         scheme: client.scheme,
         tls: client.tls,
-        headers: RequestHeaders.fromRaw(incoming.rawHeaders),
+        headers: translated?.headers ?? RequestHeaders.fromRaw(incoming.rawHeaders),
         body: new IncomingClientBody(
           { incoming, outgoing },
           { expectsContinue: common.expectsContinue, pace: services.limits.pace },

@@ -31,11 +31,7 @@ export const createBucket: Operation = {
     const owner = requireGrant(call, 's3:CreateBucket', call.bucket);
     const configuration = await readConfiguration(call);
     checkLocation(call, configuration);
-    const settings = new Map([
-      ...(await accessSettings(call, owner)),
-      ...lockSettings(call),
-      ...tagSettings(call, configuration),
-    ]);
+    const settings = new Map([...(await headerSettings(call, owner)), ...tagSettings(call, configuration)]);
     const { backend, region } = call.services;
     try {
       await backend.createBucket({ bucket: call.bucket, owner, region, settings });
@@ -47,6 +43,11 @@ export const createBucket: Operation = {
     return emptyReply(200, { location: `/${encodeURIComponent(call.bucket)}` });
   },
 };
+
+/** Returns the settings that the request's headers give to a new bucket. */
+export async function headerSettings(call: Call, owner: Owner): Promise<Map<BucketSetting, string>> {
+  return new Map([...(await accessSettings(call, owner)), ...lockSettings(call)]);
+}
 
 /**
  * Returns the new bucket's access settings from the request's headers. Each setting needs the permission for changing it

@@ -1,5 +1,7 @@
 import { given } from '../../../base/given.ts';
+import type { ObjectPage } from '../../../backend/backend.ts';
 import { controlsAccess } from '../../authorization.ts';
+import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import {
@@ -27,17 +29,7 @@ export const listObjectsV2: Operation = {
     const token = query.get('continuation-token');
     const startAfter = query.get('start-after');
     const maxKeys = pageSize(query, 'max-keys');
-    const from =
-      token === undefined || token === '' ? optional(query, 'start-after') : readContinuationToken(token);
-    const page = await call.services.backend.listObjects({
-      bucket: call.bucket,
-      prefix,
-      maxKeys,
-      ...listingAccess(call, prefix),
-      controlsAccess: controlsAccess(call),
-      signal: call.signal,
-      ...given({ delimiter, startAfter: from }),
-    });
+    const page = await askedPage(call);
     const truncated = maxKeys > 0 && page.next !== undefined;
     const withOwner = query.get('fetch-owner')?.toLowerCase() === 'true';
     const body = root(
@@ -65,3 +57,20 @@ export const listObjectsV2: Operation = {
     return xmlReply(body, { headers: tagFilterHeaders(call) });
   },
 };
+
+/** Returns the page that a ListObjectsV2 asks for, if the caller may list it. */
+export function askedPage(call: Call): Promise<ObjectPage> {
+  const { query } = call;
+  const prefix = query.get('prefix') ?? '';
+  const token = optional(query, 'continuation-token');
+  const startAfter = token === undefined ? optional(query, 'start-after') : readContinuationToken(token);
+  return call.services.backend.listObjects({
+    bucket: call.bucket,
+    prefix,
+    maxKeys: pageSize(query, 'max-keys'),
+    ...listingAccess(call, prefix),
+    controlsAccess: controlsAccess(call),
+    signal: call.signal,
+    ...given({ delimiter: optional(query, 'delimiter'), startAfter }),
+  });
+}

@@ -133,6 +133,7 @@ async function upload(call: Call, form: Form): Promise<Reply> {
       ...given({ version }),
     };
   }
+  call.access.form = { key, caller };
   call.takeSlot(caller);
   const posted: Call = { ...call, key, caller, headers: objectHeaders(call.headers, fields) };
   const stored = await storeObject(posted, () => formBody(posted, { stream: file.body, ...range }));
