@@ -17,6 +17,7 @@ export function postgresLogin({ metadata, base_path: basePath }: Config): Login 
   return {
     url: { ...url, files: { ca: below(ca), cert: below(cert), key: below(key) } },
     passwordFile: below(metadata.password_file),
+    timelinesFile: below('postgres-timelines.json'),
   };
 }
 

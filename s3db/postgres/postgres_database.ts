@@ -32,6 +32,8 @@ export interface PostgresOptions extends Omit<ServersOptions, 'mayCreate' | 'isR
   readonly registry?: Registry;
   /** Time for which `open` waits for a server that can't be reached. Default: 30 s. */
   readonly waitMs?: number;
+  /** Interval at which the other hosts are asked whether one has succeeded the server in use. Default: 10 s. */
+  readonly reviewMs?: number;
 }
 
 const defaultDeadlineMs = 10_000;
@@ -41,7 +43,7 @@ const receiptKeptMs = 3 * requestValidMs;
 const maxAheadMs = 3_600_000;
 
 /**
- * The metadata database in PostgreSQL, CockroachDB or YugabyteDB. All reads go to the writable server, so they are
+ * The metadata database in PostgreSQL. All reads go to the writable server, so they are
  * linearizable. README.md explains the parts.
  */
 export class PostgresDatabase implements Database {
@@ -52,6 +54,7 @@ export class PostgresDatabase implements Database {
   readonly #readers: { readonly rows: Reader; readonly scans: Reader };
   readonly #gathered = new GatheredReads((rows, options) => this.#getMany(rows, options));
   readonly #upkeep: { readonly connection: Connection; readonly loop: WorkLoop };
+  readonly #review: WorkLoop;
   #isFailing = false;
 
   private constructor(options: PostgresOptions) {
@@ -90,6 +93,16 @@ export class PostgresDatabase implements Database {
       },
     });
     this.#upkeep = { connection, loop };
+    const { reviewMs = 10_000 } = options;
+    // This has its own loop, because a silent host would hold up the clock.
+    this.#review = new WorkLoop({
+      name: 'the comparison of the PostgreSQL servers',
+      turn: () => servers.review().then(() => reviewMs),
+      failed: (error) => {
+        options.logger.error({ err: error }, 'cannot compare the PostgreSQL servers; will retry');
+        return reviewMs;
+      },
+    });
   }
 
   /**
@@ -103,11 +116,12 @@ export class PostgresDatabase implements Database {
       try {
         await database.#clock.read((await database.#upkeep.connection()).session);
         database.#upkeep.loop.start();
+        database.#review.start();
         return database;
       } catch (error) {
         if (!isPassing(error) || performance.now() > endMs) {
           await database.close();
-          throw new PostgresSetupError(messageOf(error));
+          throw new PostgresSetupError(messageOf(error), { cause: error });
         }
         if (attempt === 0)
           options.logger.warn({ reason: messageOf(error) }, 'waiting for the metadata database');
@@ -163,7 +177,7 @@ export class PostgresDatabase implements Database {
   }
 
   async close(): Promise<void> {
-    const stopped = this.#upkeep.loop.close();
+    const stopped = Promise.all([this.#upkeep.loop.close(), this.#review.close()]);
     await this.#writer.drain();
     this.#servers.close();
     await stopped;

@@ -13,6 +13,7 @@ import {
   type LevelOperation,
 } from '../tables/level_tables.ts';
 import { encodeBatch } from '../wire/command.ts';
+import { pinCommit } from './dialect.ts';
 import { mayHaveCommitted, PostgresSetupError } from './failures.ts';
 import { lockRows } from './locks.ts';
 import type { PendingBatch, Verdict } from './pending_batch.ts';
@@ -89,6 +90,8 @@ async function begin(
     ...(dialect.hasLocks
       ? ['begin isolation level read committed', lockRows(batches, receipts)]
       : ['begin isolation level serializable', selectRestore]),
+    // The session's own setting doesn't follow a reload to a stronger one.
+    ...(dialect.isPostgres ? [{ name: 'pin', text: pinCommit('transaction') }] : []),
     ...(tripMs === answerMs ? [] : [`set local idle_in_transaction_session_timeout = ${tripMs}`]),
   ];
   const reads = [

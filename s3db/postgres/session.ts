@@ -1,9 +1,8 @@
-import { readFile } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
 import pg from 'pg';
 import { formatAddress } from '../../base/address.ts';
-import { readTextFile } from '../../base/files/text_file.ts';
+import { readPemFile, readTextFile } from '../../base/files/text_file.ts';
 import { ConnectionLostError, messageOf, sqlState } from './failures.ts';
 import type { PostgresHost, PostgresUrl } from './url.ts';
 
@@ -17,6 +16,8 @@ export interface Login {
   readonly url: PostgresUrl;
   /** File with the password. Like those for TLS, it is read for each new connection, so it may be replaced at any time. */
   readonly passwordFile?: string | undefined;
+  /** File that keeps the latest timeline that was used. Without it, a restart forgets that there was a failover. */
+  readonly timelinesFile?: string | undefined;
 }
 
 const connectMs = 3000;
@@ -74,8 +75,8 @@ export class Session {
     }
   }
 
-  /** ID of the server's process for this session. */
-  get serverPid(): number {
+  /** Process ID in the greeting of the server, or of a pooler. */
+  get announcedPid(): number {
     return (this.#client as pg.Client & { readonly processID: number }).processID;
   }
 
@@ -130,7 +131,9 @@ async function tlsOptions(
 ): Promise<ConnectionOptions | false> {
   if (sslMode === 'disable') return false;
   const [ca, cert, key] = await Promise.all(
-    [files.ca, files.cert, files.key].map(async (path) => (path === undefined ? undefined : readFile(path))),
+    [files.ca, files.cert, files.key].map(async (path) =>
+      path === undefined ? undefined : readPemFile(path),
+    ),
   );
   return {
     ca,

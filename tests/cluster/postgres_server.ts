@@ -13,7 +13,8 @@ import { freePortBlock } from '../../base/testing/free_ports.ts';
 const run = promisify(execFile);
 /** PostgreSQL refuses to run as root. */
 const nobody = process.getuid?.() === 0 ? 65_534 : undefined;
-const asOwner =
+/** Start of a command line that runs a program as the owner of the server's files. */
+export const asOwner =
   nobody === undefined ? [] : ['setpriv', `--reuid=${nobody}`, `--regid=${nobody}`, '--clear-groups'];
 const startMs = 120_000;
 export const postgresPassword = 'test-password-of-postgres';
@@ -122,6 +123,19 @@ export class PostgresServer {
       return (await client.query({ text, rowMode: 'array' })).rows;
     } finally {
       await client.end();
+    }
+  }
+
+  /** Changes a setting by a reload, or resets it. Resolves when the server has passed it on to its sessions. */
+  async reload(name: string, value?: string): Promise<void> {
+    const loadTime = async (): Promise<string> => String(await this.sql('select pg_conf_load_time()::text'));
+    const before = await loadTime();
+    await this.sql(`alter system set ${name} = ${value === undefined ? 'default' : `'${value}'`}`);
+    await this.sql('select pg_reload_conf()');
+    const endMs = performance.now() + startMs;
+    while ((await loadTime()) === before) {
+      if (performance.now() > endMs) throw new Error('PostgreSQL did not reload its config');
+      await sleep(20);
     }
   }
 

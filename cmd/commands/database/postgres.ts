@@ -25,7 +25,13 @@ import type { EngineAdmin } from './engine.ts';
 /** Returns `s3d admin db` for metadata in PostgreSQL. */
 export async function postgresAdmin(config: Config): Promise<EngineAdmin> {
   const { clusterId } = await loadClusterSecret(config.cluster.secret_file);
-  const options = { ...postgresLogin(config), clusterId, logger: openLogger('warn'), mayCreate: false };
+  const options = {
+    ...postgresLogin(config),
+    clusterId,
+    logger: openLogger('warn'),
+    mayCreate: false,
+    onlyReadsTimelines: true,
+  };
   return {
     status: () => status(options),
     backUp: (file) =>

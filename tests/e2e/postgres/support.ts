@@ -6,7 +6,7 @@ import { parsePostgresUrl } from '../../../s3db/postgres/url.ts';
 
 export const patience = { timeout: 60_000, interval: 50 };
 
-/** Both ways to isolate transactions. The second is that for CockroachDB and YugabyteDB, here on PostgreSQL. */
+/** Both ways to isolate transactions. The second is that of the dialect without advisory locks, here on PostgreSQL. */
 export const isolations = [
   { name: 'advisory locks', dialectOf },
   {
