@@ -11,7 +11,7 @@ import { describeNode, describePlacement, describeRepair, describeRisks } from '
 import { knownRepair } from './known_repair.ts';
 import { joinRoutes } from './join_routes.ts';
 import { adminLockRoutes } from './lock_routes.ts';
-import { adminLogin } from './login.ts';
+import { adminLogin, loggedPath } from './login.ts';
 import { LoginThrottle } from './login_throttle.ts';
 import { maintenanceRoutes } from './maintenance/routes.ts';
 import { metricsRoutes, reportFailedLogins } from './metrics_routes.ts';
@@ -60,7 +60,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
     if (error instanceof BackendError && error.code === 'ServiceUnavailable') {
       return c.json({ error: error.code, message: error.message }, 503);
     }
-    options.logger.error({ err: error, path: c.req.path }, 'admin request failed');
+    options.logger.error({ err: error, path: loggedPath(c) }, 'admin request failed');
     return c.json({ error: 'InternalError', message: 'the request failed; see the log for the reason' }, 500);
   });
   return app;

@@ -18,6 +18,9 @@ import type { Administrator } from './options.ts';
  */
 export const adminService = 's3d-admin';
 
+/** Result of a login. A refusal says whether the claimed key exists, because only then its ID may be logged. */
+export type KeyLogin = Administrator & { readonly keyExists?: boolean };
+
 interface AdministratorsOptions {
   readonly credentials: CredentialStore;
   readonly region: string;
@@ -36,7 +39,7 @@ interface AdministratorsOptions {
  */
 export function administrators(
   options: AdministratorsOptions,
-): (request: IncomingMessage) => Promise<Administrator> {
+): (request: IncomingMessage) => Promise<KeyLogin> {
   const warned = new Set<string>();
   const warn = (accessKeyId: string): void => {
     if (warned.has(accessKeyId) || warned.size >= maxWarnedKeys) return;
@@ -54,19 +57,24 @@ export function administrators(
       if (found === undefined) {
         return { refusal: 'this request needs credentials: SigV4 or Basic', isWrongSecret: false };
       }
-      const { credential, payload } = found;
+      const { credential, signedAtMs, payload } = found;
       if (!credential.admin) {
-        return { refusal: 'the access key is not an administrator key', isWrongSecret: false };
+        return {
+          refusal: 'the access key is not an administrator key',
+          isWrongSecret: false,
+          keyExists: true,
+        };
       }
       const { accountId: id, displayName, accessKeyId } = credential;
       const confirmKey = async (): Promise<void> => {
         if ((await credentials.find(accessKeyId))?.admin === true) return;
         throw new AuthError('InvalidAccessKeyId', 'the access key is no longer an administrator key');
       };
-      return { owner: { id, displayName }, accessKeyId, payload, confirmKey };
+      return { owner: { id, displayName }, accessKeyId, credential, signedAtMs, payload, confirmKey };
     } catch (error) {
       if (error instanceof AuthError) {
-        return { refusal: error.message, isWrongSecret: isWrongSecret(request, error) };
+        const keyExists = (await options.credentials.find(claimedKey(request) ?? '')) !== undefined;
+        return { refusal: error.message, isWrongSecret: isWrongSecret(request, error), keyExists };
       }
       throw error;
     }
@@ -87,7 +95,10 @@ function isWrongSecret({ headers: { authorization = '' } }: IncomingMessage, err
 async function findCredential(
   request: IncomingMessage,
   options: AdministratorsOptions & { readonly warn: (accessKeyId: string) => void },
-): Promise<{ readonly credential: Credential; readonly payload: PayloadCheck } | undefined> {
+): Promise<
+  | { readonly credential: Credential; readonly signedAtMs?: number; readonly payload: PayloadCheck }
+  | undefined
+> {
   const { authorization } = request.headers;
   if (authorization !== undefined && isBasic(authorization)) {
     return { credential: await authenticateBasic(authorization, options), payload: { kind: 'unsigned' } };

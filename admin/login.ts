@@ -3,10 +3,14 @@ import type { Context, MiddlewareHandler } from 'hono';
 import { given } from '../base/given.ts';
 import type { Logger } from '../base/logger.ts';
 import { requestClient } from '../base/request_client.ts';
-import { claimedKey } from './authenticate.ts';
+import { claimedKey, type KeyLogin } from './authenticate.ts';
 import { claimsSession, sessionAdministrator } from './console/session_proof.ts';
 import { LoginThrottle } from './login_throttle.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
+import { isPossibleKeyId } from './users/key_pair.ts';
+
+/** Stands in the log for an access key ID that may be a secret which was typed into the wrong field. */
+const unknownKey = '[unknown]';
 
 /** Fields of the audit log that describe the client of a request. */
 interface Client {
@@ -32,7 +36,7 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
       throttle.succeeded(login);
       return next();
     }
-    const administrator = await (sessions === undefined
+    const administrator: KeyLogin = await (sessions === undefined
       ? options.authenticate(incoming)
       : sessionAdministrator(sessions, incoming));
     // Other attempts may have failed in the meantime. Without this check, many guesses at once would all be answered.
@@ -41,7 +45,14 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
       const { refusal, isWrongSecret } = administrator;
       if (isWrongSecret) throttle.failed(login);
       // Browsers send their first request without credentials, which is no attempt to log in.
-      if (accessKeyId !== undefined) auditRefusal(logger, c, { reason: refusal, client, accessKeyId });
+      if (accessKeyId !== undefined) {
+        const exists = administrator.keyExists === true;
+        auditRefusal(logger, c, {
+          reason: refusal,
+          client,
+          accessKeyId: loggedKeyId(accessKeyId, { exists }),
+        });
+      }
       // The console has its own login form, and the challenge would open the browser's.
       if (c.req.header('x-csrf-token') === undefined) c.header('WWW-Authenticate', 'Basic realm="s3d admin"');
       return c.json({ error: 'AccessDenied', message: refusal }, 401);
@@ -49,6 +60,8 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
     // A session doesn't prove the secret of a key that the same request names.
     if (sessions === undefined) throttle.succeeded(login);
     c.set('owner', administrator.owner);
+    c.set('credential', administrator.credential);
+    c.set('signedAtMs', administrator.signedAtMs);
     c.set('payload', administrator.payload);
     c.set('confirmKey', administrator.confirmKey);
     await next();
@@ -68,7 +81,8 @@ export function auditAction(logger: Logger, c: Context<AdminEnv>, client: Client
     {
       audit: 'action',
       ...client,
-      ...targetOf(c),
+      method: c.req.method,
+      path: c.res.ok ? c.req.path : loggedPath(c),
       ...given({ subject: c.get('subject') }),
       status: c.res.status,
     },
@@ -76,20 +90,27 @@ export function auditAction(logger: Logger, c: Context<AdminEnv>, client: Client
   );
 }
 
-/** Writes a failed login to the audit log. */
+/** Writes a failed login to the audit log. An ID that the client sent must have passed `loggedKeyId`. */
 export function auditRefusal(
   logger: Logger,
   c: Context<AdminEnv>,
   login: Client & { readonly reason: string },
 ): void {
-  const accessKeyId = login.accessKeyId?.slice(0, maxKeyLength);
-  logger.warn({ audit: 'login', ...login, accessKeyId, ...targetOf(c) }, 'admin login failed');
+  logger.warn({ audit: 'login', ...login, method: c.req.method, path: loggedPath(c) }, 'admin login failed');
 }
 
-const maxKeyLength = 128;
+/** Returns what the log may show of an ID that a client sent: only that of a key that exists, or that s3d can have made. */
+export function loggedKeyId(claimed: string, { exists }: { readonly exists: boolean }): string {
+  return exists || claimed === '' || isPossibleKeyId(claimed) ? claimed : unknownKey;
+}
 
-function targetOf(c: Context<AdminEnv>): object {
-  return { method: c.req.method, path: c.req.path };
+/** Returns what the log may show of the path of a request that failed. */
+export function loggedPath({ req: { path } }: Context<AdminEnv>): string {
+  if (!path.startsWith('/keys/')) return path;
+  // A secret may have slashes, so all that comes before the verb counts as the ID.
+  const verb = /\/(?:rotate|disable|enable)$/.exec(path)?.[0] ?? '';
+  const claimed = path.slice('/keys/'.length, path.length - verb.length);
+  return `/keys/${loggedKeyId(claimed, { exists: false })}${verb}`;
 }
 
 function isAction(c: Context<AdminEnv>): boolean {

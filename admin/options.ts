@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import type { Registry } from 'prom-client';
-import type { AccountDirectory } from '../auth/credentials.ts';
+import type { AccountDirectory, Credential } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
 import type { Usage } from '../backend/quotas/usage_rows.ts';
@@ -64,6 +64,9 @@ export type Administrator =
   | {
       readonly owner: Owner;
       readonly accessKeyId: string;
+      readonly credential: Credential;
+      /** Time of the request's signature. Undefined for Basic credentials and sessions. */
+      readonly signedAtMs?: number | undefined;
       readonly payload: PayloadCheck;
       /** Throws an AuthError if the key is no longer that of an administrator. */
       readonly confirmKey: () => Promise<void>;
@@ -79,6 +82,9 @@ export type AdminEnv = {
   Bindings: HttpBindings;
   Variables: {
     owner: Owner;
+    credential: Credential;
+    /** Time of the request's signature. Undefined for Basic credentials and sessions. */
+    signedAtMs: number | undefined;
     payload: PayloadCheck;
     confirmKey: () => Promise<void>;
     /** User, node or bucket that a request changes, if the path doesn't name it. Written to the audit log, so never a secret. */

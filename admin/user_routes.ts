@@ -5,9 +5,11 @@ import { ControlRefusedError } from './cluster_control.ts';
 import { readJson } from './node_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import type { NewKey } from './users/key_pair.ts';
+import { fromPathParameter } from './users/path_names.ts';
 import { SealedSecretError } from './users/sealed_secret.ts';
-import { listProblems } from './users/user_import.ts';
+import { listProblems, type ImportedUser } from './users/user_import.ts';
 import {
+  describeIssue,
   describeKey,
   describeUser,
   exportRequest,
@@ -19,8 +21,11 @@ import {
 } from './users/user_json.ts';
 import { UserRefusedError } from './users/user_refusals.ts';
 import type { UserStore } from './users/user_store.ts';
+import { grantWarnings, userWarnings, type AccountMember } from './users/user_warnings.ts';
 
 const maxImportBytes = 4 * 1024 * 1024;
+/** Limit for the warnings of an answer, and for the lines in an entry of the audit log. */
+const maxLines = 100;
 
 /**
  * Routes for users and keys that are created at run time; `openapi/users.ts` lists them. A secret is shown when its key
@@ -31,30 +36,20 @@ export function userRoutes(options: AdminOptions): Hono<AdminEnv> {
   const { users } = options;
   if (users === undefined) return app;
 
-  const change = async (
-    c: Context<AdminEnv>,
-    apply: (store: UserStore, body: unknown) => Promise<NewKey | undefined>,
-  ): Promise<Response> => {
-    const made = await apply(users, await readJson(c));
-    if (made === undefined) return c.json({ status: 'done' });
-    const { accessKeyId, secretAccessKey } = made;
-    c.set('subject', { ...c.get('subject'), createdKey: accessKeyId });
-    return c.json({ access_key_id: accessKeyId, secret_access_key: secretAccessKey }, 201);
-  };
-  const done = async (work: Promise<void>): Promise<undefined> => {
-    await work;
-    return undefined;
-  };
-
   app.get('/users', async (c) => c.json({ users: (await users.export()).map(describeUser) }));
-  app.post('/users', (c) =>
-    change(c, (store, body) => {
-      const { account_id: accountId, ...rest } = newUser.parse(body);
-      const { name: user, admin } = rest;
-      c.set('subject', { user, accountId, admin });
-      return store.add({ accountId, ...rest });
-    }),
-  );
+  app.post('/users', async (c) => {
+    const { account_id: accountId, policy, ...rest } = newUser.parse(await readJson(c));
+    const user = { ...rest, accountId, policy: policy ?? [{ bucket: '*', actions: ['s3:*'] }] };
+    c.set('subject', { user: user.name, accountId, admin: user.admin });
+    const warnings = [...userWarnings([user], await users.members())];
+    if (policy === undefined) {
+      warnings.push(
+        `user '${user.name}' was given no policy, so it may do everything in account '${accountId}'; ` +
+          "to limit it, give it one with 's3d admin user policy'",
+      );
+    }
+    return answerKey(c, await users.add(user), warnings);
+  });
   // This isn't a GET, so that the caller's key is read afresh and the audit log has the request.
   app.post('/users/export', async (c) => {
     const { secrets } = exportRequest.parse((await readJson(c)) ?? {});
@@ -70,49 +65,106 @@ export function userRoutes(options: AdminOptions): Hono<AdminEnv> {
     } = importRequest.parse(await readJson(c, maxImportBytes));
     const repeated = repetitions(wanted);
     if (repeated.length > 0) throw new ControlRefusedError('InvalidArgument', listProblems(repeated));
-    const { skippedKeys, created, replaced, unchanged } = await users.import(wanted, { overwrite, isDryRun });
-    c.set('subject', { created, replaced, isDryRun });
-    return c.json({ created, replaced, unchanged, skipped_keys: skippedKeys, dry_run: isDryRun });
+    const warnings = limited(importWarnings(wanted, { members: await users.members(), store: users }));
+    const { skippedKeys, unchanged, ...changes } = await users.import(wanted, { overwrite, isDryRun });
+    c.set('subject', { ...changes, widened: limited(changes.widened), isDryRun });
+    return c.json({ ...changes, unchanged, skipped_keys: skippedKeys, dry_run: isDryRun, warnings });
   });
-  app.delete('/users/:name', (c) => change(c, (store) => done(store.remove(c.req.param('name')))));
-  app.post('/users/:name/policy', (c) =>
-    change(c, (store, body) => done(store.setPolicy(c.req.param('name'), policyChange.parse(body).policy))),
-  );
-  app.post('/users/:name/keys', (c) => change(c, (store) => store.addKey(c.req.param('name'))));
+  app.delete('/users/:name', (c) => change(c, () => users.remove(named(c, 'name'))));
+  app.post('/users/:name/policy', async (c) => {
+    const { policy } = policyChange.parse(await readJson(c));
+    await users.setPolicy(named(c, 'name'), policy);
+    return c.json({ status: 'done', ...warningsField(grantWarnings(policy)) });
+  });
+  app.post('/users/:name/keys', async (c) => {
+    refuseLimits(await readJson(c));
+    return answerKey(c, await users.addKey(named(c, 'name')));
+  });
   // Earlier versions ignore the body of the route above: they would answer it with a key that has no limits.
-  app.post('/users/:name/service-keys', (c) =>
-    change(c, (store, body) => {
-      const terms = newServiceKey.parse(body);
-      c.set('subject', { terms });
-      return store.addKey(c.req.param('name'), terms);
-    }),
-  );
+  app.post('/users/:name/service-keys', async (c) => {
+    const terms = newServiceKey.parse(await readJson(c));
+    c.set('subject', { terms });
+    return answerKey(c, await users.addKey(named(c, 'name'), terms), grantWarnings(terms?.policy ?? []));
+  });
   app.get('/keys', async (c) => {
     const keys = (await users.export()).flatMap(({ name, keys: ofUser }) =>
       ofUser.map((key) => ({ ...describeKey(key), user: name, expired: users.hasExpired(key.terms) })),
     );
     return c.json({ keys });
   });
-  app.post('/keys/:id/rotate', (c) => change(c, (store) => store.rotateKey(c.req.param('id'))));
-  app.post('/keys/:id/disable', (c) =>
-    change(c, (store) => done(store.setDisabled(c.req.param('id'), true))),
-  );
-  app.post('/keys/:id/enable', (c) =>
-    change(c, (store) => done(store.setDisabled(c.req.param('id'), false))),
-  );
-  app.delete('/keys/:id', (c) => change(c, (store) => done(store.removeKey(c.req.param('id')))));
+  app.post('/keys/:id/rotate', async (c) => {
+    refuseLimits(await readJson(c));
+    return answerKey(c, await users.rotateKey(named(c, 'id')));
+  });
+  app.post('/keys/:id/disable', (c) => change(c, () => users.setDisabled(named(c, 'id'), true)));
+  app.post('/keys/:id/enable', (c) => change(c, () => users.setDisabled(named(c, 'id'), false)));
+  app.delete('/keys/:id', (c) => change(c, () => users.removeKey(named(c, 'id'))));
   app.onError(answerRefusal);
   return app;
 }
 
+function named(c: Context<AdminEnv>, parameter: 'name' | 'id'): string {
+  return fromPathParameter(c.req.param(parameter) ?? '');
+}
+
+/** Makes a change that needs no body. The body is read all the same, because that verifies the request. */
+async function change(c: Context<AdminEnv>, apply: () => Promise<void>): Promise<Response> {
+  await readJson(c);
+  await apply();
+  return c.json({ status: 'done' });
+}
+
+function answerKey(c: Context<AdminEnv>, key: NewKey, warnings: readonly string[] = []): Response {
+  const { accessKeyId, secretAccessKey } = key;
+  c.set('subject', { ...c.get('subject'), createdKey: accessKeyId });
+  return c.json(
+    { access_key_id: accessKeyId, secret_access_key: secretAccessKey, ...warningsField(warnings) },
+    201,
+  );
+}
+
+/** Refuses limits where they would be ignored, because the caller would take the new key for a limited one. */
+function refuseLimits(body: unknown): void {
+  if (typeof body !== 'object' || body === null || !('policy' in body || 'expires' in body)) return;
+  throw new ControlRefusedError(
+    'InvalidArgument',
+    'this route takes no policy and no expiry; POST /users/NAME/service-keys makes a key that has them',
+  );
+}
+
+function* importWarnings(
+  users: readonly ImportedUser[],
+  { members, store }: { readonly members: readonly AccountMember[]; readonly store: UserStore },
+): Generator<string> {
+  yield* userWarnings(users, members);
+  for (const { accessKeyId, terms } of users.flatMap(({ keys }) => keys)) {
+    for (const warning of grantWarnings(terms?.policy ?? []))
+      yield `policy of key '${accessKeyId}': ${warning}`;
+    if (store.hasExpired({ expiresMs: terms?.expiresMs ?? undefined }))
+      yield `key '${accessKeyId}' has expired; to use it, give it a later time in expires`;
+  }
+}
+
+function warningsField(warnings: readonly string[]): object {
+  return warnings.length === 0 ? {} : { warnings: limited(warnings) };
+}
+
+/** Returns the first lines. A generator doesn't compute the others. */
+function limited(lines: Iterable<string>): string[] {
+  const first = Iterator.from(lines)
+    .take(maxLines + 1)
+    .toArray();
+  return first.length > maxLines ? first.with(maxLines, `only the first ${maxLines} are shown`) : first;
+}
+
 function answerRefusal(error: Error, c: Context): Response {
   if (error instanceof UserRefusedError) {
-    const status = error.code === 'NoSuchUser' || error.code === 'NoSuchKey' ? 404 : 409;
+    const isMissing = error.code === 'NoSuchUser' || error.code === 'NoSuchKey';
+    const status = isMissing ? 404 : error.code === 'InvalidArgument' ? 400 : 409;
     return c.json({ error: error.code, message: error.message }, status);
   }
   if (error instanceof z.ZodError) {
-    const problems = error.issues.map(({ path, message }) => `${path.join('.') || 'body'}: ${message}`);
-    return c.json({ error: 'InvalidArgument', message: listProblems(problems) }, 400);
+    return c.json({ error: 'InvalidArgument', message: listProblems(error.issues, describeIssue) }, 400);
   }
   if (error instanceof AuthError || error instanceof ControlRefusedError) {
     return c.json({ error: error.code, message: error.message }, 400);

@@ -1,9 +1,18 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { StepsExceededError } from './errors.ts';
-import { isGranted, matchesWildcard } from './policy.ts';
+import { coversPattern, isGranted, matchesWildcard } from './policy.ts';
 import { StepBudget } from './step_budget.ts';
 import { anyRun, matchesTokens, wildcardTokens } from './wildcard.ts';
+
+test('a pattern that covers another matches all that the other matches', () => {
+  const pattern = fc.string({ unit: fc.constantFrom('a', '*', '?'), maxLength: 4 });
+  const text = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 4 });
+  const holds = (wide: string, narrow: string, name: string): boolean =>
+    !coversPattern(wide, narrow) || !matchesWildcard(narrow, name) || matchesWildcard(wide, name);
+  fc.assert(fc.property(pattern, pattern, text, holds), { numRuns: 2000, examples: [['a?', 'a*', 'a']] });
+  expect(coversPattern('logs-*', 'logs-eu-*')).toBe(true);
+});
 
 describe('matchesWildcard', () => {
   test('agrees with a regular expression', async () => {

@@ -7,8 +7,21 @@ const maxSteps = 1_000_000;
 
 /** Returns whether the whole text matches a pattern. `*` matches any characters, `?` matches one character. */
 export function matchesWildcard(pattern: string, text: string): boolean {
-  if (pattern === '*') return true;
-  return matchesTokens(wildcardTokens(pattern, { wildcards: true }), text, new StepBudget(maxSteps));
+  return pattern === '*' || wildcardMatcher(pattern)(text);
+}
+
+/** Like `matchesWildcard`, for comparing one pattern with many texts. */
+export function wildcardMatcher(pattern: string): (text: string) => boolean {
+  const tokens = wildcardTokens(pattern, { wildcards: true });
+  return (text) => matchesTokens(tokens, text, new StepBudget(maxSteps));
+}
+
+/** Returns true only if `pattern` matches every text that `other` matches. In rare cases it misses that this is so. */
+export function coversPattern(pattern: string, other: string): boolean {
+  if (pattern === other) return true;
+  if (!/[*?]/.test(pattern)) return false;
+  // A `?` would match the character `*`, but not all that it stands for.
+  return !(pattern.includes('?') && other.includes('*')) && matchesWildcard(pattern, other);
 }
 
 /**

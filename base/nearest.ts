@@ -1,11 +1,13 @@
 /** Returns the candidate that a misspelt word probably stands for. Undefined if none is similar. */
 export function nearest(key: string, candidates: readonly string[]): string | undefined {
-  const scored = candidates.map((candidate) => ({ candidate, distance: editDistance(key, candidate) }));
+  const maxDistance = Math.max(2, Math.floor(key.length / 3));
+  // The difference in length is a lower bound of the distance, so a very long word costs nothing.
+  const scored = candidates
+    .filter((candidate) => Math.abs(candidate.length - key.length) <= maxDistance)
+    .map((candidate) => ({ candidate, distance: editDistance(key, candidate) }));
   scored.sort((a, b) => a.distance - b.distance);
   const best = scored[0];
-  return best !== undefined && best.distance <= Math.max(2, Math.floor(key.length / 3))
-    ? best.candidate
-    : undefined;
+  return best !== undefined && best.distance <= maxDistance ? best.candidate : undefined;
 }
 
 /** Returns the Levenshtein distance of two short words. */

@@ -51,6 +51,7 @@ export async function sessionAdministrator(
   return {
     owner: { id: accountId, displayName },
     accessKeyId,
+    credential: session.credential,
     payload: { kind: 'unsigned' },
     confirmKey: async () => {
       if ((await sessions.verify(proof))?.credential.admin === true) return;

@@ -2,7 +2,7 @@ import { Hono } from 'hono';
 import { z } from 'zod';
 import { currentCredentials } from '../../auth/credentials.ts';
 import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
-import { askToWait, auditAction, auditRefusal, clientOf } from '../login.ts';
+import { askToWait, auditAction, auditRefusal, clientOf, loggedKeyId } from '../login.ts';
 import type { LoginThrottle } from '../login_throttle.ts';
 import type { AdminEnv } from '../options.ts';
 import { ConsoleError, jsonBody, required, smallBody, type RouteOptions } from './requests.ts';
@@ -31,7 +31,8 @@ export function sessionRoutes(options: RouteOptions, throttle: LoginThrottle): H
     if (credential === undefined || !matches) {
       const reason = 'the access key or its secret is wrong';
       throttle.failed(login);
-      auditRefusal(logger, c, { reason, client, accessKeyId });
+      const exists = credential !== undefined;
+      auditRefusal(logger, c, { reason, client, accessKeyId: loggedKeyId(accessKeyId, { exists }) });
       throw new ConsoleError('AccessDenied', reason);
     }
     throttle.succeeded(login);

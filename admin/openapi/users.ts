@@ -7,6 +7,7 @@ import {
   list,
   nullable,
   object,
+  oneOf,
   ref,
   text,
   time,
@@ -21,6 +22,8 @@ const terms = {
 };
 const key = { access_key_id: text, disabled: boolean, created: time, ...terms };
 const userFile = { version: between(1, 1), users: list(ref('PortableUser')) };
+const warnings = described(list(text), 'What was accepted, but is probably not what was meant.');
+const path = { name: described(text, 'The names . and .. are written ~. and ~.. here.') };
 const done = { 200: answer('Outcome') };
 const newKey = { 201: answer('NewKey', 'The new key. Its secret is shown only this once.') };
 
@@ -39,7 +42,9 @@ export const users: Subject = {
       'secret_access_key?': text,
       'disabled?': boolean,
       'created?': time,
-      ...terms,
+      'expires?': nullable(time),
+      'description?': nullable(text),
+      'policy?': nullable(policy),
     }),
     PortableUser: object({
       name: text,
@@ -56,8 +61,11 @@ export const users: Subject = {
       unchanged: list(text),
       skipped_keys: described(list(text), 'Keys whose secret is neither in the request nor in the store.'),
       dry_run: boolean,
+      'widened?': described(list(text), 'Each way in which a user or key that exists gets more access.'),
+      'warnings?': warnings,
     }),
-    NewKey: object({ access_key_id: text, secret_access_key: text }),
+    NewKey: object({ access_key_id: text, secret_access_key: text, 'warnings?': warnings }),
+    PolicyOutcome: object({ status: oneOf('done'), 'warnings?': warnings }),
     User: object({
       name: text,
       account_id: text,
@@ -96,21 +104,34 @@ export const users: Subject = {
     },
     'POST /users/import': {
       id: 'importUsers',
-      summary: 'Creates users and keys: all or none. Users that exist and differ need overwrite.',
+      summary:
+        'Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them.',
       body: json(object({ ...userFile, 'overwrite?': boolean, 'dry_run?': boolean })),
       answers: { 200: answer('UserImport') },
     },
-    'DELETE /users/{name}': { id: 'deleteUser', summary: 'Deletes a user and their keys.', answers: done },
+    'DELETE /users/{name}': {
+      id: 'deleteUser',
+      summary: 'Deletes a user and their keys.',
+      path,
+      answers: done,
+    },
     'POST /users/{name}/policy': {
       id: 'setUserPolicy',
       summary: 'Replaces the policy of a user.',
+      path,
       body: json(object({ policy })),
-      answers: done,
+      answers: { 200: answer('PolicyOutcome') },
     },
-    'POST /users/{name}/keys': { id: 'createKey', summary: 'Gives a user another key.', answers: newKey },
+    'POST /users/{name}/keys': {
+      id: 'createKey',
+      summary: 'Gives a user another key.',
+      path,
+      answers: newKey,
+    },
     'POST /users/{name}/service-keys': {
       id: 'createServiceKey',
       summary: 'Gives a user a service-account key. At least one field is needed.',
+      path,
       body: json(object(terms)),
       answers: newKey,
     },

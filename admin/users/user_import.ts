@@ -5,8 +5,9 @@ import { endAllSessions } from './ended_sessions.ts';
 import { isPossibleKeyId } from './key_pair.ts';
 import { foreignKeysKey, putKey, type KeyTerms } from './key_rows.ts';
 import type { SecretSealer } from './sealed_secret.ts';
-import { maxKeys, UserRefusedError } from './user_refusals.ts';
+import { checkNewName, maxKeys, UserRefusedError } from './user_refusals.ts';
 import { encodeUser, userKey, type UserRow } from './user_rows.ts';
+import { widenedForKey, widenedForUser } from './widened_access.ts';
 
 /** A user with its keys, in a form that doesn't depend on the cluster secret. */
 export interface PortableUser extends Omit<UserRow, 'keys'> {
@@ -21,6 +22,19 @@ export interface PortableKey {
   readonly terms?: KeyTerms | undefined;
 }
 
+/** Fields that keep their stored value if they are undefined, and lose it if they are null. */
+type Changes<T> = { readonly [Name in keyof T]?: T[Name] | null | undefined };
+
+/** A user of an import. What it omits stays as it is stored, so that an omission never lifts a limit. */
+export interface ImportedUser extends Omit<UserRow, 'keys' | 'email'>, Changes<Pick<UserRow, 'email'>> {
+  readonly keys: readonly ImportedKey[];
+}
+
+export interface ImportedKey extends Omit<PortableKey, 'disabled' | 'terms'> {
+  readonly disabled?: boolean | undefined;
+  readonly terms?: Changes<KeyTerms> | undefined;
+}
+
 /** Names of the users of an import, grouped by its effect on them. */
 export interface ImportOutcome {
   readonly created: string[];
@@ -28,6 +42,8 @@ export interface ImportOutcome {
   readonly unchanged: string[];
   /** IDs of the keys that are left out, because neither the import nor the store has their secret. */
   readonly skippedKeys: string[];
+  /** A line for each way in which a user or key that exists gets more access. */
+  readonly widened: string[];
 }
 
 /** The store's users, as they were read. */
@@ -53,17 +69,17 @@ const maxProblemsShown = 10;
 /**
  * Returns the one batch that imports all users. It removes no user and no key, and is conditional on the users that it
  * changes.
- * @throws UserRefusedError AlreadyExists, TooManyKeys, TooLarge
+ * @throws UserRefusedError AlreadyExists, InvalidArgument, TooManyKeys, TooLarge
  */
 export function planImport(
-  users: readonly PortableUser[],
+  users: readonly ImportedUser[],
   options: ImportOptions,
 ): { readonly batch: Batch; readonly outcome: ImportOutcome } {
   const { stored, overwrite } = options;
   const holders = new Map(
     [...stored.users].flatMap(([name, { row }]) => row.keys.map((key) => [key.accessKeyId, name] as const)),
   );
-  const outcome: ImportOutcome = { created: [], replaced: [], unchanged: [], skippedKeys: [] };
+  const outcome: ImportOutcome = { created: [], replaced: [], unchanged: [], skippedKeys: [], widened: [] };
   const conditions: Condition[] = [];
   const operations: Operation[] = [];
   const newKeys: string[] = [];
@@ -75,7 +91,8 @@ export function planImport(
       if (holder !== name) problems.push(`key '${accessKeyId}' belongs to user '${holder}' here`);
     }
     const before = stored.users.get(name);
-    const { row, changedKeys, skippedKeys } = merge(user, options);
+    if (before === undefined) checkNewName(name);
+    const { row, changedKeys, skippedKeys, widened } = merge(user, options);
     outcome.skippedKeys.push(...skippedKeys);
     if (before !== undefined && changedKeys.length === 0 && isDeepStrictEqual(row, before.row)) {
       outcome.unchanged.push(name);
@@ -84,12 +101,13 @@ export function planImport(
     if (before !== undefined && !overwrite)
       problems.push(`user '${name}' exists and differs; overwrite it or leave it out`);
     (before === undefined ? outcome.created : outcome.replaced).push(name);
+    if (before !== undefined) outcome.widened.push(...widenedForUser(before.row, row), ...widened);
     const place = { table: 'users', key: userKey(name) };
     conditions.push(before === undefined ? { ...place, exists: false } : { ...place, equals: before.bytes });
     operations.push({ type: 'put', ...place, value: encodeUser(row) });
-    for (const { accessKeyId, terms, disabled } of changedKeys) {
-      operations.push(...putKey(accessKeyId, { user: name, terms }));
-      if (disabled) operations.push(endAllSessions(accessKeyId));
+    for (const { accessKeyId, terms } of changedKeys) {
+      // The key may have had sessions before it was removed, expired or got another secret. They must not come back.
+      operations.push(...putKey(accessKeyId, { user: name, terms }), endAllSessions(accessKeyId));
       if (!holders.has(accessKeyId)) newKeys.push(accessKeyId);
     }
   }
@@ -110,25 +128,35 @@ export function planImport(
   return { batch: { conditions, operations }, outcome };
 }
 
-/** Joins the first few problems into one line. */
-export function listProblems(problems: readonly string[]): string {
+/** Joins the first few problems into one line. Only these are passed to `describe`. */
+export function listProblems<T>(problems: readonly T[], describe: (problem: T) => string = String): string {
   const more = problems.length - maxProblemsShown;
-  return [...problems.slice(0, maxProblemsShown), ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
+  const shown = problems.slice(0, maxProblemsShown).map((problem) => describe(problem));
+  return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
 }
 
 /** Returns the user's row after the import. Stored keys that the import doesn't name stay as they are. */
 function merge(
-  user: PortableUser,
+  user: ImportedUser,
   { stored, sealer, nowMs }: ImportOptions,
-): { readonly row: UserRow; readonly changedKeys: PortableKey[]; readonly skippedKeys: string[] } {
-  const { name, accountId, email, admin, policy } = user;
-  const keys = new Map(stored.users.get(name)?.row.keys.map((key) => [key.accessKeyId, key]));
+): Pick<ImportOutcome, 'skippedKeys' | 'widened'> & {
+  readonly row: UserRow;
+  readonly changedKeys: PortableKey[];
+} {
+  const { name, accountId, admin, policy } = user;
+  const storedRow = stored.users.get(name)?.row;
+  const email = changed(storedRow?.email, user.email);
+  const keys = new Map(storedRow?.keys.map((key) => [key.accessKeyId, key]));
   const serviceKeys = new Set([...keys.keys()].filter((id) => stored.terms.has(id)));
   const changedKeys: PortableKey[] = [];
   const skippedKeys: string[] = [];
+  const widened: string[] = [];
   for (const key of user.keys) {
-    const { accessKeyId, secretAccessKey: secret, disabled, terms } = key;
+    const { accessKeyId, secretAccessKey: secret } = key;
     const before = keys.get(accessKeyId);
+    const termsBefore = before === undefined ? undefined : stored.terms.get(accessKeyId);
+    const terms = changedTerms(termsBefore, key.terms);
+    const disabled = key.disabled ?? before?.disabled ?? false;
     const keepsSecret =
       secret === undefined ||
       (before !== undefined &&
@@ -146,9 +174,11 @@ function merge(
       disabled,
       createdMs: before?.createdMs ?? key.createdMs ?? nowMs,
     };
-    if (isDeepStrictEqual(after, before) && isDeepStrictEqual(terms, stored.terms.get(accessKeyId))) continue;
+    if (isDeepStrictEqual(after, before) && isDeepStrictEqual(terms, termsBefore)) continue;
     keys.set(accessKeyId, after);
-    changedKeys.push(key);
+    changedKeys.push({ accessKeyId, disabled, terms });
+    if (before !== undefined)
+      widened.push(...widenedForKey({ ...before, terms: termsBefore }, { ...after, terms }, user));
     if (terms === undefined) serviceKeys.delete(accessKeyId);
     else serviceKeys.add(accessKeyId);
   }
@@ -160,7 +190,24 @@ function merge(
     );
   }
   const row = { name, accountId, ...given({ email }), admin, policy, keys: [...keys.values()] };
-  return { row, changedKeys, skippedKeys };
+  return { row, changedKeys, skippedKeys, widened };
+}
+
+/** Returns the terms of a key after the changes. Undefined if none are left, which makes it a plain key. */
+function changedTerms(
+  before: KeyTerms | undefined,
+  changes: Changes<KeyTerms> | undefined,
+): KeyTerms | undefined {
+  const terms = given({
+    expiresMs: changed(before?.expiresMs, changes?.expiresMs),
+    description: changed(before?.description, changes?.description),
+    policy: changed(before?.policy, changes?.policy),
+  });
+  return Object.keys(terms).length === 0 ? undefined : terms;
+}
+
+function changed<T>(before: T | undefined, change: T | null | undefined): T | undefined {
+  return change === null ? undefined : (change ?? before);
 }
 
 function sizeOf({ conditions, operations }: Batch): number {

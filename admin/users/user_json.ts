@@ -2,18 +2,17 @@
 import { z } from 'zod';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { given } from '../../base/given.ts';
-import { unknownAction } from '../../s3/access/actions.ts';
+import { isKeyAction, unknownAction } from '../../s3/access/actions.ts';
 import { importableKeyId } from './key_pair.ts';
 import type { KeyTerms } from './key_rows.ts';
-import type { PortableKey, PortableUser } from './user_import.ts';
+import type { ImportedKey, ImportedUser, PortableKey, PortableUser } from './user_import.ts';
 
 const action = z
   .string()
   .min(1)
-  .max(128)
+  .max(128, { abort: true })
   .superRefine((name, context) => {
-    const message = unknownAction(name);
-    if (message !== undefined) context.addIssue({ code: 'custom', message });
+    if (!isKeyAction(name)) context.addIssue({ code: 'custom', params: { action: name } });
   });
 const policy = z
   .array(z.strictObject({ bucket: z.string().min(1).max(255), actions: z.array(action).min(1).max(100) }))
@@ -26,16 +25,17 @@ const userFields = {
   account_id: z.string().regex(/^[^:/*?\s]{1,128}$/, 'expected text without blanks and :/*?'),
   admin: z.boolean().default(false),
 };
+const description = z.string().min(1).max(256);
 const termFields = z.strictObject({
   expires: time.optional(),
-  description: z.string().min(1).max(256).optional(),
+  description: description.optional(),
   policy: policy.optional(),
 });
 
 export const newUser = z.strictObject({
   ...userFields,
   email: z.email().optional(),
-  policy: policy.default([{ bucket: '*', actions: ['s3:*'] }]),
+  policy: policy.optional(),
 });
 
 export const policyChange = z.strictObject({ policy });
@@ -46,22 +46,25 @@ export const newServiceKey = termFields
 
 export const exportRequest = z.strictObject({ secrets: z.boolean().default(false) });
 
-const importedKey = termFields
-  .extend({
+const importedKey = z
+  .strictObject({
     access_key_id: z.string().regex(importableKeyId, 'expected 3 to 128 letters, digits and _.@+-'),
     secret_access_key: z
       .string()
       .regex(/^[^\p{Cc}\p{Cs}]{8,256}$/u, 'expected 8 to 256 characters, and no control characters')
       .optional(),
-    disabled: z.boolean().default(false),
+    disabled: z.boolean().optional(),
     created: time.optional(),
+    expires: time.nullish(),
+    description: description.nullish(),
+    policy: policy.nullish(),
   })
-  .transform((key): PortableKey => ({
+  .transform((key): ImportedKey => ({
     accessKeyId: key.access_key_id,
     secretAccessKey: key.secret_access_key,
     disabled: key.disabled,
     createdMs: key.created,
-    terms: termsOf(key),
+    terms: { expiresMs: key.expires, description: key.description, policy: key.policy },
   }))
   .refine(
     ({ accessKeyId, secretAccessKey }) =>
@@ -72,11 +75,7 @@ const importedKey = termFields
 // The policy has no default here: a line that is missing in a file must not give a user all rights.
 const importedUser = z
   .strictObject({ ...userFields, email: z.email().nullish(), policy, keys: z.array(importedKey).default([]) })
-  .transform(({ account_id: accountId, email, ...rest }): PortableUser => ({
-    ...rest,
-    accountId,
-    email: email ?? undefined,
-  }));
+  .transform(({ account_id: accountId, ...rest }): ImportedUser => ({ ...rest, accountId }));
 
 export const importRequest = z.strictObject({
   version: z.literal(1),
@@ -85,8 +84,15 @@ export const importRequest = z.strictObject({
   dry_run: z.boolean().default(false),
 });
 
+/** Describes what is wrong with a request. Finding a similar action is slow, so it is left to the problems that are shown. */
+export function describeIssue(issue: z.core.$ZodIssue): string {
+  const action: unknown = issue.code === 'custom' ? issue.params?.['action'] : undefined;
+  const message = (typeof action === 'string' ? unknownAction(action) : undefined) ?? issue.message;
+  return `${issue.path.join('.') || 'body'}: ${message}`;
+}
+
 /** Returns a line for each user name and access key ID that an import has more than once. */
-export function repetitions(users: readonly PortableUser[]): string[] {
+export function repetitions(users: readonly ImportedUser[]): string[] {
   const seen = new Set<string>();
   return users
     .flatMap(({ name, keys }) => [`user '${name}'`, ...keys.map((key) => `key '${key.accessKeyId}'`)])

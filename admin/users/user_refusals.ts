@@ -1,12 +1,30 @@
+import { isDotSegment } from './path_names.ts';
+
 /** A refused change, with a message for the administrator. */
 export class UserRefusedError extends Error {
   override readonly name = 'UserRefusedError';
   readonly code:
-    'AlreadyExists' | 'NoSuchUser' | 'NoSuchKey' | 'TooManyKeys' | 'Expired' | 'TooLarge' | 'Busy';
+    | 'AlreadyExists'
+    | 'InvalidArgument'
+    | 'NoSuchUser'
+    | 'NoSuchKey'
+    | 'TooManyKeys'
+    | 'Expired'
+    | 'TooLarge'
+    | 'Busy';
   constructor(code: UserRefusedError['code'], message: string) {
     super(message);
     this.code = code;
   }
+}
+
+/**
+ * Checks the name of a user that doesn't exist yet. Earlier versions accepted these names, so stored users may have them.
+ * @throws UserRefusedError InvalidArgument
+ */
+export function checkNewName(name: string): void {
+  if (!isDotSegment(name)) return;
+  throw new UserRefusedError('InvalidArgument', `a user can't be named '${name}'; choose another name`);
 }
 
 /** Limits for one user. All its keys are in its row, which a gateway reads whenever it looks one of them up. */

@@ -1,7 +1,7 @@
 import { given } from '../../base/given.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { scanPages, type Row } from '../../backend/state_rows.ts';
-import type { Batch, Operation } from '../../s3db/database.ts';
+import { essential, type Batch, type Operation } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { CredentialStore, PolicyGrant } from '../../auth/credentials.ts';
 import { endAllSessions } from './ended_sessions.ts';
@@ -17,9 +17,16 @@ import {
   type KeyTerms,
 } from './key_rows.ts';
 import type { SecretSealer } from './sealed_secret.ts';
-import { planImport, type ImportOutcome, type PortableUser, type StoredUsers } from './user_import.ts';
-import { maxKeys, UserRefusedError } from './user_refusals.ts';
+import {
+  planImport,
+  type ImportedUser,
+  type ImportOutcome,
+  type PortableUser,
+  type StoredUsers,
+} from './user_import.ts';
+import { checkNewName, maxKeys, UserRefusedError } from './user_refusals.ts';
 import { accessKeyKey, decodeUser, encodeUser, userKey, userPrefix, type UserRow } from './user_rows.ts';
+import type { AccountMember } from './user_warnings.ts';
 
 const maxAttempts = 8;
 const usersPerScan = 1000;
@@ -38,11 +45,15 @@ export interface KeyHolder {
   readonly terms: KeyTerms | undefined;
 }
 
-type UserChange = (user: UserRow) => Pick<Batch, 'operations'> | Promise<Pick<Batch, 'operations'>>;
+/** What a change writes. One that takes access away has the condition `essential`, so that a full disk can't prevent it. */
+type Writes = Pick<Batch, 'operations'> & Partial<Pick<Batch, 'conditions'>>;
+type UserChange = (user: UserRow) => Writes | Promise<Writes>;
 
 interface UserStoreOptions {
   /** Keys of the config file, whose ids can't be imported. Default: none. */
   readonly configured?: CredentialStore;
+  /** Users of the config file. Default: none. */
+  readonly configuredMembers?: readonly AccountMember[];
   readonly state: GlobalState;
   readonly sealer: SecretSealer;
   readonly clock: () => number;
@@ -62,6 +73,13 @@ export class UserStore {
   /** Returns all users, sorted by name. */
   async *list(): AsyncGenerator<UserRow> {
     for await (const { value } of this.#rows(userPrefix)) yield decodeUser(value);
+  }
+
+  /** Returns account and email address of all users, those of the config file first. */
+  async members(): Promise<AccountMember[]> {
+    const members = [...(this.#options.configuredMembers ?? [])];
+    for await (const { accountId, email } of this.list()) members.push({ accountId, email });
+    return members;
   }
 
   /** Finds the user that has a key, and the key's terms if it is a service-account key. */
@@ -102,10 +120,10 @@ export class UserStore {
 
   /**
    * Creates the users and keys that are missing: all or none. Users that exist and differ need `overwrite`.
-   * @throws UserRefusedError AlreadyExists, TooManyKeys, TooLarge, Busy
+   * @throws UserRefusedError AlreadyExists, InvalidArgument, TooManyKeys, TooLarge, Busy
    */
   async import(
-    users: readonly PortableUser[],
+    users: readonly ImportedUser[],
     { overwrite, isDryRun }: { readonly overwrite: boolean; readonly isDryRun: boolean },
   ): Promise<ImportOutcome> {
     const { state, sealer, clock, configured, onChange } = this.#options;
@@ -144,9 +162,10 @@ export class UserStore {
 
   /**
    * Creates a user with one key.
-   * @throws UserRefusedError AlreadyExists
+   * @throws UserRefusedError AlreadyExists, InvalidArgument
    */
   async add(user: NewUser): Promise<NewKey> {
+    checkNewName(user.name);
     const { pair, stored } = this.#mint();
     const { name, accountId, email, admin } = user;
     const row: UserRow = {
@@ -179,9 +198,10 @@ export class UserStore {
    */
   async remove(name: string): Promise<void> {
     await this.#change(name, (user) => ({
+      conditions: [essential],
       operations: [
         { type: 'delete', table: 'users', key: userKey(name) },
-        ...user.keys.flatMap((key) => dropKey(key.accessKeyId)),
+        ...user.keys.flatMap(({ accessKeyId }) => [...dropKey(accessKeyId), endAllSessions(accessKeyId)]),
       ],
     }));
   }
@@ -253,6 +273,7 @@ export class UserStore {
    */
   async setDisabled(accessKeyId: string, disabled: boolean): Promise<void> {
     await this.#changeOfKey(accessKeyId, (user) => ({
+      conditions: disabled ? [essential] : [],
       operations: [
         putUser({ ...user, keys: disabling(user.keys, { accessKeyId, disabled }) }),
         ...(disabled ? [endAllSessions(accessKeyId)] : []),
@@ -266,9 +287,11 @@ export class UserStore {
    */
   async removeKey(accessKeyId: string): Promise<void> {
     await this.#changeOfKey(accessKeyId, (user) => ({
+      conditions: [essential],
       operations: [
         putUser({ ...user, keys: user.keys.filter((key) => key.accessKeyId !== accessKeyId) }),
         ...dropKey(accessKeyId),
+        endAllSessions(accessKeyId),
       ],
     }));
   }
@@ -353,9 +376,12 @@ export class UserStore {
           `no user '${name}' was created at run time; users in the config file must be changed there`,
         );
       }
-      const { operations } = await change(decodeUser(bytes));
+      const { conditions = [], operations } = await change(decodeUser(bytes));
       try {
-        await state.batch({ conditions: [{ table: 'users', key, equals: bytes }], operations });
+        await state.batch({
+          conditions: [...conditions, { table: 'users', key, equals: bytes }],
+          operations,
+        });
         onChange();
         return;
       } catch (error) {

@@ -1,16 +1,19 @@
-import { open, readFile, rm, stat } from 'node:fs/promises';
+import { open, rm, stat } from 'node:fs/promises';
 import { counted } from '../../base/counted.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
+import { readTextFile, TextEncodingError } from '../../base/files/text_file.ts';
 import { repeatedName } from '../../base/repeated_name.ts';
 import type { Call } from '../cli/call.ts';
 import { UsageError } from '../errors.ts';
 import { AdminClient } from './admin_client.ts';
+import { printWarnings } from './users.ts';
 
 /** A file has blanks that the request lacks, so it may be larger than the 4 MiB that the store accepts. */
 const maxFileBytes = 16 * 1024 * 1024;
 
 type ImportAnswer = Readonly<
-  Record<'created' | 'replaced' | 'unchanged' | 'skipped_keys', readonly string[]>
+  Record<'created' | 'replaced' | 'unchanged' | 'skipped_keys', readonly string[]> &
+    Partial<Record<'widened' | 'warnings', readonly string[]>>
 >;
 
 export async function exportUsers(call: Call): Promise<void> {
@@ -33,7 +36,7 @@ export async function importUsers(call: Call): Promise<void> {
   const isDryRun = call.has('dry-run');
   const body = { ...(await readUserFile(call.arg(0))), overwrite: call.has('overwrite'), dry_run: isDryRun };
   const answer = (await (await AdminClient.open(call)).send('POST', '/users/import', body)) as ImportAnswer;
-  const { created, replaced, unchanged, skipped_keys: skipped } = answer;
+  const { created, replaced, unchanged, widened, skipped_keys: skipped } = answer;
   const would = isDryRun ? 'would be ' : '';
   call.output.result(answer, [
     ...created.map((name) => `user ${name} ${would}created`),
@@ -41,6 +44,14 @@ export async function importUsers(call: Call): Promise<void> {
     `${created.length} ${would}created, ${replaced.length} ${would}replaced, ${unchanged.length} unchanged`,
   ]);
   for (const id of skipped) call.output.warn(`key ${id} is left out: the file doesn't have its secret`);
+  for (const line of widened ?? []) call.output.warn(`${isDryRun ? 'would give ' : ''}more access: ${line}`);
+  if (widened === undefined && replaced.length > 0) {
+    call.output.warn(
+      'this gateway has an earlier version, which removes the policy, expires and disabled of each key that the ' +
+        "file names without them; check them with 's3d admin key list'",
+    );
+  }
+  printWarnings(call, answer);
 }
 
 /** Never writes into a file that exists, because others may be able to read that one. */
@@ -66,7 +77,7 @@ async function readUserFile(file: string): Promise<object> {
   };
   if ((await stat(file).catch(failed)).size > maxFileBytes)
     throw refusal('larger than 16 MiB; split the users');
-  const text = await readFile(file, 'utf8').catch(failed);
+  const text = await readTextFile(file).catch(failed);
   let content: unknown;
   try {
     content = JSON.parse(text);
@@ -88,6 +99,7 @@ async function readUserFile(file: string): Promise<object> {
 }
 
 function fileError(file: string, error: unknown): UsageError {
+  if (error instanceof TextEncodingError) return new UsageError(error.message, { kind: 'refused' });
   if (hasCode(error, 'EEXIST')) return new UsageError(`${file} exists; name a new file`, { kind: 'refused' });
   const { code = String(error) } = error as NodeJS.ErrnoException;
   return new UsageError(`${file} can't be used (${code})`, {

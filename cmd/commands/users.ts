@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { toPathSegment } from '../../admin/users/path_names.ts';
 import { given } from '../../base/given.ts';
 import { repeatedName } from '../../base/repeated_name.ts';
 import type { Call } from '../cli/call.ts';
@@ -50,14 +51,16 @@ export function removeUser(call: Call): Promise<void> {
   });
 }
 
-export function setPolicy(call: Call): Promise<void> {
-  const path = `/users/${subject(call)}/policy`;
-  return change(call, {
-    method: 'POST',
-    path,
-    body: { policy: policyOf(call) },
-    done: `user ${call.arg(0)} has another policy`,
-  });
+export async function setPolicy(call: Call): Promise<void> {
+  const body = { policy: policyOf(call) };
+  const answer = await (await AdminClient.open(call)).send('POST', `/users/${subject(call)}/policy`, body);
+  call.output.result(answer, `user ${call.arg(0)} has another policy`);
+  printWarnings(call, answer);
+}
+
+/** Prints the warnings of an answer to standard error, also with `-json`. */
+export function printWarnings(call: Call, answer: { readonly warnings?: readonly string[] }): void {
+  for (const warning of answer.warnings ?? []) call.output.warn(warning);
 }
 
 export async function addKey(call: Call): Promise<void> {
@@ -134,7 +137,7 @@ export function removeKey(call: Call): Promise<void> {
 
 /** Returns the name of the user or the ID of the key, as part of a path. */
 function subject(call: Call): string {
-  return encodeURIComponent(call.arg(0));
+  return toPathSegment(call.arg(0));
 }
 
 async function makeKey(call: Call, path: string, body?: object): Promise<void> {
@@ -144,6 +147,7 @@ async function makeKey(call: Call, path: string, body?: object): Promise<void> {
     `access_key_id = "${pair.access_key_id}"`,
     `secret_access_key = "${pair.secret_access_key}"`,
   ]);
+  printWarnings(call, answer);
 }
 
 function policyOf(call: Call): unknown {

@@ -20,6 +20,7 @@ export function openUsers(
   const configured = openCredentials(config);
   const users = new UserStore({
     configured: configured.credentials,
+    configuredMembers: config.auth.map(({ account_id: accountId, email }) => ({ accountId, email })),
     state,
     sealer,
     clock,

@@ -34,3 +34,28 @@ test('the example configs cause no warnings', async () => {
   for (const file of ['cluster.toml', 'config/dev.toml', 'config/server.toml'])
     expect([file, await configWarnings(await loadConfig(file))]).toEqual([file, []]);
 });
+
+test('grants that can never match and accounts that look mistyped cause warnings', async () => {
+  const config = await loadConfig('config/dev.toml');
+  const [main] = config.auth;
+  const warningsWith = (changes: Partial<(typeof config.auth)[number]>): Promise<readonly string[]> =>
+    configWarnings({
+      ...config,
+      auth: [main!, { ...main!, access_key_id: 'app', admin: false, ...changes }],
+    });
+  const reading = (bucket: string) => [{ bucket, actions: ['s3:GetObject'] }];
+  expect(await warningsWith({ policy: reading('arn:aws:s3:::logs') })).toEqual([
+    "auth: policy of 'app': 'arn:aws:s3:::logs' matches no bucket; write 'logs'",
+  ]);
+  for (const changes of [
+    { account_id: '12345' },
+    { account_id: '987' },
+    { account_id: '123456789021' },
+    { account_id: 'other', policy: reading('logs') },
+  ]) {
+    expect(await warningsWith(changes)).toEqual([
+      expect.stringMatching(/^auth: 'app': no other \[\[auth\]\] has account .*'123456789012'/),
+    ]);
+  }
+  expect(await warningsWith({ account_id: '222222222222' })).toEqual([]);
+});

@@ -1,5 +1,7 @@
 import { stat } from 'node:fs/promises';
+import { grantWarnings, sharingAdvice, similarAccount } from '../../admin/users/user_warnings.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
+import { isGranted } from '../../auth/policy.ts';
 import { unknownAction } from '../../s3/access/actions.ts';
 import { windowWarnings } from '../config/archive.ts';
 import { shellQuote } from '../config/command_line.ts';
@@ -38,12 +40,34 @@ export async function configWarnings(config: Config): Promise<readonly string[]>
       ),
     ...windowWarnings(config),
     ...config.auth.flatMap(({ access_key_id: id, policy }) =>
-      policy
-        .flatMap(({ actions }) => actions)
-        .flatMap((action) => unknownAction(action) ?? [])
-        .map((problem) => `auth: policy of '${id}': ${problem}`),
+      [
+        ...policy.flatMap(({ actions }) => actions).flatMap((action) => unknownAction(action) ?? []),
+        ...grantWarnings(policy),
+      ].map((problem) => `auth: policy of '${id}': ${problem}`),
     ),
+    ...accountWarnings(config.auth),
   ];
+}
+
+/**
+ * Warns about a key that is alone in its account, if the account looks mistyped, or if the key is meant for certain
+ * buckets that it can't make. Other accounts with one key are those of tenants: a warning at every start would be noise.
+ */
+function accountWarnings(keys: Config['auth']): readonly string[] {
+  return keys.flatMap((key) => {
+    const { access_key_id: id, account_id: account, admin, policy } = key;
+    const others = keys.filter((other) => other !== key).map((other) => other.account_id);
+    if (admin || others.length === 0 || others.includes(account)) return [];
+    const hasOddLength = /^\d+$/.test(account) && others.every(({ length }) => length !== account.length);
+    const looksMistyped = hasOddLength || similarAccount(account, others) !== undefined;
+    const needsBuckets = policy.some(
+      ({ bucket }) => bucket !== '*' && !isGranted(policy, 's3:CreateBucket', bucket),
+    );
+    if (!looksMistyped && !needsBuckets) return [];
+    return [
+      `auth: '${id}': no other [[auth]] has account '${account}', so ${sharingAdvice(account, others)}`,
+    ];
+  });
 }
 
 function pairsOf(config: Config): readonly Pair[] {

@@ -1,4 +1,4 @@
-import { matchesWildcard } from '../../auth/policy.ts';
+import { wildcardMatcher } from '../../auth/policy.ts';
 import { nearest } from '../../base/nearest.ts';
 
 /** Actions that the owner of the object controls. The owner of the bucket controls all others. */
@@ -81,6 +81,16 @@ const keyActions: readonly string[] = [
   's3:PutAccountPublicAccessBlock',
 ];
 
+const lowerKeyActions: ReadonlySet<string> = new Set(keyActions.map((action) => action.toLowerCase()));
+
+/** Returns whether a pattern in the policy of an access key stands for at least one action. */
+export function isKeyAction(pattern: string): boolean {
+  const wanted = pattern.toLowerCase();
+  return /[*?]/.test(wanted)
+    ? lowerKeyActions.values().some(wildcardMatcher(wanted))
+    : lowerKeyActions.has(wanted);
+}
+
 /**
  * Checks an action in the policy of an access key. A misspelt one would grant nothing, and nobody would notice before a
  * request is refused.
@@ -88,8 +98,7 @@ const keyActions: readonly string[] = [
  * @returns what is wrong, with the most similar action; undefined if the pattern stands for at least one action
  */
 export function unknownAction(pattern: string): string | undefined {
-  const wanted = pattern.toLowerCase();
-  if (keyActions.some((action) => matchesWildcard(wanted, action.toLowerCase()))) return undefined;
+  if (isKeyAction(pattern)) return undefined;
   const near = nearest(pattern, keyActions);
   return `'${pattern}' is not an action of S3${near === undefined ? '' : `; did you mean '${near}'?`}`;
 }

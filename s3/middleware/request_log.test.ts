@@ -65,6 +65,8 @@ test('signatures, keys and encrypted content never reach the log', async () => {
     { target: '/logged/k', headers },
     { method: 'PUT', target: '/logged/k', headers: { 'content-md5': 'A'.repeat(22) + '==' }, body: 'HIDDEN' },
     { target: '/logged/k?X-Amz-Signature=HIDDEN&X-Amz-Security-Token=HIDDEN&Signature=HIDDEN', as: null },
+    { target: '/logged/k?X-Amz-Credential=HIDDEN%2F20300101%2Fr%2Fs3%2Faws4_request', as: null },
+    { target: '/logged/k?AWSAccessKeyId=HIDDEN&Signature=x&Expires=9999999999', as: null },
     { target: '/logged', headers: { cookie: 'HIDDEN', referer: 'https://s3.test/a?X-Amz-Signature=HIDDEN' } },
     {
       method: 'POST',

@@ -6,8 +6,10 @@ import type { RequestLogLevel, RequestLogSettings } from '../log_settings.ts';
 const withheld = '[secret]';
 /** Names of headers and query parameters whose values give access, or might. */
 const secretName = /auth|cookie|signature|secret|passw|(?<!continuation-)token|jwt|customer-key|api-?key/i;
+/** Names of those with an access key ID. Until the signature is verified, it may be a secret in the wrong field. */
+const keyIdName = /credential|accesskeyid/i;
 /** Query of a URL in a header such as Referer or X-Forwarded-Uri. It may be that of a presigned URL. */
-const signedUrl = /signature(?:=|%3D)/i;
+const signedUrl = /(?:signature|credential|accesskeyid)(?:=|%3D)/i;
 const contentOperations: ReadonlySet<string> = new Set(['PutObject', 'UploadPart']);
 
 /** Starts to sample the bodies of a request if they are to be logged. Call it once the resource is known. */
@@ -67,18 +69,16 @@ function summaryOf(exchange: Exchange): object {
   };
 }
 
-function headersOf({ query, headers, answer = {} }: Exchange): object {
+function headersOf({ query, headers, caller, answer = {} }: Exchange): object {
+  const isSecret = (name: string, value: string): boolean =>
+    secretName.test(name) || signedUrl.test(value) || (caller?.kind !== 'signed' && keyIdName.test(name));
+  const redacted = (fields: readonly (readonly [string, string])[]): object =>
+    Object.fromEntries(fields.map(([name, value]) => [name, isSecret(name, value) ? withheld : value]));
   return {
     query: redacted([...(query?.entries() ?? [])]),
     requestHeaders: redacted([...headers.map].map(([name, values]) => [name, values.join(',')])),
     responseHeaders: redacted(Object.entries(answer)),
   };
-}
-
-function redacted(fields: readonly (readonly [string, string])[]): object {
-  return Object.fromEntries(
-    fields.map(([name, value]) => [name, secretName.test(name) || signedUrl.test(value) ? withheld : value]),
-  );
 }
 
 /** The log gets no content that is encrypted on the disks, and no form, because a form contains its signature. */

@@ -20,6 +20,7 @@ export const userCommands: readonly Command[] = [
     name: 'admin user add',
     args: 'NAME',
     summary: 'make a user and print its first key; the secret is shown once',
+    details: 'Without -policy, the user may do everything in its account.',
     flags: {
       account: {
         value: 'ID',
@@ -61,7 +62,7 @@ export const userCommands: readonly Command[] = [
     name: 'admin user import',
     args: 'FILE',
     summary: 'make the users and keys of a file: all of them, or none',
-    details: 'It can be repeated, and removes no user and no key.',
+    details: 'It can be repeated, and removes no user and no key. Limits of keys that the file omits stay.',
     flags: {
       overwrite: { help: 'change users that exist and differ from the file' },
       'dry-run': { help: 'check the file and say what would change' },

@@ -286,7 +286,7 @@ class Client(Transport):
         overwrite: bool | None = None,
         dry_run: bool | None = None,
     ) -> models.UserImport:
-        """Creates users and keys: all or none. Users that exist and differ need overwrite."""
+        """Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them."""
         return self._json(
             "POST",
             "/users/import",
@@ -294,15 +294,24 @@ class Client(Transport):
         )
 
     def delete_user(self, name: str) -> models.Outcome:
-        """Deletes a user and their keys."""
+        """Deletes a user and their keys.
+
+        :param name: The names . and .. are written ~. and ~.. here.
+        """
         return self._json("DELETE", "/users/{name}", path={"name": name})
 
-    def set_user_policy(self, name: str, policy: list[models.PolicyGrant]) -> models.Outcome:
-        """Replaces the policy of a user."""
+    def set_user_policy(self, name: str, policy: list[models.PolicyGrant]) -> models.PolicyOutcome:
+        """Replaces the policy of a user.
+
+        :param name: The names . and .. are written ~. and ~.. here.
+        """
         return self._json("POST", "/users/{name}/policy", path={"name": name}, fields={"policy": policy})
 
     def create_key(self, name: str) -> models.NewKey:
-        """Gives a user another key."""
+        """Gives a user another key.
+
+        :param name: The names . and .. are written ~. and ~.. here.
+        """
         return self._json("POST", "/users/{name}/keys", path={"name": name})
 
     def create_service_key(
@@ -315,6 +324,7 @@ class Client(Transport):
     ) -> models.NewKey:
         """Gives a user a service-account key. At least one field is needed.
 
+        :param name: The names . and .. are written ~. and ~.. here.
         :param policy: Narrows the user's rights. A key that has it is no administrator.
         """
         return self._json(

@@ -142,10 +142,9 @@ PortableKey = TypedDict("PortableKey", {
     "secret_access_key": NotRequired[str],
     "disabled": NotRequired[bool],
     "created": NotRequired[str],
-    "expires": NotRequired[str],
-    "description": NotRequired[str],
-    # Narrows the user's rights. A key that has it is no administrator.
-    "policy": NotRequired["list[PolicyGrant]"],
+    "expires": NotRequired[str | None],
+    "description": NotRequired[str | None],
+    "policy": NotRequired["list[PolicyGrant] | None"],
 })
 
 PortableUser = TypedDict("PortableUser", {
@@ -169,11 +168,23 @@ UserImport = TypedDict("UserImport", {
     # Keys whose secret is neither in the request nor in the store.
     "skipped_keys": list[str],
     "dry_run": bool,
+    # Each way in which a user or key that exists gets more access.
+    "widened": NotRequired[list[str]],
+    # What was accepted, but is probably not what was meant.
+    "warnings": NotRequired[list[str]],
 })
 
 NewKey = TypedDict("NewKey", {
     "access_key_id": str,
     "secret_access_key": str,
+    # What was accepted, but is probably not what was meant.
+    "warnings": NotRequired[list[str]],
+})
+
+PolicyOutcome = TypedDict("PolicyOutcome", {
+    "status": Literal["done"],
+    # What was accepted, but is probably not what was meant.
+    "warnings": NotRequired[list[str]],
 })
 
 User = TypedDict("User", {

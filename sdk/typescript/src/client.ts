@@ -143,10 +143,9 @@ export interface PortableKey {
   secret_access_key?: string | undefined;
   disabled?: boolean | undefined;
   created?: string | undefined;
-  expires?: string | undefined;
-  description?: string | undefined;
-  /** Narrows the user's rights. A key that has it is no administrator. */
-  policy?: PolicyGrant[] | undefined;
+  expires?: string | null | undefined;
+  description?: string | null | undefined;
+  policy?: PolicyGrant[] | null | undefined;
 }
 
 export interface PortableUser {
@@ -170,11 +169,23 @@ export interface UserImport {
   /** Keys whose secret is neither in the request nor in the store. */
   skipped_keys: string[];
   dry_run: boolean;
+  /** Each way in which a user or key that exists gets more access. */
+  widened?: string[] | undefined;
+  /** What was accepted, but is probably not what was meant. */
+  warnings?: string[] | undefined;
 }
 
 export interface NewKey {
   access_key_id: string;
   secret_access_key: string;
+  /** What was accepted, but is probably not what was meant. */
+  warnings?: string[] | undefined;
+}
+
+export interface PolicyOutcome {
+  status: 'done';
+  /** What was accepted, but is probably not what was meant. */
+  warnings?: string[] | undefined;
 }
 
 export interface User {
@@ -1010,7 +1021,7 @@ export class Client {
     });
   }
 
-  /** Creates users and keys: all or none. Users that exist and differ need overwrite. */
+  /** Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them. */
   importUsers(
     request: {
       version: number;
@@ -1034,7 +1045,13 @@ export class Client {
   }
 
   /** Deletes a user and their keys. */
-  deleteUser(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+  deleteUser(
+    request: {
+      /** The names . and .. are written ~. and ~.. here. */
+      name: string;
+    },
+    options?: CallOptions,
+  ): Promise<Outcome> {
     return this.#transport.json({
       method: 'DELETE',
       route: '/users/{name}',
@@ -1044,7 +1061,14 @@ export class Client {
   }
 
   /** Replaces the policy of a user. */
-  setUserPolicy(request: { name: string; policy: PolicyGrant[] }, options?: CallOptions): Promise<Outcome> {
+  setUserPolicy(
+    request: {
+      /** The names . and .. are written ~. and ~.. here. */
+      name: string;
+      policy: PolicyGrant[];
+    },
+    options?: CallOptions,
+  ): Promise<PolicyOutcome> {
     return this.#transport.json({
       method: 'POST',
       route: '/users/{name}/policy',
@@ -1055,7 +1079,13 @@ export class Client {
   }
 
   /** Gives a user another key. */
-  createKey(request: { name: string }, options?: CallOptions): Promise<NewKey> {
+  createKey(
+    request: {
+      /** The names . and .. are written ~. and ~.. here. */
+      name: string;
+    },
+    options?: CallOptions,
+  ): Promise<NewKey> {
     return this.#transport.json({
       method: 'POST',
       route: '/users/{name}/keys',
@@ -1067,6 +1097,7 @@ export class Client {
   /** Gives a user a service-account key. At least one field is needed. */
   createServiceKey(
     request: {
+      /** The names . and .. are written ~. and ~.. here. */
       name: string;
       expires?: string | undefined;
       description?: string | undefined;
