@@ -1,10 +1,9 @@
 import { Hono } from 'hono';
-import { AuthError } from '../auth/errors.ts';
-import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
 import { ControlRefusedError } from './cluster_control.ts';
 import type { ConfigControl, ConfigValues } from './config_control.ts';
-import { readJson } from './node_routes.ts';
 import type { AdminEnv } from './options.ts';
+import { readJson } from './request_body.ts';
+import { answerRestError } from './rest_errors.ts';
 
 /** `GET` and `PUT /config`: the keys of the config that can change while s3d runs. Both answer with all of them. */
 export function configRoutes(config: ConfigControl | undefined): Hono<AdminEnv> {
@@ -27,13 +26,6 @@ export function configRoutes(config: ConfigControl | undefined): Hono<AdminEnv> 
     return c.json({ settings: await config.show() });
   });
 
-  app.onError((error, c) => {
-    const { message } = error;
-    if (error instanceof ControlRefusedError || error instanceof AuthError)
-      return c.json({ error: error.code, message }, 400);
-    if (error instanceof UnavailableError || error instanceof UnknownOutcomeError)
-      return c.json({ error: 'ServiceUnavailable', message }, 503);
-    throw error;
-  });
+  app.onError(answerRestError);
   return app;
 }

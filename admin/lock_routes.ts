@@ -2,7 +2,7 @@ import { Hono } from 'hono';
 import { AuthError } from '../auth/errors.ts';
 import { lockRoutes } from '../s3db/locks/lock_routes.ts';
 import { ControlRefusedError } from './cluster_control.ts';
-import { readJson } from './node_routes.ts';
+import { readJson } from './request_body.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 
 /** The routes below `/v1/lock`. They are those of the database's REST service, for administrators' keys. */

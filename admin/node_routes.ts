@@ -1,13 +1,11 @@
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
-import { AuthError } from '../auth/errors.ts';
-import { repeatedName } from '../base/repeated_name.ts';
 import { ControlRefusedError } from './cluster_control.ts';
 import { describeNodes } from './descriptions.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
-import { verifiedBody } from './request_body.ts';
+import { readJson } from './request_body.ts';
+import { answerRestError } from './rest_errors.ts';
 
-const maxBodyBytes = 64 * 1024;
 const host = z.string().min(1).max(253);
 const port = z.int().min(1).max(65_535);
 const nodeId = z.int().min(0).max(65_535);
@@ -42,21 +40,18 @@ export function nodeRoutes(options: AdminOptions): Hono<AdminEnv> {
   const { view, control } = options;
   const app = new Hono<AdminEnv>();
   app.get('/nodes', async (c) => c.json(await describeNodes(view)));
+  app.onError(answerRestError);
   if (control === undefined) return app;
 
   const change = async (c: Context<AdminEnv>, apply: (body: unknown) => Promise<void>): Promise<Response> => {
+    const body = await readJson(c);
     try {
-      await apply(await readJson(c));
+      await apply(body);
       return c.json({ status: 'accepted' }, 202);
     } catch (error) {
       if (error instanceof ControlRefusedError) {
         return c.json({ error: error.code, message: error.message }, 409);
       }
-      if (error instanceof z.ZodError) {
-        const text = error.issues.map((issue) => `${issue.path.join('.')}: ${issue.message}`).join('; ');
-        return c.json({ error: 'InvalidArgument', message: text }, 400);
-      }
-      if (error instanceof AuthError) return c.json({ error: error.code, message: error.message }, 400);
       throw error;
     }
   };
@@ -95,30 +90,5 @@ function idOf(c: Context<AdminEnv>): number {
   return nodeId.parse(Number(c.req.param('id')));
 }
 
-/** Reads a JSON body and verifies its signature. Returns undefined if there is no body. */
-export async function readJson(c: Context<AdminEnv>, maxBytes = maxBodyBytes): Promise<unknown> {
-  const stream = verifiedBody(c);
-  const parts: Uint8Array[] = [];
-  let sizeBytes = 0;
-  for await (const part of stream) {
-    sizeBytes += part.byteLength;
-    if (sizeBytes > maxBytes) throw new ControlRefusedError('EntityTooLarge', 'the request body is too long');
-    parts.push(part);
-  }
-  const text = Buffer.concat(parts).toString('utf8');
-  if (text.trim() === '') return undefined;
-  let body: unknown;
-  try {
-    body = JSON.parse(text);
-  } catch {
-    throw new ControlRefusedError('InvalidArgument', 'the request body is not valid JSON');
-  }
-  const repeated = repeatedName(text);
-  if (repeated !== undefined) {
-    throw new ControlRefusedError(
-      'InvalidArgument',
-      `the request body has the field '${repeated.slice(0, 64)}' twice in one object`,
-    );
-  }
-  return body;
-}
+// Until the routes for users import it from there.
+export { readJson };

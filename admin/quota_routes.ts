@@ -1,10 +1,10 @@
 import { given } from '../base/given.ts';
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
-import { BackendError } from '../backend/errors.ts';
 import { quotaOf, quotaText } from '../backend/quotas/quota.ts';
-import { readJson } from './node_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
+import { readJson } from './request_body.ts';
+import { answerRestError } from './rest_errors.ts';
 
 const amount = z.int().min(0);
 const quota = z
@@ -37,12 +37,7 @@ export function quotaRoutes(options: AdminOptions): Hono<AdminEnv> {
   });
 
   app.put('/buckets/:bucket/quota', async (c) => {
-    const parsed = quota.safeParse(await readJson(c));
-    if (!parsed.success) {
-      const text = parsed.error.issues.map((issue) => `${issue.path.join('.')}: ${issue.message}`).join('; ');
-      return c.json({ error: 'InvalidArgument', message: text }, 400);
-    }
-    const { max_bytes: maxBytes, max_objects: maxObjects } = parsed.data;
+    const { max_bytes: maxBytes, max_objects: maxObjects } = quota.parse(await readJson(c));
     const text = quotaText({
       ...given({ maxBytes, maxObjects }),
     });
@@ -59,11 +54,7 @@ export function quotaRoutes(options: AdminOptions): Hono<AdminEnv> {
     return c.json({ status: 'ok' });
   });
 
-  app.onError((error, c) => {
-    if (!(error instanceof BackendError)) throw error;
-    const missing = error.code === 'NoSuchBucket';
-    return c.json({ error: error.code, message: error.message }, missing ? 404 : 400);
-  });
+  app.onError(answerRestError);
   return app;
 }
 

@@ -1,12 +1,31 @@
 import type { Context } from 'hono';
 import type { ContentfulStatusCode } from 'hono/utils/http-status';
+import { z } from 'zod';
 import { AuthError } from '../auth/errors.ts';
 import { BackendError, type BackendErrorCode } from '../backend/errors.ts';
 import { S3Error } from '../s3/errors.ts';
+import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
+import { ControlRefusedError } from './cluster_control.ts';
 
-/** Answers a request for a bucket or an object that was refused. Throws unexpected errors again. */
+/** Returns the answer 503 if the error says that the store can't do the work now, and otherwise undefined. */
+export function answerUnavailable(error: Error, c: Context): Response | undefined {
+  if (error instanceof UnavailableError || error instanceof UnknownOutcomeError) {
+    const message = `the metadata database does not answer: ${error.message}`;
+    return c.json({ error: 'ServiceUnavailable', message }, 503);
+  }
+  if (!(error instanceof BackendError) || statusOf(error.code) !== 503) return undefined;
+  return c.json({ error: error.code, message: error.message }, 503);
+}
+
+/** Answers a request that was refused, or that the store can't serve now. Throws unexpected errors again. */
 export function answerRestError(error: Error, c: Context): Response {
-  if (error instanceof AuthError || error instanceof S3Error) {
+  const unavailable = answerUnavailable(error, c);
+  if (unavailable !== undefined) return unavailable;
+  if (error instanceof z.ZodError) {
+    const problems = error.issues.map((issue) => `${issue.path.join('.') || 'body'}: ${issue.message}`);
+    return c.json({ error: 'InvalidArgument', message: problems.join('; ') }, 400);
+  }
+  if (error instanceof AuthError || error instanceof S3Error || error instanceof ControlRefusedError) {
     return c.json({ error: error.code, message: error.message }, error.code === 'NotImplemented' ? 501 : 400);
   }
   if (!(error instanceof BackendError)) throw error;

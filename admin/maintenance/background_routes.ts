@@ -4,7 +4,7 @@ import { ControlRefusedError } from '../cluster_control.ts';
 import type { ClusterView } from '../cluster_view.ts';
 import { describeRebalance, describeRepair } from '../descriptions.ts';
 import { knownProtection } from '../known_repair.ts';
-import { readJson } from '../node_routes.ts';
+import { readJson } from '../request_body.ts';
 import type { AdminEnv } from '../options.ts';
 import type { ClusterMaintenance, Maintenance, ScrubState } from './ports.ts';
 

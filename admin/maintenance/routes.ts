@@ -1,7 +1,4 @@
 import { Hono } from 'hono';
-import { z } from 'zod';
-import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
-import { ControlRefusedError } from '../cluster_control.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { answerRestError } from '../rest_errors.ts';
 import { backgroundRoutes } from './background_routes.ts';
@@ -25,18 +22,6 @@ export function maintenanceRoutes(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', uploadRoutes(options, maintenance));
   app.route('/', inspectRoutes(options.view, maintenance));
 
-  app.onError((error, c) => {
-    const { message } = error;
-    if (error instanceof UnavailableError || error instanceof UnknownOutcomeError) {
-      return c.json(
-        { error: 'ServiceUnavailable', message: `the metadata database does not answer: ${message}` },
-        503,
-      );
-    }
-    if (error instanceof ControlRefusedError) return c.json({ error: error.code, message }, 400);
-    if (!(error instanceof z.ZodError)) return answerRestError(error, c);
-    const problems = error.issues.map((issue) => `${issue.path.join('.') || 'body'}: ${issue.message}`);
-    return c.json({ error: 'InvalidArgument', message: problems.join('; ') }, 400);
-  });
+  app.onError(answerRestError);
   return app;
 }

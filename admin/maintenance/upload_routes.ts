@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { InspectedUpload } from '../../backend/engine/inspector.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
-import { readJson } from '../node_routes.ts';
+import { readJson } from '../request_body.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { checkQuery } from '../rest_query.ts';
 import { readMarker, writeMarker } from './markers.ts';
