@@ -15,3 +15,8 @@ export function visibleText(text: string): string {
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
 }
+
+/** Like `visibleText`, and replaces line feeds too, with which a name could add rows to a table. */
+export function visibleLine(text: string): string {
+  return visibleText(text).replaceAll('\n', '\\u000a');
+}

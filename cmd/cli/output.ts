@@ -1,4 +1,4 @@
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleLine, visibleText } from '../../base/visible_text.ts';
 import type { FailureKind } from '../errors.ts';
 
 /** The part of a standard stream that commands use. */
@@ -14,6 +14,8 @@ interface OutputOptions {
   readonly isJson: boolean;
   /** Completes the commands that a text names, so that users can paste them. */
   readonly complete: (text: string) => string;
+  /** The command's arguments, which messages may quote. */
+  readonly argv: readonly string[];
 }
 
 const barWidth = 24;
@@ -38,11 +40,22 @@ export class Output {
     return !this.isJson && this.#options.stdout.isTTY === true;
   }
 
-  /** Prints a result: `value` with `-json`, otherwise `text`. A command that streams calls this for each item. */
+  /**
+   * Prints a result: `value` with `-json`, otherwise `text`, of which each string is one line. A command that streams calls
+   * this for each item. The commands that the text names are completed, so text from users belongs into `listing`.
+   */
   result(value: object, text: string | readonly string[]): void {
-    if (this.isJson) this.#write(this.#options.stdout, visibleText(JSON.stringify(value, jsonValue)));
-    else for (const line of [text].flat()) this.note(line);
+    this.listing(value, this.isJson ? [] : [text].flat().map(this.complete));
   }
+
+  /** Like `result`, for lines with text from users, such as keys and descriptions. Nothing in them is taken for advice. */
+  listing(value: object, text: string | readonly string[]): void {
+    const lines = this.isJson ? [JSON.stringify(value, jsonValue)] : [text].flat();
+    for (const line of lines) this.#write(this.#options.stdout, visibleLine(line));
+  }
+
+  /** Completes the commands in our own advice, for a line of a `listing`. */
+  readonly complete = (advice: string): string => this.#options.complete(advice);
 
   /** Like `result`, for text that must stay exactly as it is, such as a shell script or a terminal's control codes. */
   verbatim(value: object, text: string): void {
@@ -53,17 +66,21 @@ export class Output {
   /** Prints a line for people about the work that is going on. With `-json` it goes to standard error. */
   readonly note = (line: string): void => {
     const { stdout, stderr, complete } = this.#options;
-    this.#write(this.isJson ? stderr : stdout, visibleText(complete(line)));
+    this.#write(this.isJson ? stderr : stdout, visibleLine(complete(line)));
   };
 
   /** Prints a line to standard error, for a command whose standard output carries data. */
   report(line: string): void {
-    this.#write(this.#options.stderr, visibleText(line));
+    this.#write(this.#options.stderr, visibleLine(line));
   }
 
   /** Prints a warning to standard error. */
   readonly warn = (text: string): void => {
-    for (const line of this.#options.complete(text).split('\n')) this.report(`s3d: ${line}`);
+    // A message may have several lines, but a line feed in an argument that it quotes doesn't begin one.
+    const escaped = this.#options.argv
+      .filter((word) => word.includes('\n') && word.trim() !== '')
+      .reduce((message, word) => message.replaceAll(word, () => visibleLine(word)), this.complete(text));
+    for (const line of escaped.split('\n')) this.report(`s3d: ${line}`);
   };
 
   /** Prints why the command fails: as a result with `-json`, and otherwise to standard error. */

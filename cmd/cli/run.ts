@@ -27,7 +27,13 @@ export async function runCommand(
   // An error in the arguments must obey these flags too, so they are read before all others.
   const isGiven = (flag: string): boolean => own.includes(`-${flag}`) || own.includes(`--${flag}`);
   const isJson = isGiven('json');
-  const output = new Output({ stdout, stderr, isJson, complete: (text) => completeCommands(text, own, env) });
+  const output = new Output({
+    stdout,
+    stderr,
+    isJson,
+    argv: own,
+    complete: (text) => completeCommands(text, own, env),
+  });
   try {
     return await dispatch(argv, { env, output, asksForHelp: own.some(isHelpFlag) });
   } catch (error) {

@@ -6,7 +6,7 @@ import type { StatusAnswer } from './node_status.ts';
 export async function status(call: Call): Promise<void> {
   const { repair } = await (await AdminClient.open(call)).get<StatusAnswer>('/nodes');
   if (repair === null) throw new UsageError('the metadata database does not answer', { kind: 'unavailable' });
-  call.output.result(repair.audit, JSON.stringify(repair.audit, undefined, 2));
+  call.output.result(repair.audit, JSON.stringify(repair.audit, undefined, 2).split('\n'));
 }
 
 export function resume(call: Call): Promise<void> {

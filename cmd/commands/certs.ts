@@ -11,7 +11,7 @@ import { serverFlagsOf } from './server_flags.ts';
 
 export async function certs(call: Call): Promise<void> {
   const { text, ...files } = await makeCertificates(serverFlagsOf(call));
-  call.output.result(files, text);
+  call.output.result(files, text.split('\n'));
 }
 
 /**

@@ -34,7 +34,7 @@ async function show(call: Call, changes: ConfigValues | undefined): Promise<void
   const shown = Object.entries((answer as { readonly settings: ShownConfig }).settings).filter(
     ([key]) => keys.length === 0 || keys.includes(key),
   );
-  call.output.result(
+  call.output.listing(
     { settings: Object.fromEntries(shown) },
     shown.map(
       ([key, { value, source }]) =>

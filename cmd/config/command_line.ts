@@ -56,7 +56,9 @@ export function completeCommands(
   argv: readonly string[] = process.argv.slice(2),
   env = process.env,
 ): string {
-  return text.replaceAll(/'s3d ((?:admin|certs|disk|format)\b[^'\n]*)'/g, (_whole, words: string) => {
+  return text.replaceAll(/'s3d ((?:admin|certs|disk|format)\b[^'\n]*)'/g, (whole, words: string) => {
+    // A message that quotes an argument, such as the key 's3d admin info', gives no advice.
+    if (argv.some((word) => word.includes(`s3d ${words}`))) return whole;
     const flags = configFlags.flatMap((of) => {
       const value = givenValue(argv, of, env);
       return value === undefined ? [] : [`-${of.flag}`, value];

@@ -13,8 +13,10 @@ export async function logs(call: Call): Promise<number> {
   const print = (entry: LogEntry, { name }: Gateway): void => {
     const { time, level, msg, ...fields } = entry;
     const shown = fieldsText({ ...fields, gateway: gateways.length > 1 ? name : undefined });
-    const text = [time, level.padEnd(5), msg.replaceAll('\n', '\\n'), ...shown].join('  ');
-    call.output.result({ ...entry, gateway: name }, text);
+    const text = [time, level.padEnd(5), call.output.complete(msg).replaceAll('\n', '\\n'), ...shown].join(
+      '  ',
+    );
+    call.output.listing({ ...entry, gateway: name }, text);
   };
   if (call.has('follow')) {
     return watchStreams(call, {

@@ -55,7 +55,7 @@ export async function top(call: Call): Promise<number> {
       const lines = measurementText(measurement);
       if (output.isTerminal && count > 1)
         output.verbatim(measurement, clearScreen + visibleText(lines.join('\n')));
-      else output.result(measurement, done === 0 ? lines : ['', ...lines]);
+      else output.listing(measurement, done === 0 ? lines : ['', ...lines]);
     }
     reportFailures(call, asked);
     isComplete &&= asked.failures.length === 0;

@@ -23,7 +23,7 @@ export async function trace(call: Call): Promise<number> {
       done: done.signal,
       print: (line, { name }) => {
         if (line.type !== 'request') return;
-        call.output.result(
+        call.output.listing(
           { ...line, gateway: name },
           requestText(line, gateways.length > 1 ? name : undefined),
         );

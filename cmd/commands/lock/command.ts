@@ -23,7 +23,7 @@ export function list(call: Call): Promise<number> {
     let startAfter: string | undefined;
     do {
       const page = await locks.list({ prefix: call.arg(0), startAfter });
-      for (const lock of page.locks) call.output.result(statusToJson(lock), lineOf(lock));
+      for (const lock of page.locks) call.output.listing(statusToJson(lock), lineOf(lock));
       startAfter = page.next;
     } while (startAfter !== undefined);
     return exitCodes.ok;
@@ -35,7 +35,7 @@ export function release(call: Call): Promise<number> {
   if (!/^\d+$/.test(token)) throw call.mistake(`a token is a whole number, not '${token}'`);
   return withLocks(call, async (locks) => {
     const released = await locks.release(name, { token: Number(token) });
-    call.output.result(
+    call.output.listing(
       { released },
       released ? `lock ${name} is released` : `lock ${name} is not held with token ${token}`,
     );

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
-import { visibleText } from '../../../base/visible_text.ts';
+import { visibleLine } from '../../../base/visible_text.ts';
 import { holdLock, type HeldLock, type HoldOptions } from '../../../s3db/locks/held_lock.ts';
 import type { LockApi } from '../../../s3db/locks/lock_api.ts';
 
@@ -16,7 +16,7 @@ interface Command {
 }
 
 function warn(text: string): void {
-  process.stderr.write(`s3d: ${visibleText(text)}\n`);
+  process.stderr.write(`s3d: ${visibleLine(text)}\n`);
 }
 
 /**

@@ -58,7 +58,7 @@ export async function listBuckets(call: Call): Promise<void> {
     created,
     ...(usage === null ? ['-', '-'] : [String(usage.versions), readableBytes(usage.bytes)]),
   ]);
-  call.output.result({ buckets }, columns([['bucket', 'account', 'made', 'versions', 'size'], ...rows]));
+  call.output.listing({ buckets }, columns([['bucket', 'account', 'made', 'versions', 'size'], ...rows]));
 }
 
 export async function bucketInfo(call: Call): Promise<void> {
@@ -68,7 +68,7 @@ export async function bucketInfo(call: Call): Promise<void> {
     maxBytes === null ? [] : readableBytes(maxBytes),
     maxObjects === null ? [] : counted(maxObjects, 'version'),
   ].flat();
-  call.output.result(
+  call.output.listing(
     bucket,
     columns([
       ['bucket', `${bucket.name}${bucket.public ? ', made public by the config' : ''}`],
@@ -77,7 +77,9 @@ export async function bucketInfo(call: Call): Promise<void> {
       [
         'usage',
         usage === null
-          ? `it serves a directory; 's3d admin bucket du ${bucket.name}' counts its files`
+          ? call.output.complete(
+              `it serves a directory; 's3d admin bucket du ${bucket.name}' counts its files`,
+            )
           : `${readableBytes(usage.bytes)} in ${counted(usage.versions, 'object or old version', 'objects and old versions')}`,
       ],
       ['quota', limits.join(', ') || 'none'],
@@ -118,7 +120,7 @@ export async function diskUsage(call: Call): Promise<void> {
   if (open !== undefined) printFolder(call, open);
   if (loose.objects + loose.old_versions + loose.delete_markers > 0)
     printFolder(call, loose, '(in no folder)');
-  call.output.result({ total }, folderLine(total, '(total)'));
+  call.output.listing({ total }, folderLine(total, '(total)'));
 }
 
 function emptyFolder(prefix: string): Folder {
@@ -130,7 +132,7 @@ function addTo(sum: Folder, folder: Folder): void {
 }
 
 function printFolder(call: Call, folder: Folder, name = folder.prefix): void {
-  call.output.result(folder, folderLine(folder, name));
+  call.output.listing(folder, folderLine(folder, name));
 }
 
 function folderLine(

@@ -59,7 +59,7 @@ export async function inspectObject(call: Call): Promise<number> {
   const mayLose = spares.length === 0 ? null : Math.min(...spares);
   const isMissing = parts.some(({ shards }) => shards?.some((shard) => shard.state === 'missing'));
   const mayFail = weakest(parts.flatMap((part) => part.may_fail ?? []));
-  call.output.result({ ...object, state, may_lose: mayLose, may_fail: mayFail, parts }, [
+  call.output.listing({ ...object, state, may_lose: mayLose, may_fail: mayFail, parts }, [
     `${object.bucket}/${object.key}  version ${object.version_id}  ${readableBytes(object.size)}  ${object.storage_class}  ${object.modified}`,
     ...parts.flatMap(partLines),
     `${verdicts.get(state) ?? state}${mayLose === null || mayLose < 0 ? '' : `; it may lose ${mayLose} more of its shards`}`,
@@ -72,7 +72,9 @@ export async function inspectObject(call: Call): Promise<number> {
     ...(parts.some(({ storage }) => storage === 'inline')
       ? ['inline content is as protected as the metadata']
       : []),
-    ...(isMissing ? ["'s3d admin heal start' rebuilds missing shards from the others"] : []),
+    ...(isMissing
+      ? [call.output.complete("'s3d admin heal start' rebuilds missing shards from the others")]
+      : []),
   ]);
   return state === 'ok' || state === 'unchecked' ? exitCodes.ok : exitCodes.failure;
 }

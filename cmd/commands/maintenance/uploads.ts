@@ -67,7 +67,10 @@ async function printUploads(
         total.uploads += 1;
         total.bytes += upload.bytes;
         const figures = `idle ${readableSeconds(upload.idle_s).padEnd(8)}  ${String(upload.parts).padStart(5)} parts  ${readableBytes(upload.bytes).padStart(10)}`;
-        call.output.result({ bucket, ...upload }, `${upload.upload_id}  ${figures}  ${bucket}/${upload.key}`);
+        call.output.listing(
+          { bucket, ...upload },
+          `${upload.upload_id}  ${figures}  ${bucket}/${upload.key}`,
+        );
       }
       marker = page.next_marker ?? undefined;
     } while (marker !== undefined);
