@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 
 /** The encoding of a file is unknown. The message names the file, the line and the fix, and quotes nothing of the text. */
 export class TextEncodingError extends Error {
+  override readonly name = 'TextEncodingError';
   /** The message without the name of the file. */
   readonly problem: string;
   /** Number of the first line that can't be read. */

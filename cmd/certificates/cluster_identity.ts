@@ -123,5 +123,5 @@ async function explain<T>(work: Promise<T>): Promise<T> {
 }
 
 function explained(error: unknown): unknown {
-  return error instanceof CertificateError ? new UsageError(error.message) : error;
+  return error instanceof CertificateError ? new UsageError(error.message, { cause: error }) : error;
 }

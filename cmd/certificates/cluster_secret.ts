@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { dirname } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
+import { pastedInLine } from '../../base/pasted_characters.ts';
 import { CertificateError } from './errors.ts';
 import { createOnce, ensureDirectory, readIfPresent, requirePrivate } from './files.ts';
 
@@ -42,7 +43,11 @@ function parseTable(file: string, text: string): Record<string, unknown> {
   } catch (error) {
     // The parser's message would quote the line, which contains the secret.
     if (error instanceof TomlError)
-      throw new CertificateError('malformed', file, `isn't valid TOML; ${hint}`);
+      throw new CertificateError(
+        'malformed',
+        file,
+        `isn't valid TOML${pastedInLine(text, error.line)}; ${hint}`,
+      );
     throw error;
   }
 }

@@ -17,8 +17,13 @@ type CertificateErrorCode =
 export class CertificateError extends UsageError {
   readonly code: CertificateErrorCode;
   readonly file: string;
-  constructor(code: CertificateErrorCode, file: string, problem: string) {
-    super(`${file}: ${problem}`);
+  constructor(
+    code: CertificateErrorCode,
+    file: string,
+    problem: string | { readonly text: string; readonly cause: unknown },
+  ) {
+    const { text, ...options } = typeof problem === 'string' ? { text: problem } : problem;
+    super(`${file}: ${text}`, options);
     this.code = code;
     this.file = file;
   }

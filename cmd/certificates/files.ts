@@ -22,7 +22,10 @@ export async function readIfPresent(file: string): Promise<string | undefined> {
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return undefined;
     if (error instanceof TextEncodingError) throw new CertificateError('malformed', file, error.problem);
-    throw new CertificateError('unreadable', file, `can't be read (${errorCode(error) ?? String(error)})`);
+    throw new CertificateError('unreadable', file, {
+      text: `can't be read (${errorCode(error) ?? String(error)})`,
+      cause: error,
+    });
   }
 }
 
@@ -67,7 +70,7 @@ async function writing<T>(file: string, write: () => Promise<T>): Promise<T> {
   } catch (error) {
     const code = errorCode(error);
     if (error instanceof CertificateError || code === undefined) throw error;
-    throw new CertificateError('unwritable', file, `can't be written (${code})`);
+    throw new CertificateError('unwritable', file, { text: `can't be written (${code})`, cause: error });
   }
 }
 

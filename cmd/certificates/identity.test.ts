@@ -34,11 +34,11 @@ describe('loadIdentity', () => {
     expect(ca.match(/BEGIN CERTIFICATE/g)).toHaveLength(18);
   });
 
-  it('reads files that an editor saved with a byte-order mark', async () => {
+  it.each(['utf8', 'utf16le'] as const)('reads files in %s with a byte-order mark', async (encoding) => {
     const files = await make('ours');
     const expected = await loadIdentity(files, { nowMs: Date.now() });
     for (const file of Object.values(files) as string[]) {
-      await writeFile(file, `\uFEFF${await readFile(file, 'utf8')}`);
+      await writeFile(file, `\uFEFF${await readFile(file, 'utf8')}`, encoding);
     }
     const identity = await loadIdentity(files, { nowMs: Date.now() });
     // OpenSSL doesn't find the first certificate behind a byte-order mark.

@@ -22,6 +22,8 @@ async function readBytes(file: string): Promise<Buffer> {
     return await readFile(file);
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code ?? String(error);
-    throw new UsageError(`${file}: the config file can't be read (${code}); give one with -config FILE`);
+    throw new UsageError(`${file}: the config file can't be read (${code}); give one with -config FILE`, {
+      cause: error,
+    });
   }
 }

@@ -87,6 +87,34 @@ describe('loadConfig', () => {
     expect(await ports(node(0), '-port', '80')).toEqual([80, 62809, 63809]);
   });
 
+  const noBreak = 'a no-break space (U+00A0); remove it or type a plain space';
+  test.each([
+    ['port =\u00a09000', `line 2 has ${noBreak}`],
+    ['\u00a0\u00a0port = 9000', `line 2 has ${noBreak}`],
+    ['port = 9000\u200b', 'line 2 has an invisible character (U+200B); remove it'],
+    ['region = “eu”', 'line 2 has a typographic quote (U+201C); type " instead'],
+    ['port ＝ 9000', 'line 2 has a full-width character (U+FF1D); type it in ASCII'],
+    ['backend = "filesystem\u00a0"', `the value has ${noBreak}`],
+    ['[[auth]]\n"access–key" = "k"', 'it has a typographic dash (U+2013); type - instead'],
+  ])('the pasted character in %j is named', async (line, cause) => {
+    expect(await refusal(`version = "1.0"\n${line}\n`)).toContain(cause);
+  });
+
+  test('such characters in strings and comments are not blamed for another mistake', async () => {
+    expect(await refusal('region = "a\u00a0b" x # “c”\n')).toMatch(/^c.toml:1:\d+: not valid TOML: [^+]*$/);
+  });
+
+  test.each([
+    ['', 'version: the key is missing; expected "1.0"'],
+    ['version = "1.0"\n[rs]\ndata = 2', 'rs.parity: the key is missing; expected a number'],
+    [
+      `version = "1.0"\n${node(0).replace('host', '# host')}`,
+      'nodes[0].host: the key is missing; expected text in quotes',
+    ],
+  ])('a key that is missing in %j is named', async (text, problem) => {
+    expect(await refusal(text)).toBe(`c.toml: ${problem}`);
+  });
+
   test('a file in another encoding is refused with its line, a byte-order mark is not', async () => {
     const text = 'version = "1.0"\nbase_path = "Zürich"\n';
     const refused = async (bytes: Buffer): Promise<string> => {

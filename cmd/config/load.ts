@@ -1,12 +1,12 @@
 import { isAbsolute, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
-import type { z } from 'zod';
-import { nearest } from '../../base/nearest.ts';
+import { pastedInLine } from '../../base/pasted_characters.ts';
 import { UsageError } from '../errors.ts';
 import { chooseBackend, type BackendType } from './backend.ts';
 import { checkConsistency } from './consistency.ts';
 import type { Config } from './config.ts';
 import { readConfigText } from './config_text.ts';
+import { describeIssues, formatPath } from './issues.ts';
 import { tlsSettings, withBindFlag } from './network.ts';
 import { expandRanges } from './ranges.ts';
 import { configSchema, type ConfigFile } from './schema.ts';
@@ -34,8 +34,8 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
   const { settings: raw, pathInFile } = expandRanges(file, parseToml(file, await readConfigText(file)));
   const result = configSchema.safeParse(raw);
   if (!result.success) {
-    const issues = result.error.issues.map((issue) => ({ ...issue, path: pathInFile(issue.path) }));
-    throw new UsageError(describeIssues(file, issues));
+    const problems = describeIssues(result.error.issues, raw, pathInFile);
+    throw new UsageError(problems.map((problem) => `${file}: ${problem}`).join('\n'));
   }
   const data = result.data;
   const basePath = resolve(overrides.basePath ?? data.base_path);
@@ -162,57 +162,7 @@ function parseToml(file: string, text: string): Record<string, unknown> {
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     throw new UsageError(
-      `${file}:${error.line}:${error.column}: not valid TOML: ${error.message.split('\n')[0] ?? ''}`,
+      `${file}:${error.line}:${error.column}: not valid TOML: ${error.message.split('\n')[0] ?? ''}${pastedInLine(text, error.line)}`,
     );
-  }
-}
-
-function describeIssues(file: string, issues: readonly z.core.$ZodIssue[]): string {
-  // The entries of a range repeat the mistakes of their table.
-  return [...new Set(issues.map((issue) => `${file}: ${describeIssue(issue)}`))].join('\n');
-}
-
-/** Returns one problem of a config as text: the key, what is wrong and what is allowed. */
-export function describeIssue(issue: z.core.$ZodIssue): string {
-  const path = formatPath(issue.path);
-  if (issue.code === 'unrecognized_keys') {
-    const known = knownKeys(issue.path);
-    return issue.keys
-      .map((key) => {
-        const near = nearest(key, known);
-        const fix = near === undefined ? `the keys here are ${known.join(', ')}` : `did you mean '${near}'?`;
-        return `${path === '' ? '' : `${path}.`}${key}: unknown key; ${fix}`;
-      })
-      .join(`\n`);
-  }
-  return `${path}: ${issue.message.charAt(0).toLowerCase()}${issue.message.slice(1)}`;
-}
-
-function formatPath(path: readonly PropertyKey[]): string {
-  return path
-    .map((part, i) => (typeof part === 'number' ? `[${part}]` : `${i === 0 ? '' : '.'}${String(part)}`))
-    .join('');
-}
-
-/** Returns the keys that the schema allows in the table at `path`. */
-function knownKeys(path: readonly PropertyKey[]): readonly string[] {
-  let node: unknown = configSchema;
-  for (const part of path) {
-    node = unwrap(node);
-    node =
-      typeof part === 'number'
-        ? (node as { element?: unknown }).element
-        : (node as { shape?: Record<PropertyKey, unknown> }).shape?.[part];
-  }
-  return Object.keys((unwrap(node) as { shape?: object } | undefined)?.shape ?? {});
-}
-
-function unwrap(node: unknown): unknown {
-  let current = node;
-  for (;;) {
-    const def = (current as { def?: { innerType?: unknown; out?: unknown } } | undefined)?.def;
-    const inner = def?.innerType ?? def?.out;
-    if (inner === undefined) return current;
-    current = inner;
   }
 }

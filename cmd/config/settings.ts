@@ -2,7 +2,7 @@ import { nearest } from '../../base/nearest.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
 import { checkConsistency } from './consistency.ts';
-import { describeIssue } from './load.ts';
+import { describeIssues } from './issues.ts';
 import { runtimeKeys } from './runtime_keys.ts';
 import { configSchema } from './schema.ts';
 
@@ -41,8 +41,9 @@ type Tables = Readonly<Record<string, Readonly<Record<string, unknown>> | undefi
 export function withValue(config: Config, [key, value]: readonly [string, unknown]): Config {
   requireRuntimeKey(key);
   const [table = '', name = ''] = key.split('.');
-  const parsed = configSchema.safeParse({ version: config.version, [table]: { [name]: value } });
-  if (!parsed.success) throw new UsageError(parsed.error.issues.map(describeIssue).join('; '));
+  const settings = { version: config.version, [table]: { [name]: value } };
+  const parsed = configSchema.safeParse(settings);
+  if (!parsed.success) throw new UsageError(describeIssues(parsed.error.issues, settings).join('; '));
   const [before, given] = [config, parsed.data].map((tables) => (tables as unknown as Tables)[table]);
   const changed = { ...config, [table]: { ...before, [name]: given?.[name] } };
   checkConsistency({ ...changed, file: 'config' });

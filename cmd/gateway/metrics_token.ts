@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { readTextFile } from '../../base/files/text_file.ts';
+import { readTextFile, TextEncodingError } from '../../base/files/text_file.ts';
 import { bearerToken } from '../../admin/bearer_token.ts';
 import { CertificateError } from '../certificates/errors.ts';
 import { requirePrivate } from '../certificates/files.ts';
@@ -84,7 +84,8 @@ async function read(file: string): Promise<{ readonly mode: number; readonly tex
   try {
     return { mode: (await stat(file)).mode, text: await readTextFile(file) };
   } catch (error) {
+    if (error instanceof TextEncodingError) throw new UsageError(error.message);
     const code = (error as NodeJS.ErrnoException).code ?? String(error);
-    throw new UsageError(`${file}: [admin] metrics_token_file can't be read (${code})`);
+    throw new UsageError(`${file}: [admin] metrics_token_file can't be read (${code})`, { cause: error });
   }
 }

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ClientEndpoint, type Answer, type Call } from '../../../s3db/client/client_endpoint.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import { formatAddress } from '../../../base/address.ts';
-import { readPemFile } from '../../../base/files/text_file.ts';
+import { readPemFile, TextEncodingError } from '../../../base/files/text_file.ts';
 import type { ReplicaDiscovery } from '../../../s3db/client/replica_discovery.ts';
 import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../cluster/discovery.ts';
 import { hasSeeds } from '../../config/discovery.ts';
@@ -65,7 +65,8 @@ export class DatabaseAdmin {
       );
     } catch (error) {
       const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';
-      if (error instanceof CertificateError || isMissing) throw new UsageError((error as Error).message);
+      if (error instanceof CertificateError || error instanceof TextEncodingError || isMissing)
+        throw new UsageError((error as Error).message);
       throw error;
     }
   }

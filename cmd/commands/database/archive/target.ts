@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { hasCode } from '../../../../base/files/system_errors.ts';
-import { readPemFile } from '../../../../base/files/text_file.ts';
+import { readPemFile, TextEncodingError } from '../../../../base/files/text_file.ts';
 import { ArchiveFiles } from '../../../../s3db/backup/archive/archive_files.ts';
 import type { ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';
 import { DirectoryStore } from '../../../../s3db/backup/archive/directory_store.ts';
@@ -53,6 +53,7 @@ async function readAuthority(config: Config): Promise<string | undefined> {
   try {
     return await readPemFile(file);
   } catch (error) {
+    if (error instanceof TextEncodingError) throw new UsageError(error.message);
     if (hasCode(error, 'ENOENT'))
       throw new UsageError(`${config.file}: archive.ca_file: there is no ${file}`);
     throw error;

@@ -1,0 +1,93 @@
+import type { z } from 'zod';
+import { nearest } from '../../base/nearest.ts';
+import { pastedCharacter } from '../../base/pasted_characters.ts';
+import { visibleLine } from '../../base/visible_text.ts';
+import { configSchema } from './schema.ts';
+
+type Path = readonly PropertyKey[];
+
+const typeNames: Readonly<Record<string, string>> = {
+  string: 'text in quotes',
+  number: 'a number',
+  int: 'a whole number',
+  boolean: 'true or false',
+  array: 'a list',
+  object: 'a table',
+};
+
+/**
+ * Returns the problems of a config as lines: the key, what is wrong and what is allowed. Values aren't shown, because they
+ * may be secrets.
+ * @param settings what the schema has refused
+ * @param pathInFile gives the place of a key in the file, if that differs from its place in `settings`
+ */
+export function describeIssues(
+  issues: readonly z.core.$ZodIssue[],
+  settings: unknown,
+  pathInFile = (path: Path): Path => path,
+): string[] {
+  const lines = issues.flatMap((issue) => {
+    const path = pathInFile(issue.path);
+    if (issue.code !== 'unrecognized_keys')
+      return `${formatPath(path)}: ${problemOf(issue, valueAt(settings, issue.path))}`;
+    const known = knownKeys(issue.path);
+    return issue.keys.map((key) => `${formatPath([...path, key])}: unknown key; ${fixForKey(key, known)}`);
+  });
+  // The entries of a range repeat the mistakes of their table.
+  return [...new Set(lines)].map(visibleLine);
+}
+
+function problemOf(issue: z.core.$ZodIssue, value: unknown): string {
+  const message = `${issue.message.charAt(0).toLowerCase()}${issue.message.slice(1)}`;
+  if (value === undefined && issue.code !== 'custom')
+    return `the key is missing; ${expectation(issue, message)}`;
+  const pasted = typeof value === 'string' ? pastedCharacter(value) : undefined;
+  return pasted === undefined ? message : `${message}; the value has ${pasted}`;
+}
+
+function expectation(issue: z.core.$ZodIssue, message: string): string {
+  const isOfLibrary = message.startsWith('invalid ');
+  if (issue.code === 'invalid_type' && isOfLibrary)
+    return `expected ${typeNames[issue.expected] ?? issue.expected}`;
+  return message.slice(Math.max(message.search(/expected/i), 0)).replace(/^E/, 'e');
+}
+
+function fixForKey(key: string, known: readonly string[]): string {
+  const pasted = pastedCharacter(key);
+  if (pasted !== undefined) return `it has ${pasted}`;
+  const near = nearest(key, known);
+  return near === undefined ? `the keys here are ${known.join(', ')}` : `did you mean '${near}'?`;
+}
+
+function valueAt(settings: unknown, path: Path): unknown {
+  return path.reduce((node, part) => (node as Record<PropertyKey, unknown> | undefined)?.[part], settings);
+}
+
+export function formatPath(path: Path): string {
+  return path
+    .map((part, i) => (typeof part === 'number' ? `[${part}]` : `${i === 0 ? '' : '.'}${String(part)}`))
+    .join('');
+}
+
+/** Returns the keys that the schema allows in the table at `path`. */
+function knownKeys(path: Path): readonly string[] {
+  let node: unknown = configSchema;
+  for (const part of path) {
+    node = unwrap(node);
+    node =
+      typeof part === 'number'
+        ? (node as { element?: unknown }).element
+        : (node as { shape?: Record<PropertyKey, unknown> }).shape?.[part];
+  }
+  return Object.keys((unwrap(node) as { shape?: object } | undefined)?.shape ?? {});
+}
+
+function unwrap(node: unknown): unknown {
+  let current = node;
+  for (;;) {
+    const def = (current as { def?: { innerType?: unknown; out?: unknown } } | undefined)?.def;
+    const inner = def?.innerType ?? def?.out;
+    if (inner === undefined) return current;
+    current = inner;
+  }
+}
