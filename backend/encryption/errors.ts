@@ -22,6 +22,11 @@ export class KeyringError extends Error {
     this.problem = problem;
     this.source = source;
   }
+
+  /** The problem, under the name that errors of the system use. */
+  get code(): KeyringProblem {
+    return this.problem;
+  }
 }
 
 /**

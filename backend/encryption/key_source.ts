@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { open } from 'node:fs/promises';
-import { withoutByteOrderMark } from '../../base/files/text_file.ts';
+import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
 import { KeyringError } from './errors.ts';
 import { Keyring } from './keyring.ts';
 
@@ -12,7 +12,8 @@ const commandMs = 30_000;
 
 /**
  * Reads the keys that encrypt stored content, in the format that `s3d` uses for `[encryption]`: 32 bytes in hexadecimal
- * digits or base64, or TOML with several keys. Only the owner may have access to the file.
+ * digits or base64, or TOML with several keys. Only the owner may have access to the file. Its group may read it too if
+ * the file is read-only or belongs to another user.
  *
  * @example
  * const backend = await openFilesystemBackend({
@@ -24,9 +25,17 @@ const commandMs = 30_000;
  */
 export async function readKeyring(source: KeySource): Promise<Keyring> {
   checkSource(source);
-  if ('file' in source) return Keyring.parse(await readPrivateFile(source.file), source.file);
+  if ('file' in source) return parse(await readPrivateFile(source.file), source.file);
   const name = `key_command '${source.command[0]}'`;
-  return Keyring.parse(await runCommand(source.command, name), name);
+  return parse(await runCommand(source.command, name), name);
+}
+
+function parse(bytes: Buffer, name: string): Keyring {
+  try {
+    return Keyring.parse(decodeText(bytes, name, { hasAsciiValues: true }), name);
+  } catch (error) {
+    throw error instanceof TextEncodingError ? new KeyringError('malformed', name, error.problem) : error;
+  }
 }
 
 /**
@@ -51,49 +60,58 @@ function checkSource(source: unknown): void {
 }
 
 /** Reads a file after checking its mode. Both steps use the same open file, so it can't be replaced in between. */
-async function readPrivateFile(file: string): Promise<string> {
+async function readPrivateFile(file: string): Promise<Buffer> {
   const handle = await open(file, 'r').catch((error: unknown) => {
-    const code = codeOf(error);
-    throw code === 'ENOENT'
+    throw codeOf(error) === 'ENOENT'
       ? new KeyringError(
           'missing',
           file,
           'there is no such file. Copy that of another gateway, or the one that this store had; for a new store: (umask 077; openssl rand -base64 32 > FILE)',
         )
-      : new KeyringError('unreadable', file, `can't be read (${code})`);
+      : unreadable(file, error);
   });
   try {
-    const { mode, size } = await handle.stat();
-    if ((mode & 0o077) !== 0) {
-      const shown = (mode & 0o777).toString(8).padStart(4, '0');
-      throw new KeyringError(
-        'exposed',
-        file,
-        `is open to others on this machine (mode ${shown}); run: chmod 600 ${file}`,
-      );
-    }
+    const { mode, uid, size } = await handle.stat();
+    refuseExposed(file, { mode, uid });
     if (size > maxTextBytes) throw new KeyringError('malformed', file, 'is too big for a key file');
-    return withoutByteOrderMark(await handle.readFile('utf8'));
+    return await handle.readFile();
   } catch (error) {
-    throw error instanceof KeyringError
-      ? error
-      : new KeyringError('unreadable', file, `can't be read (${codeOf(error)})`);
+    throw error instanceof KeyringError ? error : unreadable(file, error);
   } finally {
     await handle.close();
   }
 }
 
+/**
+ * Kubernetes, systemd and administrators give a secret to a service through the group: in a file of root, or in a read-only
+ * one. In a file that this user wrote, the group's permission is a leftover of the umask.
+ */
+function refuseExposed(file: string, { mode, uid }: { readonly mode: number; readonly uid: number }): void {
+  const isOwn = uid === process.geteuid?.();
+  const groupMayRead = !isOwn || (mode & 0o200) === 0;
+  if ((mode & (groupMayRead ? 0o037 : 0o077)) === 0) return;
+  const shown = (mode & 0o777).toString(8).padStart(4, '0');
+  // With mode 600, s3d couldn't read the file of another user.
+  const remedy = isOwn ? `chmod 600 ${file}` : `chgrp ${process.getegid?.()} ${file} && chmod 640 ${file}`;
+  throw new KeyringError(
+    'exposed',
+    file,
+    `is open to others on this machine (mode ${shown}); run: ${remedy}`,
+  );
+}
+
 /** Runs the program without a shell and returns its output. Error messages show only the first line of its stderr. */
-function runCommand(command: readonly [string, ...string[]], name: string): Promise<string> {
+function runCommand(command: readonly [string, ...string[]], name: string): Promise<Buffer> {
   const [program, ...args] = command;
   return new Promise((resolve, reject) => {
     const child = execFile(
       program,
       args,
-      { timeout: commandMs, maxBuffer: maxTextBytes, killSignal: 'SIGKILL', encoding: 'utf8' },
+      { timeout: commandMs, maxBuffer: maxTextBytes, killSignal: 'SIGKILL', encoding: 'buffer' },
       (error, stdout, stderr) => {
         if (error === null) resolve(stdout);
-        else reject(new KeyringError('command-failed', name, describe(error, stderr)));
+        else
+          reject(causedBy(error, new KeyringError('command-failed', name, describe(error, String(stderr)))));
       },
     );
     child.stdin?.end();
@@ -108,6 +126,20 @@ function describe(
   if (typeof error.code === 'string') return `can't be run (${error.code})`;
   const [line = ''] = stderr.trim().split('\n');
   return `failed with exit code ${String(error.code)}${line === '' ? '' : `: ${line.slice(0, 200)}`}`;
+}
+
+function unreadable(file: string, cause: unknown): KeyringError {
+  return causedBy(cause, new KeyringError('unreadable', file, `can't be read (${codeOf(cause)})`));
+}
+
+/**
+ * Adds the code of a system error as the cause, because it tells whether the failure may pass. The rest is left out: causes
+ * are logged, and the error of a command has its arguments.
+ */
+function causedBy(cause: unknown, error: KeyringError): KeyringError {
+  const { code } = cause as { readonly code?: unknown };
+  if (typeof code === 'string') error.cause = Object.assign(new Error(code), { code });
+  return error;
 }
 
 function codeOf(error: unknown): string {

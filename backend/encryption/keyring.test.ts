@@ -2,7 +2,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KeyNotFoundError, KeyringError } from './errors.ts';
 import { readKeyring } from './key_source.ts';
 import { Keyring } from './keyring.ts';
@@ -126,6 +126,34 @@ describe('where keys come from', () => {
       expect(refused).toMatchObject({ name: 'KeyringError', problem: 'exposed' });
       expect(String(refused)).toContain(`chmod 600 ${file}`);
     }
+  });
+
+  it.each([
+    ['a Secret of Kubernetes', 0o440, 1],
+    ["root's file in /etc/s3d", 0o640, 1],
+    ['a read-only file of the same user', 0o440, 0],
+  ])('a file that its group can read: %s', async (_name, mode, otherUser) => {
+    const file = join(directory, 'key');
+    await writeFile(file, one.toString('base64'));
+    const user = vi.spyOn(process, 'geteuid').mockReturnValue(process.geteuid!() + otherUser);
+    onTestFinished(() => user.mockRestore());
+    await chmod(file, mode);
+    expect((await readKeyring({ file })).active.material).toEqual(new Uint8Array(one));
+    for (const more of [0o020, 0o004]) {
+      await chmod(file, mode | more);
+      await expect(readKeyring({ file })).rejects.toThrow(otherUser ? '&& chmod 640' : 'chmod 600');
+    }
+  });
+
+  it.each([
+    ['\uFEFFKEY\r\n', 'utf16le'],
+    ['\uFEFFactive = "a"\n[[keys]]\nid = "a"\nkey = "KEY"\n', 'utf16le'],
+    ['# Schlüssel\nactive = "a"\n[[keys]]\nid = "a"\nkey = "KEY"\n', 'latin1'],
+  ] as const)('a file or a command with %j in %s', async (text, encoding) => {
+    const file = join(directory, 'key');
+    await writeFile(file, text.replace('KEY', one.toString('base64')), { encoding, mode: 0o600 });
+    for (const source of [{ file }, { command: ['cat', file] as const }])
+      expect((await readKeyring(source)).active.material).toEqual(new Uint8Array(one));
   });
 
   it('says what is wrong with a file that it cannot use', async () => {

@@ -104,7 +104,3 @@ function decodeUtf16(bytes: Buffer, file: string, encoding: 'utf-16le' | 'utf-16
 function withoutByteOrderMarks(text: string): string {
   return text.replace(/(?<=^|\n)\uFEFF+/g, '');
 }
-
-export function withoutByteOrderMark(text: string): string {
-  return text.startsWith('\uFEFF') ? text.slice(1) : text;
-}
