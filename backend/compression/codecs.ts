@@ -1,14 +1,26 @@
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
-import { defaultLevel, type Compression, type CompressionAlgorithm } from './rules.ts';
+import {
+  defaultLevel,
+  type Compression,
+  type CompressionAlgorithm,
+  type CompressionOptions,
+} from './rules.ts';
 
 /**
  * Compression of single frames. The first byte of a compressed frame names its algorithm (see ../frames/FORMAT.md). A
  * field of the content's row can't do that, because earlier versions drop unknown fields when they rewrite a row.
  */
 
+/** The library of an algorithm can't be loaded on this machine. This says nothing about the content that needs it. */
+export class MissingCodecError extends Error {
+  override readonly name = 'MissingCodecError';
+}
+
 interface FrameCodec {
   readonly firstByte: number;
+  /** Loads the library. Absent if Node.js has the algorithm. */
+  readonly load?: () => Promise<unknown>;
   compress(plain: Buffer, level: number): Promise<Buffer>;
   /** Refuses a frame of more than `plainBytes` before it uses that much memory. */
   decompress(frame: Buffer, plainBytes: number): Promise<Buffer>;
@@ -20,14 +32,20 @@ const gzip = promisify(zlib.gzip);
 const gunzip = promisify(zlib.gunzip);
 const { ZSTD_c_compressionLevel, ZSTD_c_contentSizeFlag } = zlib.constants;
 
-/** Returns a function that loads a library at its first call. */
-function lazily<Library>(load: () => Promise<Library>): () => Promise<Library> {
+/** Returns a function that loads a library at its first call. Its machine code is an optional package. */
+function lazily<Library>(name: string, load: () => Promise<Library>): () => Promise<Library> {
   let loaded: Promise<Library> | undefined;
-  return () => (loaded ??= load());
+  return () =>
+    (loaded ??= load().catch((cause: unknown) => {
+      throw new MissingCodecError(
+        `the package ${name} can't be loaded; its machine code is optional, so install s3d without --omit=optional, and start it again`,
+        { cause },
+      );
+    }));
 }
 
-const snappy = lazily(() => import('snappy'));
-const lz4 = lazily(() => import('lz4-napi'));
+const snappy = lazily('snappy', () => import('snappy'));
+const lz4 = lazily('lz4-napi', () => import('lz4-napi'));
 
 /**
  * zstd and gzip run on the thread pool, because a frame would block the event loop for a millisecond or more. Snappy and
@@ -47,6 +65,7 @@ const codecs: Readonly<Record<CompressionAlgorithm, FrameCodec>> = {
   },
   snappy: {
     firstByte: 0x01,
+    load: snappy,
     async compress(plain) {
       return Buffer.concat([Buffer.of(this.firstByte), (await snappy()).compressSync(plain)]);
     },
@@ -58,6 +77,7 @@ const codecs: Readonly<Record<CompressionAlgorithm, FrameCodec>> = {
   },
   lz4: {
     firstByte: 0x02,
+    load: lz4,
     async compress(plain) {
       return Buffer.concat([Buffer.of(this.firstByte), (await lz4()).compressSync(plain)]);
     },
@@ -69,6 +89,16 @@ const codecs: Readonly<Record<CompressionAlgorithm, FrameCodec>> = {
   },
 };
 
+/**
+ * Loads the libraries that new content needs. Those of content that was stored with other options are loaded when it is read.
+ * @throws MissingCodecError
+ */
+export async function loadCodecs(options: CompressionOptions): Promise<void> {
+  for (const { algorithm } of [options, ...(options.rules ?? [])]) {
+    if (algorithm !== 'none') await codecs[algorithm].load?.();
+  }
+}
+
 /** Compresses one frame. */
 export function compressFrame(plain: Uint8Array, { algorithm, level }: Compression): Promise<Buffer> {
   return codecs[algorithm].compress(asBuffer(plain), level ?? defaultLevel);
@@ -77,7 +107,7 @@ export function compressFrame(plain: Uint8Array, { algorithm, level }: Compressi
 /**
  * Decompresses a frame of any algorithm.
  * @param plainBytes expected size; a larger result is refused before it uses memory, a smaller one is refused too
- * @throws Error for invalid data or a wrong size
+ * @throws MissingCodecError; any other Error for invalid data or a wrong size
  */
 export async function decompressFrame(frame: Uint8Array, plainBytes: number): Promise<Buffer> {
   const codec = Object.values(codecs).find(({ firstByte }) => firstByte === frame[0]);

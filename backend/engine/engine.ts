@@ -9,6 +9,7 @@ import type * as api from '../backend.ts';
 import { systemClock } from '../../base/clock.ts';
 import { ObjectCache } from '../cache/object_cache.ts';
 import { cacheDefaults, type CacheOptions } from '../cache/options.ts';
+import { loadCodecs } from '../compression/codecs.ts';
 import type { CompressionOptions } from '../compression/rules.ts';
 import { Checksums } from '../checksums/checksums.ts';
 import type { DataStore } from '../data_store.ts';
@@ -204,6 +205,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
 export async function openEngineAndContext(
   options: EngineOptions,
 ): Promise<{ readonly engine: Engine; readonly context: EngineContext }> {
+  if (options.compression !== undefined) await loadCodecs(options.compression);
   const { context, garbage } = await openContext(options);
   const lifecycle = new LifecycleWorker(context, {
     ...options.lifecycle,

@@ -1,4 +1,5 @@
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { MissingCodecError } from '../compression/codecs.ts';
 import { ContentDamagedError, ContentMissingError } from '../data_store.ts';
 import { KeyNotFoundError } from '../encryption/errors.ts';
 import { BackendError } from '../errors.ts';
@@ -19,6 +20,10 @@ export async function translateErrors<Answer>(
     if (error instanceof UnknownOutcomeError) throw unavailable(error);
     if (error instanceof KeyNotFoundError) {
       context.logger.error({ err: error }, 'content cannot be decrypted: its key is not in the keyring');
+      throw unavailable(error);
+    }
+    if (error instanceof MissingCodecError) {
+      context.logger.error({ err: error }, 'content cannot be decompressed: a library is missing');
       throw unavailable(error);
     }
     if (error instanceof ContentMissingError || error instanceof ContentDamagedError) {

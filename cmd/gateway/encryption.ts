@@ -1,3 +1,4 @@
+import { MissingCodecError } from '../../backend/compression/codecs.ts';
 import { KeyringError } from '../../backend/encryption/errors.ts';
 import { readKeyring, type KeySource } from '../../backend/encryption/key_source.ts';
 import type { Engine, EngineOptions } from '../../backend/engine/engine.ts';
@@ -24,7 +25,7 @@ export function protectionOptions(context: ProcessContext): Protection {
 
 /**
  * Opens the object engine and makes it reload its encryption keys on SIGHUP.
- * @throws UsageError for keys that can't be used
+ * @throws UsageError for keys that can't be used, and for a compression whose library is missing
  */
 export async function openWithKeys(context: ProcessContext, open: () => Promise<Engine>): Promise<Engine> {
   const source = keySource(context.config);
@@ -33,6 +34,8 @@ export async function openWithKeys(context: ProcessContext, open: () => Promise<
     if (source !== undefined) context.onReload('encryption keys', () => engine.reloadKeys());
     return engine;
   } catch (error) {
+    if (error instanceof MissingCodecError)
+      throw new UsageError(`${context.config.file}: compression: ${error.message}`, { cause: error });
     throw error instanceof Error ? namingKeys(context.config, error) : error;
   }
 }
@@ -42,7 +45,7 @@ function namingKeys(config: Config, error: Error): Error {
   if (!(error instanceof KeyringError)) return error;
   const source = keySource(config);
   const name = source === undefined ? '' : `encryption.${'file' in source ? 'key_file' : 'key_command'}: `;
-  return new UsageError(`${config.file}: ${name}${error.message}`);
+  return new UsageError(`${config.file}: ${name}${error.message}`, { cause: error });
 }
 
 /** Adds obstacles to the view: the reasons why this gateway's encryption keys don't fit the stored content. */
