@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { createClient, ErrorReply, RESP_TYPES } from '@redis/client';
 import { systemClock, type Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -23,11 +24,18 @@ interface RedisPorts {
 
 type Client = ReturnType<typeof newClient>;
 
+/** Returns the options with which TLS names the server (SNI), which the library leaves out. An address is no valid name. */
+function serverNameOf(url: string): { readonly tls: true; readonly servername: string } | undefined {
+  const { protocol, hostname } = new URL(url);
+  const isAddress = hostname.startsWith('[') || isIP(hostname) !== 0;
+  return protocol === 'rediss:' && !isAddress ? { tls: true, servername: hostname } : undefined;
+}
+
 function newClient(url: string) {
   return createClient({
     url,
     RESP: 2,
-    socket: { connectTimeout: connectMs, reconnectStrategy: false },
+    socket: { connectTimeout: connectMs, reconnectStrategy: false, ...serverNameOf(url) },
     commandsQueueMaxLength: maxCommands,
     disableOfflineQueue: true,
     disableClientInfo: true,
