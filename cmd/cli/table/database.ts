@@ -126,4 +126,12 @@ export const databaseCommands: readonly Command[] = [
     },
     load: () => import('../../commands/database/replicas.ts').then(({ recoverCluster }) => recoverCluster),
   },
+  {
+    shared: direct.shared,
+    name: 'admin db ok-to-stop',
+    args: 'I',
+    summary: 'say whether the other databases vote and have caught up',
+    details: 'The exit code is 0 if database I may be stopped, and 1 if it should keep running.',
+    load: () => import('../../commands/ok_to_stop.ts').then(({ database }) => database),
+  },
 ];

@@ -78,6 +78,14 @@ export const nodeCommands: readonly Command[] = [
     load: () => import('../../commands/nodes.ts').then(({ balance }) => balance),
   },
   {
+    name: 'admin node ok-to-stop',
+    args: 'N',
+    summary: 'say whether the other shard nodes are up and repair is done',
+    details: 'The exit code is 0 if node N may be stopped, and 1 if it should keep running.',
+    shared: accessFlags,
+    load: () => import('../../commands/ok_to_stop.ts').then(({ node }) => node),
+  },
+  {
     name: 'admin set drain',
     args: 'S',
     summary: 'drain all nodes of an erasure set',
