@@ -31,6 +31,11 @@ export function healthRoutes(view: ClusterView, login: MiddlewareHandler<AdminEn
   return app;
 }
 
+/** Returns a function that tells whether `/health/ready` or `/health/write` would answer 200. */
+export function healthOf(view: ClusterView): (check: 'ready' | 'write') => Promise<boolean> {
+  return async (check) => (await (check === 'ready' ? view.obstacles() : writeObstacles(view))).length === 0;
+}
+
 function answer(c: Context, body: Readiness): Response {
   return c.json(body, body.status === 'ok' ? 200 : 503);
 }

@@ -339,6 +339,23 @@ describe('the Authorization header', () => {
     );
   });
 
+  test('need not name x-amz-content-sha256, which the canonical request covers anyway', async () => {
+    const headers = { Host: host, 'X-Amz-Date': '20130524T000000Z', 'X-Amz-Content-Sha256': emptySha256 };
+    const unsigned = { service: 's3', region: 'us-east-1', path: '/k', headers };
+    const options = { ...unsigned, extraHeadersToIgnore: { 'x-amz-content-sha256': true } };
+    const signed = aws4.sign(options, exampleCredential);
+    const request = requestOf('GET', '/k', signed.headers as Record<string, string>);
+    expect(request.headers.get('authorization')?.[0]).toContain('SignedHeaders=host;x-amz-date,');
+    expect((await authenticate(request, exampleOptions)).payload).toEqual({
+      kind: 'sha256',
+      hex: emptySha256,
+    });
+    await expectRefusal(
+      withHeader(request, 'x-amz-content-sha256', 'UNSIGNED-PAYLOAD'),
+      'SignatureDoesNotMatch',
+    );
+  });
+
   test('need not cover other headers', async () => {
     const request = withHeader(signedGet(), 'user-agent', 'x');
     expect((await authenticate(request, exampleOptions)).kind).toBe('signed');

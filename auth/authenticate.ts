@@ -239,8 +239,9 @@ function checkScope(claim: SignatureClaim, timestamp: string, options: Authentic
 /** Checks that every `x-amz-*` header in the request is signed, because each of them changes what the request means. */
 function checkSignedHeaders(request: SignedRequest, claim: SignatureClaim): void {
   const signed = new Set(claim.signedHeaders);
-  // The holder of a presigned URL may add the hash of the body. It can only get the request refused.
-  if (claim.form === 'query') signed.add('x-amz-content-sha256');
+  // The last line of the canonical request covers this one. The holder of a presigned URL may add it, which can only get
+  // the request refused.
+  signed.add('x-amz-content-sha256');
   const unsigned: string[] = [];
   for (const name of request.headers.keys()) {
     if (name.startsWith('x-amz-') && !signed.has(name)) unsigned.push(name);

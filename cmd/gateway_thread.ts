@@ -18,6 +18,7 @@ import { answerMainThread } from './process/diagnostics/thread_link.ts';
 import { openLogger } from './process/logger.ts';
 import { Reloads } from './process/reloads.ts';
 import { Shutdown } from './process/shutdown.ts';
+import { healthOfMainThread } from './process/thread_health.ts';
 import type { FromThread, ThreadStart, ToThread } from './process/thread_messages.ts';
 
 /** Interval of the reports to the main thread, which also show that this thread doesn't hang. */
@@ -64,7 +65,12 @@ const disks = await OwnDisks.check(config, roles);
 const { backend, state } = await openDistributed(context, { disks, metrics: meters.registry });
 const { credentials } = openUsers(context, state);
 const server = await serveClients(context, {
-  app: openS3App(context, { backend, credentials, metrics: reportedMetrics() }),
+  app: openS3App(context, {
+    backend,
+    credentials,
+    metrics: reportedMetrics(),
+    health: healthOfMainThread(tell),
+  }),
   port,
   tls: config.tls ? await context.identity.certificate(certificateHost) : undefined,
   certificateFor: await openPublicCertificates(context),

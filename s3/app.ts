@@ -16,6 +16,7 @@ import { authentication } from './middleware/authentication.ts';
 import { crossOrigin } from './middleware/cors.ts';
 import { beginExchange } from './middleware/exchange.ts';
 import { inFlightLimit } from './middleware/in_flight_limit.ts';
+import { minioApi, type Health } from './middleware/minio_api.ts';
 import { sampleBodies } from './middleware/request_log.ts';
 import { findResource } from './middleware/resource.ts';
 import type { S3Metrics } from './observe.ts';
@@ -57,6 +58,8 @@ export interface S3AppOptions {
   readonly customerKeysOverHttp?: boolean;
   /** Destinations for event notifications: maps each name to its type, such as `webhook`. Default: none. */
   readonly notifications?: ReadonlyMap<string, string>;
+  /** Answers the health checks below `/minio/health/`. Absent: these paths are only keys. */
+  readonly health?: Health;
   /** Returns a new `x-amz-request-id`; default: random. */
   readonly requestId?: () => string;
 }
@@ -66,9 +69,9 @@ export type S3App = Hono<S3Env>;
 /**
  * Creates the S3 API over HTTP in front of a backend. Serve it with `serveS3`, or call `app.request()` in process.
  *
- * Each request passes these steps in order: begin the exchange (id, log), find the resource, add CORS headers,
- * authenticate, check the limit on parallel requests, choose the operation, call the backend, answer. Every error that is
- * thrown on the way reaches `onError`, which answers with an S3 error.
+ * Each request passes these steps in order: begin the exchange (id, log), find the resource, answer what is meant for
+ * MinIO, add CORS headers, authenticate, check the limit on parallel requests, choose the operation, call the backend,
+ * answer. Every error that is thrown on the way reaches `onError`, which answers with an S3 error.
  */
 export function createS3App(options: S3AppOptions): S3App {
   const services: Services = {
@@ -98,6 +101,7 @@ export function createS3App(options: S3AppOptions): S3App {
   const app = new Hono<S3Env>({ getPath: () => '/' });
   app.use(beginExchange({ services, requestId: options.requestId }));
   app.use(findResource(options));
+  app.use(minioApi({ backend: options.backend, health: options.health, answerer }));
   app.use(crossOrigin(services));
   app.use(authentication(services));
   app.use(inFlightLimit({ max: services.limits.maxInFlight }));

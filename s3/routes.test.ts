@@ -53,8 +53,15 @@ describe('selectOperation', () => {
     const subresources = [
       ...['acl', 'tagging', 'retention', 'legal-hold', 'restore', 'torrent', 'select&select-type=2'],
       ...['renameObject', 'policy', 'cors', 'lifecycle', 'versioning', 'website', 'encryption'],
-      ...['somethingNew', 'uploads', 'append', 'attributes', 'analytics', 'inventory', 'metrics'],
-      ...['intelligent-tiering', 'session', 'x'],
+      ...['annotation=a', 'uploads', 'append', 'attributes', 'analytics', 'inventory', 'metrics'],
+      ...[
+        'intelligent-tiering',
+        'session',
+        'part',
+        'default-storage-class',
+        'metadataAnnotationTable',
+        'versionid=1',
+      ],
     ];
     const plain = ['GET', 'HEAD', 'PUT', 'DELETE'].flatMap((method) => [
       select(method, 'object'),
@@ -89,6 +96,23 @@ describe('selectOperation', () => {
     expect(select('GET', 'object', 'cache=123')).toBe('GetObject');
     expect(select('GET', 'object', '1700000000')).toBe('GetObject');
   });
+
+  it.each(['download', 'download=', 'x', 'somethingNew', 'no-cache'])(
+    'ignores the word %s only in a read',
+    (word) => {
+      const chosen = (method: string): string[] => [
+        select(method, 'object', word),
+        select(method, 'bucket', word),
+      ];
+      expect(chosen('GET')).toEqual(['GetObject', 'ListObjects']);
+      expect(chosen('HEAD')).toEqual(['HeadObject', 'HeadBucket']);
+      expect(select('GET', 'object', `tagging&${word}`)).toBe('GetObjectTagging');
+      const writes = [...chosen('PUT'), ...chosen('DELETE'), select('PUT', 'object', word, copying)];
+      expect(new Set([...writes, select('POST', 'object', `uploads&${word}`)])).toEqual(
+        new Set(['NotImplemented']),
+      );
+    },
+  );
 
   it('answers unknown methods and places', () => {
     expect(select('PUT', 'service')).toBe('MethodNotAllowed');

@@ -191,9 +191,10 @@ const neutralParameter =
 /** All sub-resources of S3, in lower case. One that no route names is refused, never ignored. */
 const subresources: ReadonlySet<string> = new Set(
   [
-    'abac accelerate acl analytics append attributes cors delete encryption intelligent-tiering inventory legal-hold',
-    'lifecycle list-type location logging metadataConfiguration metadataInventoryTable metadataJournalTable',
-    'metadataTable metrics notification object-lock ownershipControls partNumber policy policyStatus',
+    'abac accelerate acl analytics annotation append attributes cors default-storage-class delete encryption',
+    'intelligent-tiering inventory legal-hold lifecycle list-type location logging metadataAnnotationTable',
+    'metadataConfiguration metadataInventoryTable metadataJournalTable metadataTable metrics notification',
+    'object-lock ownershipControls part partNumber policy policyStatus',
     'publicAccessBlock renameObject replication requestPayment restore retention select select-type session tagging',
     'torrent uploadId uploads versionId versioning versions website',
   ].flatMap((names) => names.toLowerCase().split(' ')),
@@ -225,15 +226,16 @@ export function selectOperation(request: {
 
 /**
  * Refuses parameters that the route doesn't name. Unknown parameters are ignored, as in S3, unless they are
- * sub-resources in any spelling, or look like one: a word without a value. Otherwise `DELETE key?versionid=1` would
- * delete the newest version.
+ * sub-resources in any spelling: otherwise `DELETE key?versionid=1` would delete the newest version. A write also refuses
+ * what looks like a sub-resource that S3 may get later: a word without a value.
  */
 function refuseOtherParameters(row: Route, query: Query): void {
+  const isRead = row.method === 'GET' || row.method === 'HEAD';
   for (const [name, value] of query.entries()) {
     if (row.query.includes(name) || row.optional.includes(name) || neutralParameter.test(name)) continue;
     const lower = name.toLowerCase();
     const isSubresource = subresources.has(lower) || subresources.has(lower.replace(/[-_]/g, ''));
-    const ignorable = !isSubresource && (value !== '' || !/^[a-z][a-z_-]*$/.test(lower));
+    const ignorable = !isSubresource && (isRead || value !== '' || !/^[a-z][a-z_-]*$/.test(lower));
     if (!ignorable) throw new S3Error('NotImplemented', '', { Parameter: name });
   }
 }

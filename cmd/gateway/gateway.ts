@@ -8,6 +8,7 @@ import { listenAny } from '../../transport/listen_any.ts';
 import { administrators } from '../../admin/authenticate.ts';
 import type { AuditControl, ClusterControl } from '../../admin/cluster_control.ts';
 import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
+import { healthOf } from '../../admin/health_routes.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
 import type { ClusterView } from '../../admin/cluster_view.ts';
 import { Sessions } from '../../admin/console/sessions.ts';
@@ -71,7 +72,8 @@ export async function startGateway(
 
   const { port } = config;
   const metrics = s3Metrics(registry);
-  const app = openS3App(context, { backend, credentials, metrics });
+  const health = healthOf(view);
+  const app = openS3App(context, { backend, credentials, metrics, health });
   let s3App: S3App | undefined;
   const adminOptions = {
     view,
@@ -157,7 +159,7 @@ export async function startGateway(
     await Promise.all([server.close(drainMs), threads?.stop()]);
   });
   reloadCertificatesOf(config.tls ? [server, admin] : [admin]);
-  await threads?.start(context, { port: server.port, certificateHost: host, metrics });
+  await threads?.start(context, { port: server.port, certificateHost: host, metrics, health });
 
   const scheme = config.tls ? 'https' : 'http';
   const url = `${scheme}://${formatAddress({ host: config.host, port: server.port })}`;

@@ -4,6 +4,7 @@ import type { UserCredentials } from '../../admin/users/user_credentials.ts';
 import type { CertificateFor } from '../../base/server_names.ts';
 import { AccessLog } from '../../s3/access_log/access_log.ts';
 import { createS3App, type S3App } from '../../s3/app.ts';
+import type { Health } from '../../s3/middleware/minio_api.ts';
 import type { S3Metrics } from '../../s3/observe.ts';
 import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';
 import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
@@ -19,10 +20,11 @@ export function openS3App(
     readonly backend: Backend;
     readonly credentials: UserCredentials;
     readonly metrics: S3Metrics;
+    readonly health: Health;
   },
 ): S3App {
   const { config, shutdown, logger, clock } = context;
-  const { backend, credentials, metrics } = gateway;
+  const { backend, credentials, metrics, health } = gateway;
   const accessLog = new AccessLog({
     backend,
     clock,
@@ -46,6 +48,7 @@ export function openS3App(
     clock,
     logger,
     metrics,
+    health,
     accessLog,
     watcher: context.diagnostics?.requests,
     requestLog: () => {

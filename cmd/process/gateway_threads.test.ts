@@ -86,6 +86,17 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
     await expect.poll(counted, { timeout: 60_000 }).toBe(String(connections));
   });
 
+  test("answers MinIO's health checks in each thread", async () => {
+    const ca = await readFile(join(config.basePath, 'certs/ca.pem'));
+    const probe = (): Promise<number | undefined> =>
+      new Promise((resolve, reject) => {
+        get(`${server.url}/minio/health/cluster`, { ca, agent: false }, (answer) => {
+          resolve(answer.resume().statusCode);
+        }).on('error', reject);
+      });
+    expect(new Set(await Promise.all(Array.from({ length: connections }, probe)))).toEqual(new Set([200]));
+  });
+
   test('knows new and removed keys at once in each thread', async () => {
     const added = await runS3d([
       'admin',

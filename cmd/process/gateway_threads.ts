@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { ContentStats } from '../../backend/engine/content/content_control.ts';
 import { withTimeout } from '../../base/waiting.ts';
+import type { Health } from '../../s3/middleware/minio_api.ts';
 import type { S3Metrics } from '../../s3/observe.ts';
 import { ThreadServers } from '../../transport/drivers/threads.ts';
 import type { Config } from '../config/config.ts';
@@ -10,6 +11,7 @@ import type { Roles } from '../config/roles.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessDiagnostics } from './diagnostics/process_diagnostics.ts';
 import type { Meters } from '../metrics/meters.ts';
+import { answerHealth } from './thread_health.ts';
 import type { FromThread, ThreadStart, ToThread } from './thread_messages.ts';
 import { threadMetrics } from './thread_metrics.ts';
 
@@ -37,6 +39,7 @@ interface MainGateway {
   /** Host whose certificate all gateways of this process show. */
   readonly certificateHost: string;
   readonly metrics: S3Metrics;
+  readonly health: Health;
 }
 
 /**
@@ -70,13 +73,13 @@ export class GatewayThreads {
   /** Starts the threads. Resolves when all of them serve requests. */
   async start(context: ThreadsContext, gateway: MainGateway): Promise<void> {
     const { config, flags, roles, onReload, fatal } = context;
-    const { metrics, ...place } = gateway;
+    const { metrics, health, ...place } = gateway;
     const peers = [...roles.nodes.map(({ id }) => `node-${id}`), ...roles.dbs.map(({ id }) => `db-${id}`)];
     const start = { ...place, config, flags, peers };
     const threads = Array.from({ length: this.#count }, (_, i) =>
       this.#startOne(
         { ...start, diagnosticsPort: context.diagnostics?.addThread(), name: `gateway-${i + 1}` },
-        { metrics, fatal },
+        { metrics, health, fatal },
       ),
     );
     await Promise.all(threads);
@@ -107,7 +110,7 @@ export class GatewayThreads {
 
   async #startOne(
     start: ThreadStart,
-    { metrics, fatal }: { readonly metrics: S3Metrics; readonly fatal: (error: Error) => void },
+    { metrics, health, fatal }: Pick<MainGateway, 'metrics' | 'health'> & Pick<ThreadsContext, 'fatal'>,
   ): Promise<void> {
     const transferList = start.diagnosticsPort === undefined ? [] : [start.diagnosticsPort];
     const worker = new Worker(new URL(program, import.meta.url), {
@@ -147,6 +150,9 @@ export class GatewayThreads {
           return;
         case 'connect':
           this.servers.accept(message.request);
+          return;
+        case 'health':
+          void answerHealth(message, health);
           return;
         case 'failed':
           failed(message.error);

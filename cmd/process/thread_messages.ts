@@ -1,5 +1,6 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { ContentStats } from '../../backend/engine/content/content_control.ts';
+import type { HealthCheck } from '../../s3/middleware/minio_api.ts';
 import type { RequestObservation } from '../../s3/observe.ts';
 import type { StreamRequest } from '../../transport/drivers/threads.ts';
 import type { Config } from '../config/config.ts';
@@ -40,4 +41,6 @@ export type FromThread =
     }
   /** Answer to the message `metrics`. */
   | { readonly type: 'metrics'; readonly families: readonly Family[] }
+  /** Question that the main thread answers with a boolean on `answer`. */
+  | { readonly type: 'health'; readonly check: HealthCheck; readonly answer: MessagePort }
   | { readonly type: 'failed'; readonly error: Error };

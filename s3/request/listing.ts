@@ -29,6 +29,15 @@ export function nameEncoding(query: Query): NameEncoding {
   };
 }
 
+/**
+ * Refuses a position that belongs to the other version of ListObjects. If it were ignored, a client would get the first
+ * page again and again.
+ * @throws S3Error InvalidArgument
+ */
+export function refusePosition(query: Query, name: string, message: string): void {
+  if (query.has(name)) throw new S3Error('InvalidArgument', message, { ArgumentName: name });
+}
+
 export function ownerElement(name: 'Owner' | 'Initiator', owner: Owner): string {
   return parent(name, element('ID', owner.id), element('DisplayName', owner.displayName));
 }

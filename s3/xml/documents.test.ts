@@ -21,6 +21,18 @@ describe('readDocument', () => {
     expect(refusal('Delete', '<Quiet>true</Quiet><Object><Key>a</Key></Object><Object/>')).toBe('accepted');
   });
 
+  it.each([
+    ['CompleteMultipartUpload', 'CompletedMultipartUpload', 'Part'],
+    ['LifecycleConfiguration', 'BucketLifecycleConfiguration', 'Rule'],
+    ['Retention', 'ObjectLockRetention', 'Mode'],
+    ['LegalHold', 'ObjectLockLegalHold', 'Status'],
+  ] as const)('accepts %s with the root %s, as SDKs of AWS sent it', (name, root, child) => {
+    const xml = Buffer.from(`<${root} xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><${child}/></${root}>`);
+    expect(readDocument(xml, name).names).toEqual([child]);
+    expect(() => readDocument(Buffer.from(`<${root}><Other/></${root}>`), name)).toThrow('no element Other');
+    expect(() => readDocument(Buffer.from(`<${root}/>`), 'Tagging')).toThrow(S3Error);
+  });
+
   it('names an element that does not belong where it is', () => {
     const object = '<Object><Key>a</Key><VersionID>1</VersionID></Object>';
     expect(refusal('Delete', object)).toBe('MalformedXML: Object has no element VersionID');

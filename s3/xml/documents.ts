@@ -146,6 +146,17 @@ const documents = {
 } satisfies Record<string, Elements>;
 
 /**
+ * Roots that released SDKs of AWS sent instead: the name of the type in their model, where it differs from that of the
+ * element. Version 3.3 of the SDK for JavaScript sends all four.
+ */
+const otherRoots: Partial<Record<keyof typeof documents, string>> = {
+  CompleteMultipartUpload: 'CompletedMultipartUpload',
+  LegalHold: 'ObjectLockLegalHold',
+  LifecycleConfiguration: 'BucketLifecycleConfiguration',
+  Retention: 'ObjectLockRetention',
+};
+
+/**
  * Parses a request's document. An element that the document can't have, or has too often, is refused: if it were passed
  * over, the condition that keeps an object could be lost with it. Whether elements are missing is for the caller to
  * check, because S3 has several errors for that.
@@ -159,7 +170,7 @@ export function readDocument(
   name: keyof typeof documents,
   options: { readonly maxTags?: number } = {},
 ): XmlElement {
-  const document = readXml(bytes, name, options);
+  const document = readXml(bytes, name, { ...options, otherRoot: otherRoots[name] });
   check(document, { name, elements: documents[name] });
   return document;
 }

@@ -33,13 +33,17 @@ const predefined: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>
  * can't expand while it is parsed.
  * @param bytes the whole document; the caller has limited its size.
  * @param options.maxTags maximum number of tags; default: 40,000.
+ * @param options.otherRoot a second name that the root may have.
  * @returns the root element.
  * @throws S3Error MalformedXML
  */
 export function readXml(
   bytes: Uint8Array,
   rootName: string,
-  { maxTags = defaultMaxTags }: { readonly maxTags?: number } = {},
+  {
+    maxTags = defaultMaxTags,
+    otherRoot = rootName,
+  }: { readonly maxTags?: number; readonly otherRoot?: string | undefined } = {},
 ): XmlElement {
   const text = decodeUtf8(bytes);
   if (/<!(?!--|\[CDATA\[)/.test(text)) throw new S3Error('MalformedXML');
@@ -47,7 +51,7 @@ export function readXml(
   if (hasMoreTags(source, maxTags)) throw malformedXml(`it has more than ${maxTags} tags`);
   const document = parse(source);
   const names = Object.keys(document).filter((name) => name !== '#text');
-  const top = document[rootName];
+  const top = document[rootName] ?? document[otherRoot];
   if (names.length !== 1 || top === undefined || Array.isArray(top)) throw new S3Error('MalformedXML');
   return new XmlElement(top as XmlNode);
 }

@@ -29,6 +29,13 @@ async function errorOf(target: string): Promise<string> {
 }
 
 describe('ListObjects', () => {
+  it.each(['start-after=a', 'continuation-token=MWE', 'list-type=2&marker=a'])(
+    'refuses %s, the position of the other version, instead of starting again',
+    async (query) => {
+      expect(await errorOf(`/b?${query}`)).toBe('400 InvalidArgument');
+    },
+  );
+
   it('answers in the words of S3, sorted as the backend sorts', async () => {
     await fill('a', 'a/b', 'a/c', 'z');
     const xml = await list('delimiter=/');

@@ -2,7 +2,13 @@ import { given } from '../../../base/given.ts';
 import { controlsAccess } from '../../authorization.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
-import { commonPrefixes, nameEncoding, ownerElement, summaryElements } from '../../request/listing.ts';
+import {
+  commonPrefixes,
+  nameEncoding,
+  ownerElement,
+  refusePosition,
+  summaryElements,
+} from '../../request/listing.ts';
 import { optional, pageSize } from '../../request/parameters.ts';
 import { listingAccess, tagFilterHeaders } from '../../request/tag_filter.ts';
 import { element, parent, root } from '../../xml/write.ts';
@@ -12,6 +18,8 @@ export const listObjects: Operation = {
   name: 'ListObjects',
   async handle(call) {
     const { query } = call;
+    for (const name of ['continuation-token', 'start-after'])
+      refusePosition(query, name, `${name} only supported in REST.GET.BUCKET with list-type=2`);
     const encoding = nameEncoding(query);
     const prefix = query.get('prefix') ?? '';
     const delimiter = optional(query, 'delimiter');

@@ -10,6 +10,7 @@ import {
   nameEncoding,
   ownerElement,
   readContinuationToken,
+  refusePosition,
   summaryElements,
 } from '../../request/listing.ts';
 import { invalidArgument, optional, pageSize } from '../../request/parameters.ts';
@@ -23,6 +24,7 @@ export const listObjectsV2: Operation = {
     const { query } = call;
     const type = query.get('list-type') ?? '';
     if (type !== '2') throw invalidArgument('list-type', type, 'Invalid List Type specified in Request');
+    refusePosition(query, 'marker', 'Marker unsupported with REST.GET.BUCKET in list-type=2');
     const encoding = nameEncoding(query);
     const prefix = query.get('prefix') ?? '';
     const delimiter = optional(query, 'delimiter');

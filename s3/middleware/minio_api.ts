@@ -1,0 +1,122 @@
+import type { MiddlewareHandler } from 'hono';
+import type { Backend } from '../../backend/backend.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { withTimeout } from '../../base/waiting.ts';
+import { S3Error } from '../errors.ts';
+import type { Exchange, S3Env } from '../exchange.ts';
+import { emptyReply } from '../http/reply.ts';
+import type { Answerer } from './answer.ts';
+
+/** What a health check asks: whether the gateway can serve reads, or also store new objects. */
+export type HealthCheck = 'ready' | 'write';
+
+/** Returns whether the gateway passes a check. */
+export type Health = (check: HealthCheck) => Promise<boolean>;
+
+interface MinioOptions {
+  readonly backend: Pick<Backend, 'headBucket'>;
+  readonly health: Health | undefined;
+  readonly answerer: Answerer;
+}
+
+/** MinIO reserves this name for its own paths. Here a bucket may have it. */
+const bucket = 'minio';
+/** Time for which a request waits to learn whether that bucket exists. Kubernetes gives a probe one second. */
+const lookupMs = 500;
+
+const checks: ReadonlyMap<string, HealthCheck | 'live'> = new Map([
+  ['health/live', 'live'],
+  ['health/ready', 'ready'],
+  ['health/cluster/read', 'ready'],
+  ['health/cluster', 'write'],
+]);
+
+/** Our commands, by a word in the path of MinIO's admin API. The first row that fits counts. */
+const commands: readonly (readonly [RegExp, string])[] = [
+  [/quota/, 's3d admin bucket quota'],
+  [/service-account|access-key/, 's3d admin key'],
+  [/user|polic|group|iam/, 's3d admin user'],
+  [/config/, 's3d admin config'],
+  [/heal(?!th)/, 's3d admin heal'],
+  [/rebalance/, 's3d admin rebalance'],
+  [/pools/, 's3d admin node'],
+  [/speedtest/, 's3d admin speedtest'],
+  [/trace/, 's3d admin trace'],
+  [/\/log$/, 's3d admin logs'],
+  [/healthinfo/, 's3d admin diagnose'],
+  [/info$/, 's3d admin info'],
+];
+
+/**
+ * Answers the requests that tools and probes for MinIO send to the S3 port: health checks with our health, the others
+ * with the name of our own way. It runs before authentication, because `mc` signs some of them in ways that S3 refuses, and
+ * an error about the signature would send its user the wrong way. No answer tells anything about stored data.
+ */
+export function minioApi({ backend, health, answerer }: MinioOptions): MiddlewareHandler<S3Env> {
+  const isForBucket = bucketLookup(backend);
+  return async function minio(c, next) {
+    const exchange = c.get('exchange');
+    const { resource, method, query } = exchange;
+    if (resource === undefined || resource.website === true || c.env.translated !== undefined) return next();
+    if (method === 'GET' && resource.level !== 'object' && query?.get('events')?.startsWith('s3:') === true) {
+      throw missing('stream of events', "'s3d admin trace', or the notifications of the bucket");
+    }
+    if (resource.bucket !== bucket || resource.hosted === true) return next();
+    const { key } = resource;
+    if (/^(?:admin|kms)\/v\d+\//.test(key) && (hasEmptyRegion(exchange) || !(await isForBucket(exchange)))) {
+      throw missing('admin API', `'${commands.find(([word]) => word.test(key))?.[1] ?? 's3d help'}'`);
+    }
+    if (method !== 'GET' && method !== 'HEAD') return next();
+    if (
+      /^(?:v2\/metrics|metrics\/v3|prometheus\/metrics)(?:\/|$)/.test(key) &&
+      !(await isForBucket(exchange))
+    ) {
+      throw missing('metrics', '/metrics of the admin listener');
+    }
+    const check = checks.get(key);
+    if (check === undefined || (await isForBucket(exchange))) return next();
+    // This asks whether the node may be taken down. A 200 that only means "healthy now" could cost the quorum.
+    if (query?.get('maintenance') === 'true')
+      throw missing('check for maintenance', "'s3d admin heal status'");
+    if (health === undefined) return next();
+    exchange.operation = 'Health';
+    return answerer.answer(c, emptyReply(check === 'live' || (await health(check)) ? 200 : 503));
+  };
+}
+
+function missing(theirs: string, ours: string): S3Error {
+  return new S3Error('NotImplemented', `This is s3d, which doesn't have MinIO's ${theirs}. Use ${ours}`);
+}
+
+/** Returns whether the request is signed as `mc admin` does it. No request for an object can be. */
+function hasEmptyRegion({ headers }: Exchange): boolean {
+  return headers.get('authorization')?.includes('//s3/aws4_request') === true;
+}
+
+/**
+ * Returns a function that tells whether a request is for an object of a bucket named `minio`. While the database doesn't
+ * answer, a signed request counts as one. For others the last answer counts, so that a liveness probe doesn't fail.
+ */
+function bucketLookup(backend: MinioOptions['backend']): (exchange: Exchange) => Promise<boolean> {
+  let existed = false;
+  const look = async (signal: AbortSignal): Promise<boolean | undefined> => {
+    try {
+      await backend.headBucket({ bucket, signal, authorize: () => undefined });
+      return (existed = true);
+    } catch (error) {
+      if (error instanceof BackendError && error.code === 'NoSuchBucket') return (existed = false);
+      // The readiness checks report a database that fails.
+      if (error instanceof BackendError || signal.aborted) return undefined;
+      throw error;
+    }
+  };
+  return async ({ headers, query }) => {
+    const lookup = new AbortController();
+    const exists = await withTimeout(look(lookup.signal), { ms: lookupMs, late: () => void lookup.abort() });
+    const isSigned =
+      headers.has('authorization') ||
+      query?.has('X-Amz-Signature') === true ||
+      query?.has('Signature') === true;
+    return exists ?? (existed || isSigned);
+  };
+}
