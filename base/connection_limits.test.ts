@@ -1,7 +1,10 @@
 import { once } from 'node:events';
-import { createServer, type RequestListener, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
+import { createServer as createHttpsServer } from 'node:https';
 import { connect, type AddressInfo, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
+import { setImmediate } from 'node:timers/promises';
+import { connect as connectTls } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
 import { limitCalls, limitConnections } from './connection_limits.ts';
 
@@ -101,5 +104,74 @@ describe('a server with limits', () => {
     expect(await answerTo(`${head}${`10\r\n${'a'.repeat(16)}\r\n`.repeat(2000)}0\r\n\r\n`)).toContain(
       '200 OK',
     );
+  });
+});
+
+describe('a TLS connection with an answer that is not yet sent', () => {
+  // A key that both sides know needs no certificate.
+  const shared = { ciphers: 'PSK', maxVersion: 'TLSv1.2' } as const;
+  const psk = Buffer.alloc(32, 1);
+  const get = 'GET / HTTP/1.1\r\nHost: x\r\n\r\n';
+  const put = (sizeBytes: number): string =>
+    `PUT / HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: ${sizeBytes}\r\n\r\n${'b'.repeat(sizeBytes)}`;
+
+  /** Sends the requests in one write. Each GET is answered at once, with more than the socket's high-water mark. */
+  async function send(requests: string, onPut: RequestListener): Promise<Socket> {
+    server = createHttpsServer(
+      { ...shared, pskCallback: () => psk },
+      limitCalls((incoming, outgoing) => {
+        if (incoming.method === 'PUT') onPut(incoming, outgoing);
+        else outgoing.end(Buffer.alloc(300_000, 'a'));
+      }),
+    );
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const socket = connectTls({
+      ...shared,
+      host: '127.0.0.1',
+      port: (server.address() as AddressInfo).port,
+      pskCallback: () => ({ psk, identity: 'test' }),
+      checkServerIdentity: () => undefined,
+    });
+    sockets.push(socket);
+    await once(socket, 'secureConnect');
+    socket.on('error', () => undefined).write(requests);
+    return socket;
+  }
+
+  it.each([1, 3])('takes a body of several records after %i GETs', async (gets) => {
+    const socket = await send(get.repeat(gets) + put(100_000), (incoming, outgoing) => {
+      buffer(incoming).then(
+        (body) => outgoing.end(`got ${body.length}`),
+        (error: Error) => outgoing.destroy(error),
+      );
+    });
+    const answers = (await buffer(socket)).toString();
+    expect(answers.match(/HTTP\/1.1 \d+|got \d+/g)).toEqual([
+      ...Array<string>(gets + 1).fill('HTTP/1.1 200'),
+      'got 100000',
+    ]);
+  });
+
+  it('reads no more of a body than its handler asks for', async () => {
+    const arrived = Promise.withResolvers<IncomingMessage>();
+    await send(get + put(8_000_000), arrived.resolve);
+    const incoming = await arrived.promise;
+    let receivedBytes = 0;
+    let aheadBytes = 0;
+    for await (const chunk of incoming as AsyncIterable<Buffer>) {
+      receivedBytes += chunk.length;
+      aheadBytes = Math.max(aheadBytes, chunk.length);
+      for (let turn = 0; turn < 5; turn++) await setImmediate();
+    }
+    expect(receivedBytes).toBe(8_000_000);
+    expect(aheadBytes).toBeLessThan(256 * 1024);
+  });
+
+  it('is closed if more and more requests arrive', async () => {
+    let puts = 0;
+    const socket = await send(get.repeat(1000) + put(1), () => (puts += 1));
+    await new Promise((resolve) => socket.resume().once('close', resolve));
+    expect(socket.bytesRead).toBeLessThan(17 * 300_000);
+    expect(puts).toBe(0);
   });
 });

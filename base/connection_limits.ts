@@ -67,7 +67,8 @@ type Handler = (incoming: IncomingMessage, outgoing: ServerResponse) => void;
 
 /**
  * Closes connections that make node:http call this program thousands of times for one packet: by many requests that
- * don't wait for answers, or by a body in tiny chunks.
+ * don't wait for answers, or by a body in tiny chunks. The limit on requests replaces node:http's own, which breaks TLS
+ * connections, so every server needs this.
  */
 export function limitCalls(handler: Handler): Handler {
   const unanswered = new WeakMap<Socket, number>();
@@ -81,9 +82,24 @@ export function limitCalls(handler: Handler): Handler {
     }
     unanswered.set(socket, count);
     outgoing.once('close', () => unanswered.set(socket, (unanswered.get(socket) ?? 1) - 1));
+    keepParsing(socket);
     if (incoming.headers['transfer-encoding'] !== undefined) refuseTinyChunks(incoming);
     handler(incoming, outgoing);
   };
+}
+
+/**
+ * Keeps node:http from pausing its parser. It would do so after the handler returns, if a request arrives while earlier
+ * answers fill the socket's buffer. That happens without pipelining too, because a client can have all of an answer
+ * before the socket reports the drain. TLS goes on delivering the records that it has received, the paused parser
+ * rejects them with HPE_PAUSED, and a valid request is lost.
+ *
+ * Buffers stay bounded without the pause: a connection has at most `maxPipelined` requests, and each body and each
+ * answer has its own back-pressure. The socket, which node:http has stopped, reads again when the request is complete or
+ * its body is asked for. Node.js has no public switch for this.
+ */
+function keepParsing(socket: Socket): void {
+  Object.assign(socket, { _paused: false });
 }
 
 /** Watches the chunks where node:http delivers them, before they are buffered. */
