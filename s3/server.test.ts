@@ -131,6 +131,17 @@ describe('a server', () => {
     expect(await exchange(port, host)).toMatch(/^HTTP\/1.1 400 [^]*<Error>/);
   });
 
+  it('puts no refusal into the content of an earlier answer', async () => {
+    const { port, send } = await serve();
+    // More than the buffers of both sockets take, so that the answer is still being sent.
+    await send({ method: 'PUT', target: '/b/large', body: Buffer.alloc(16 << 20, 'a') });
+    const raw = await client(port);
+    raw.send(rawHead({ target: '/b/large' }));
+    await raw.take(/\r\n\r\n/);
+    raw.send('nonsense\r\n\r\n');
+    expect((await raw.untilClosed()).replaceAll(/a+/g, 'a')).toBe('a');
+  });
+
   it('closes connections on which no request comes', async () => {
     // A TLS handshake would have the same short limit, which a busy machine can miss.
     const { port } = await serve({ limits: { headersTimeoutMs: 100 }, isPlain: true });

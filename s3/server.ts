@@ -264,11 +264,18 @@ function answerRejected(
   const status =
     error.code === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request';
   const body = bodyOf(refusalOf(error.code, limits));
-  socket.end(
+  const refusal =
     `HTTP/1.1 ${status}\r\nContent-Type: application/xml\r\nContent-Length: ${Buffer.byteLength(body)}\r\n` +
-      `Connection: close\r\nServer: s3d\r\n\r\n${body}`,
-  );
+    `Connection: close\r\nServer: s3d\r\n\r\n${body}`;
+  // In the middle of an earlier answer, the client would take the refusal for content.
+  socket.end(isAnswering(socket) ? '' : refusal);
   // That closes only our half of the connection, and the client may never close its own.
   const timer = setTimeout(() => socket.destroy(), lingerMs);
   socket.once('close', () => clearTimeout(timer));
+}
+
+/** Returns whether an answer has begun on the socket and isn't complete. Only node:http knows which one has its turn. */
+function isAnswering(socket: Duplex): boolean {
+  const { _httpMessage: answer } = socket as { readonly _httpMessage?: ServerResponse | null };
+  return answer?.headersSent === true && !answer.writableEnded;
 }
