@@ -75,7 +75,8 @@ async function* openFrames(stored: AsyncIterable<Uint8Array>, run: FrameRun): As
   let missing = layout.start(number + 1) - layout.start(number);
   let pieces: Uint8Array[] = [];
   for await (const piece of stored) {
-    for (let at = 0; at < piece.length;) {
+    const pieceBytes = piece.length;
+    for (let at = 0; at < pieceBytes;) {
       if (number > run.last)
         throw new ContentDamagedError('the data store returned more bytes than the frames of the range have');
       const part = piece.subarray(at, at + missing);
@@ -87,8 +88,9 @@ async function* openFrames(stored: AsyncIterable<Uint8Array>, run: FrameRun): As
       for (const plain of await openFrame(pieces, { run, number })) {
         const from = Math.max(0, range.offset - position);
         const to = Math.min(plain.length, end - position);
-        if (from < to) yield plain.subarray(from, to);
+        // Once it is sent, pooled memory is detached and has the length 0.
         position += plain.length;
+        if (from < to) yield plain.subarray(from, to);
       }
       pieces = [];
       number++;

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { BufferPool } from '../../base/buffer_pool.ts';
 import { Compressor } from '../compression/compressor.ts';
 import { ContentDamagedError, type ContentRange } from '../data_store.ts';
 import { FrameCipher } from '../encryption/frame_cipher.ts';
@@ -292,4 +293,30 @@ describe('a writer of frames', () => {
       await expect(passing).rejects.toThrow('was announced with');
     }
   });
+});
+
+it('returns the right range although the memory of each piece goes back to the pool once it is sent', async () => {
+  const pieceBytes = 32 * 1024;
+  const content = randomBytes(4 * pieceBytes);
+  // A frame that is neither encrypted nor smaller when compressed is passed on in the memory in which it was read.
+  const stored = await store(content, {
+    encrypt: false,
+    compress: true,
+    frameBytes: content.length,
+    piece: pieceBytes,
+  });
+  const pool = new BufferPool();
+  async function* lent({ offset, lengthBytes }: ContentRange): AsyncGenerator<Uint8Array> {
+    for await (const bytes of kept(stored.bytes.subarray(offset, offset + lengthBytes), pieceBytes)) {
+      yield pool.lend(pool.take(bytes.length).fill(bytes));
+    }
+  }
+  const range = { offset: 0, lengthBytes: 2 * pieceBytes + 5 };
+  const sealed = { ...stored, cipher: undefined, read: async (part: ContentRange) => lent(part) };
+  const pieces: Buffer[] = [];
+  for await (const piece of await readFrames(sealed, range)) {
+    pieces.push(Buffer.from(piece));
+    pool.sent(piece);
+  }
+  expect(Buffer.concat(pieces).equals(content.subarray(0, range.lengthBytes))).toBe(true);
 });
