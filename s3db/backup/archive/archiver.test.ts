@@ -309,6 +309,22 @@ describe('the archiver', () => {
     expect(await store.list()).toEqual(names);
   });
 
+  test('makes no pause after a few large entries, because replicas keep only so many bytes', async () => {
+    await archive();
+    for (let i = 0; i < 40; i++) await client.batch(putting(`key ${i}`, 'x'.repeat(50_000)));
+    const archiver = await open();
+    const copyLog = vi.spyOn(archiver, 'copyLog');
+    const stopped = new AbortController();
+    const running = archiveContinuously(archiver, { intervalMs: 3_600_000, signal: stopped.signal, report });
+    try {
+      await expect.poll(() => copyLog.mock.settledResults[1]?.type).toBe('fulfilled');
+    } finally {
+      stopped.abort();
+      await running;
+    }
+    expect(copyLog).toHaveBeenCalledTimes(2);
+  });
+
   test('prunes what lies before its window', async () => {
     await archive();
     const old = await put('a', 'old');

@@ -85,13 +85,13 @@ export class Archiver {
   }
 
   /**
-   * Copies all entries that are committed now. Resolves with their number.
+   * Copies all entries that are committed now. Resolves with their number and size.
    * @param idleMs if there are none, that is recorded only when the newest segment is at least this old
    * @throws ArchiveRefusedError if the database does not continue the archive's history
    */
-  async copyLog(idleMs = 0): Promise<number> {
+  async copyLog(idleMs = 0): Promise<{ readonly entries: number; readonly bytes: number }> {
     const firstChain = this.#chain;
-    let copied = 0;
+    const copied = { entries: 0, bytes: 0 };
     let goal: number | undefined;
     for (;;) {
       const tail = (this.#tail ??= await this.#beginChain());
@@ -109,7 +109,8 @@ export class Archiver {
       if (isIdle && this.restorableUntilMs !== undefined) return copied;
       await writeSegment(this.#options.files, segment);
       this.#tail = segment.head;
-      copied += page.entries.length;
+      copied.entries += page.entries.length;
+      for (const entry of page.entries) copied.bytes += entry.data.length;
       if (segment.head.last >= goal) return copied;
     }
   }

@@ -20,8 +20,9 @@ interface Task {
 
 /** Number of intervals after which a segment is written although the log has not grown. */
 const idleIntervals = 10;
-/** After this many entries there is no pause, because a replica keeps only about ten times as many. */
+/** After this many entries or bytes there is no pause, because a replica keeps only about ten times as many. */
 const busyEntries = 1000;
+const busyBytes = 1.5 * 1024 * 1024;
 const pruneIntervalMs = 10 * 60_000;
 const reportIntervalMs = 60_000;
 
@@ -61,7 +62,7 @@ function logTask(archiver: Archiver, { intervalMs, report }: ScheduleOptions): T
       isAnnounced = true;
       report(`the archive is up to date at ${timeText(untilMs)}`);
     }
-    return copied >= busyEntries ? 0 : intervalMs;
+    return copied.entries >= busyEntries || copied.bytes >= busyBytes ? 0 : intervalMs;
   };
   return { name: 'copying the log', maxBackoffMs: intervalMs, step };
 }
