@@ -1,4 +1,4 @@
-import { decompressFrame } from '../compression/codecs.ts';
+import { decompressFrame, MissingCodecError } from '../compression/codecs.ts';
 import {
   ContentDamagedError,
   ContentMismatchError,
@@ -122,6 +122,7 @@ async function openFrame(
       await decompressFrame(only !== undefined && others.length === 0 ? only : Buffer.concat(bytes), length),
     ];
   } catch (cause) {
+    if (cause instanceof MissingCodecError) throw cause;
     throw new ContentMismatchError(`frame ${number} of the content can't be decompressed`, { cause });
   }
 }

@@ -149,6 +149,12 @@ test('without its own Node it runs on the oldest that package.json names, and re
   await expect(start).rejects.toThrow('npm install @nats-io/transport-node @nats-io/jetstream');
   await config.remove();
 
+  const lz4 = await writeTestConfig({ nodes: 0, databases: 0, extra: '[compression]\nalgorithm = "lz4"' });
+  await expect(runCommand(s3d, { args: ['-config', lz4.file], env: { PATH: path } })).rejects.toThrow(
+    "compression: the package lz4-napi can't be loaded",
+  );
+  await lz4.remove();
+
   const older = await emptyProject('older');
   await writeFile(join(older, 'node'), `#!/bin/sh\necho v${oldest - 1}.9.9\n`, { mode: 0o755 });
   const refused = runCommand(s3d, { args: ['version'], env: { PATH: `${older}:${systemPath}` } });
