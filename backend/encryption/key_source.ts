@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { open } from 'node:fs/promises';
+import { closingCommand } from '../../base/files/file_rights.ts';
 import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
 import { KeyringError } from './errors.ts';
 import { Keyring } from './keyring.ts';
@@ -91,8 +92,7 @@ function refuseExposed(file: string, { mode, uid }: { readonly mode: number; rea
   const groupMayRead = !isOwn || (mode & 0o200) === 0;
   if ((mode & (groupMayRead ? 0o037 : 0o077)) === 0) return;
   const shown = (mode & 0o777).toString(8).padStart(4, '0');
-  // With mode 600, s3d couldn't read the file of another user.
-  const remedy = isOwn ? `chmod 600 ${file}` : `chgrp ${process.getegid?.()} ${file} && chmod 640 ${file}`;
+  const remedy = closingCommand(file, { uid });
   throw new KeyringError(
     'exposed',
     file,

@@ -107,6 +107,10 @@ describe('the text of a key file', () => {
   });
 });
 
+it('names a pasted character that makes a key file invalid', () => {
+  expect(() => Keyring.parse('active =\u00a0"a"', 'keys')).toThrow('line 1 has a no-break space');
+});
+
 describe('where keys come from', () => {
   let directory: string;
   beforeEach(async () => {

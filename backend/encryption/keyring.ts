@@ -1,4 +1,5 @@
 import { parse, TomlError } from 'smol-toml';
+import { pastedInLine } from '../../base/pasted_characters.ts';
 import { KeyNotFoundError, KeyringError } from './errors.ts';
 import { fingerprintOf, keyBytes } from './wrapping.ts';
 
@@ -220,7 +221,10 @@ function parseTable(text: string, source: string): Readonly<Record<string, unkno
   } catch (error) {
     // Don't use the parser's message, because it would quote the line and so reveal a key.
     if (!(error instanceof TomlError)) throw error;
-    throw malformed(source, `holds neither a key nor valid TOML (line ${error.line}); ${shape}`);
+    throw malformed(
+      source,
+      `holds neither a key nor valid TOML (line ${error.line})${pastedInLine(text, error.line)}; ${shape}`,
+    );
   }
 }
 

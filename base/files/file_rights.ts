@@ -64,6 +64,17 @@ export async function changeMode(path: string, mode: number): Promise<boolean> {
   }
 }
 
+/**
+ * Returns the shell command that closes a secret file to others, and leaves it readable for this process. Mode 600 would
+ * lock a service out of a file of root.
+ * @param quotedPath the path as a word of the shell
+ */
+export function closingCommand(quotedPath: string, { uid }: Pick<FileRights, 'uid'>): string {
+  const user = process.geteuid?.() ?? 0;
+  if (user === 0 || user === uid) return `chmod 600 ${quotedPath}`;
+  return `chgrp ${process.getegid?.()} ${quotedPath} && chmod 640 ${quotedPath}`;
+}
+
 /** Changes owner and group. Returns false if this process or the file system does not allow it. */
 async function changeOwner(
   file: FileHandle,
