@@ -24,11 +24,20 @@ export function pastedCharacter(text: string): string | undefined {
 
 /**
  * Returns the end of a message about a syntax error: ": line 3 has a no-break space ...", or nothing if the line has no
- * such character outside its strings and its comment.
+ * trace of pasting. Strings and comments may have any character.
  */
 export function pastedInLine(text: string, line: number): string {
+  const whole = text.split('\n')[line - 1] ?? '';
+  if (/\r(?!$)/.test(whole)) return `: line ${line} has a CR without an LF; save the file with LF or CRLF`;
+  if (whole.startsWith('```')) return `: line ${line} has the \`\`\` of Markdown; remove it`;
   // A string that isn't closed stays, because its closing quote may be the typographic one.
-  const syntax = (text.split('\n')[line - 1] ?? '').replace(/"[^"]*"|'[^']*'|#.*/g, '');
+  const syntax = whole.replace(/"[^"]*"|'[^']*'|#.*/g, '');
   const pasted = pastedCharacter(syntax);
   return pasted === undefined ? '' : `: line ${line} has ${pasted}`;
+}
+
+/** Adds to a message that quotes a refused value which of its characters is not what it seems. */
+export function withPastedCharacter(problem: string): string {
+  const pasted = pastedCharacter(problem);
+  return pasted === undefined ? problem : `${problem}; it has ${pasted}`;
 }

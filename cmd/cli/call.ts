@@ -1,4 +1,5 @@
 import { parseBytes } from '../../base/byte_sizes.ts';
+import { withPastedCharacter } from '../../base/pasted_characters.ts';
 import { UsageError } from '../errors.ts';
 import { usageLine, type Syntax } from './syntax.ts';
 import type { Output } from './output.ts';
@@ -18,7 +19,9 @@ export interface Parsed {
 
 /** Returns the error for a wrong argument. It ends with the usage line of the command. */
 export function mistake(command: Syntax, problem: string): UsageError {
-  return new UsageError(`${command.name}: ${problem}\nusage: ${usageLine(command)}`, { kind: 'usage' });
+  return new UsageError(`${command.name}: ${withPastedCharacter(problem)}\nusage: ${usageLine(command)}`, {
+    kind: 'usage',
+  });
 }
 
 /** One run of a command: its arguments, its environment and its output. Methods that convert a value throw UsageError. */

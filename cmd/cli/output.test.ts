@@ -79,3 +79,13 @@ test('columns stay aligned after a cell with escapes', () => {
     ]),
   ).toEqual(['a\\u000ab  x', 'c         y']);
 });
+
+test('a flag that was pasted with a typographic dash is named as such', async () => {
+  expect((await s3d('admin', 'info', '–json')).stderr).toContain(
+    'a typographic dash (U+2013); type - instead',
+  );
+});
+
+test('a bucket named . leads to no other route', async () => {
+  expect((await s3d('admin', 'bucket', 'quota', '.', '-clear')).stderr).toBe("s3d: there is no bucket '.'\n");
+});

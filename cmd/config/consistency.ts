@@ -1,6 +1,8 @@
 import { isIP } from 'node:net';
 import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { formatAddress } from '../../base/address.ts';
+import { withPastedCharacter } from '../../base/pasted_characters.ts';
+import { visibleLine } from '../../base/visible_text.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
 import { checkEngine } from './postgres.ts';
@@ -15,7 +17,8 @@ import { checkDomains } from './domain_rules.ts';
  */
 export function checkConsistency(config: Config): void {
   const problems: string[] = [];
-  const report = (key: string, text: string): void => void problems.push(`${config.file}: ${key}: ${text}`);
+  const report = (key: string, text: string): void =>
+    void problems.push(`${config.file}: ${key}: ${visibleLine(withPastedCharacter(text))}`);
 
   repeated(config.nodes.map((node) => node.id)).forEach((id) =>
     report('nodes', `id ${id} is given twice; each shard node needs its own`),

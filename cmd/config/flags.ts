@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { parseArgs } from 'node:util';
 import { argumentsRefusal, withLongFlags } from './arguments.ts';
+import { withPastedCharacter } from '../../base/pasted_characters.ts';
 import { UsageError } from '../errors.ts';
 import type { BackendType } from './backend.ts';
 import { readEnvironment } from './environment.ts';
@@ -163,7 +164,7 @@ function parseArgv(argv: readonly string[]): Partial<Record<string, string | boo
     const { values } = parseArgs({ args: joined, options, strict: true, allowPositionals: false });
     return values;
   } catch (error) {
-    throw new UsageError(`${argumentsRefusal(error)}; 's3d help' lists the flags`);
+    throw new UsageError(`${withPastedCharacter(argumentsRefusal(error))}; 's3d help' lists the flags`);
   }
 }
 
