@@ -18,9 +18,6 @@ import type { Administrator } from './options.ts';
  */
 export const adminService = 's3d-admin';
 
-/** Result of a login. A refusal says whether the claimed key exists, because only then its ID may be logged. */
-export type KeyLogin = Administrator & { readonly keyExists?: boolean };
-
 interface AdministratorsOptions {
   readonly credentials: CredentialStore;
   readonly region: string;
@@ -39,7 +36,7 @@ interface AdministratorsOptions {
  */
 export function administrators(
   options: AdministratorsOptions,
-): (request: IncomingMessage) => Promise<KeyLogin> {
+): (request: IncomingMessage) => Promise<Administrator> {
   const warned = new Set<string>();
   const warn = (accessKeyId: string): void => {
     if (warned.has(accessKeyId) || warned.size >= maxWarnedKeys) return;

@@ -3,7 +3,7 @@ import type { Context, MiddlewareHandler } from 'hono';
 import { given } from '../base/given.ts';
 import type { Logger } from '../base/logger.ts';
 import { requestClient } from '../base/request_client.ts';
-import { claimedKey, type KeyLogin } from './authenticate.ts';
+import { claimedKey } from './authenticate.ts';
 import { claimsSession, sessionAdministrator } from './console/session_proof.ts';
 import { LoginThrottle } from './login_throttle.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
@@ -36,7 +36,7 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
       throttle.succeeded(login);
       return next();
     }
-    const administrator: KeyLogin = await (sessions === undefined
+    const administrator = await (sessions === undefined
       ? options.authenticate(incoming)
       : sessionAdministrator(sessions, incoming));
     // Other attempts may have failed in the meantime. Without this check, many guesses at once would all be answered.

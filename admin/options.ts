@@ -75,6 +75,8 @@ export type Administrator =
       readonly refusal: string;
       /** Whether the secret or the signature was wrong, as when somebody guesses. */
       readonly isWrongSecret: boolean;
+      /** Whether the claimed key exists. If not, its ID may be a secret in the wrong field. */
+      readonly keyExists?: boolean;
     };
 
 /** Types of Hono's context for the handlers. */

@@ -84,7 +84,7 @@ export function userRoutes(options: AdminOptions): Hono<AdminEnv> {
   app.post('/users/:name/service-keys', async (c) => {
     const terms = newServiceKey.parse(await readJson(c));
     c.set('subject', { terms });
-    return answerKey(c, await users.addKey(named(c, 'name'), terms), grantWarnings(terms?.policy ?? []));
+    return answerKey(c, await users.addKey(named(c, 'name'), terms), grantWarnings(terms.policy ?? []));
   });
   app.get('/keys', async (c) => {
     const keys = (await users.export()).flatMap(({ name, keys: ofUser }) =>

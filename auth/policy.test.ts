@@ -5,12 +5,15 @@ import { coversPattern, isGranted, matchesWildcard } from './policy.ts';
 import { StepBudget } from './step_budget.ts';
 import { anyRun, matchesTokens, wildcardTokens } from './wildcard.ts';
 
-test('a pattern that covers another matches all that the other matches', () => {
+test('a pattern that covers another matches all that the other matches', async () => {
   const pattern = fc.string({ unit: fc.constantFrom('a', '*', '?'), maxLength: 4 });
   const text = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 4 });
-  const holds = (wide: string, narrow: string, name: string): boolean =>
+  const holds = async (wide: string, narrow: string, name: string): Promise<boolean> =>
     !coversPattern(wide, narrow) || !matchesWildcard(narrow, name) || matchesWildcard(wide, name);
-  fc.assert(fc.property(pattern, pattern, text, holds), { numRuns: 2000, examples: [['a?', 'a*', 'a']] });
+  await fc.assert(fc.asyncProperty(pattern, pattern, text, holds), {
+    numRuns: 2000,
+    examples: [['a?', 'a*', 'a']],
+  });
   expect(coversPattern('logs-*', 'logs-eu-*')).toBe(true);
 });
 

@@ -190,7 +190,7 @@ describe('a first start in an empty folder', { timeout: 400_000 }, () => {
     servers.push(server);
     expect(server.stdout).toContain(`base path ${join(folder, 'relative')}`);
     const added = await s3d('admin', 'user', 'add', 'ann', '-account', '123456789012');
-    expect(added).toMatchObject({ code: 0, stderr: '' });
+    expect([added.code, added.stderr]).toEqual([0, expect.stringMatching(/^s3d: .* given no policy.*\n$/)]);
     expect((await s3d('admin', 'user', 'list')).stdout).toContain('ann  account 123456789012');
   });
 });
