@@ -12,6 +12,7 @@ import { openFilesystemBackend } from '../backend/filesystem/filesystem_backend.
 import { freePortBlock } from '../base/testing/free_ports.ts';
 import { createRegistry } from '../cmd/metrics/registry.ts';
 import { s3Metrics } from '../cmd/metrics/requests.ts';
+import { createHarness } from '../s3/testing/harness.ts';
 import { createAdminApp } from './app.ts';
 import { administrators } from './authenticate.ts';
 import { bearerToken } from './bearer_token.ts';
@@ -28,7 +29,7 @@ const admin = {
   accountId: '1',
   displayName: 'main',
   admin: true,
-  policy: [],
+  policy: [{ bucket: '*', actions: ['s3:*'] }],
 };
 const metricsToken = 'token-of-the-scraper';
 const user = { ...admin, accessKeyId: 'AKUSER', secretAccessKey: 'user-secret', admin: false };
@@ -103,6 +104,7 @@ describe('the admin listener', () => {
       control: controlThatNotes(changes),
       usages: async () => [{ bucket: 'first', bytes: 5, versions: 1 }],
       backend,
+      s3: createHarness({ backend, region, credentials: staticCredentials([admin]) }).app,
       registry,
       region,
       logger,

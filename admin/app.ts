@@ -1,5 +1,4 @@
 import { Hono } from 'hono';
-import { BackendError } from '../backend/errors.ts';
 import { bucketRoutes } from './bucket_routes.ts';
 import type { ClusterView } from './cluster_view.ts';
 import { configRoutes } from './config_routes.ts';
@@ -20,6 +19,7 @@ import { fromOwnPages } from './csrf_guard.ts';
 import { objectRoutes } from './object_routes.ts';
 import { quotaRoutes } from './quota_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
+import { answerUnavailable } from './rest_errors.ts';
 import { routePath } from './route_path.ts';
 import { userRoutes } from './user_routes.ts';
 
@@ -57,9 +57,8 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
 
   app.notFound((c) => c.json({ error: 'NotFound', message: `no such path: ${c.req.path}` }, 404));
   app.onError((error, c) => {
-    if (error instanceof BackendError && error.code === 'ServiceUnavailable') {
-      return c.json({ error: error.code, message: error.message }, 503);
-    }
+    const unavailable = answerUnavailable(error, c);
+    if (unavailable !== undefined) return unavailable;
     options.logger.error({ err: error, path: loggedPath(c) }, 'admin request failed');
     return c.json({ error: 'InternalError', message: 'the request failed; see the log for the reason' }, 500);
   });

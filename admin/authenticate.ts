@@ -1,5 +1,3 @@
-import type { BucketInfo, Owner } from '../backend/backend.ts';
-import { BackendError } from '../backend/errors.ts';
 import type { IncomingMessage } from 'node:http';
 import { authenticate } from '../auth/authenticate.ts';
 import { authenticateBasic, basicUser, isBasic } from '../auth/basic.ts';
@@ -168,14 +166,4 @@ export function signedRequest(request: IncomingMessage): SignedRequest {
     rawQuery: question === -1 ? '' : target.slice(question + 1),
     headers,
   };
-}
-
-/**
- * Checks that the bucket belongs to the administrator's account. Administrators can't access objects in the buckets of
- * other accounts.
- * @throws BackendError AccessDenied
- */
-export function ownBucket(owner: Owner, bucket: BucketInfo): void {
-  if (bucket.owner.id !== owner.id)
-    throw new BackendError('AccessDenied', 'the bucket belongs to another account');
 }

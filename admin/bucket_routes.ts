@@ -2,16 +2,22 @@ import { Hono } from 'hono';
 import type { BucketInfo, Owner } from '../backend/backend.ts';
 import { checkListingText } from '../backend/engine/object_keys.ts';
 import { given } from '../base/given.ts';
+import { requireGrant } from '../s3/authorization.ts';
+import type { Call } from '../s3/exchange.ts';
+import type { Reply } from '../s3/http/reply.ts';
+import { createBucket, headerSettings } from '../s3/operations/buckets/create_bucket.ts';
+import { needsGrant } from './key_rights.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { answerRestError } from './rest_errors.ts';
 import { invalidParameter, pageLimit } from './rest_query.ts';
+import { answerByS3, jsonReply } from './s3_entrance.ts';
 
 /** Returns the routes for the buckets of all accounts. None of them shows what a bucket contains. */
 export function bucketRoutes(options: AdminOptions): Hono<AdminEnv> {
   const { backend, region, accounts, resetTagIndex } = options;
   const app = new Hono<AdminEnv>();
 
-  app.get('/buckets', async (c) => {
+  app.get('/buckets', needsGrant('s3:ListAllMyBuckets'), async (c) => {
     const { owner, prefix, marker } = c.req.query();
     checkListingText('prefix', prefix);
     checkListingText('marker', marker);
@@ -32,13 +38,19 @@ export function bucketRoutes(options: AdminOptions): Hono<AdminEnv> {
     throw invalidParameter('owner', `no account has the ID or email address '${name.slice(0, 128)}'`);
   };
 
-  app.post('/buckets', async (c) => {
+  app.post('/buckets', (c) => {
     const { name: bucket, owner: account } = c.req.query();
     if (bucket === undefined)
       return c.json({ error: 'InvalidArgument', message: 'expected ?name=BUCKET' }, 400);
     c.set('subject', { bucket, ...given({ owner: account }) });
-    const owner = account === undefined ? c.var.owner : await findAccount(account);
-    return c.json(describeBucket(await backend.createBucket({ bucket, owner, region })), 201);
+    const handle = async (call: Call): Promise<Reply> => {
+      const caller = requireGrant(call, 's3:CreateBucket', bucket);
+      const owner = account === undefined ? caller : await findAccount(account);
+      const settings = await headerSettings(call, owner);
+      const created = await call.services.backend.createBucket({ bucket, owner, region, settings });
+      return jsonReply(201, describeBucket(created));
+    };
+    return answerByS3(c, options, { method: 'PUT', bucket, operation: { name: createBucket.name, handle } });
   });
 
   if (resetTagIndex !== undefined) {

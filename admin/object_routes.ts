@@ -1,121 +1,84 @@
-import { Readable } from 'node:stream';
 import { Hono, type Context } from 'hono';
-import { checkFraming } from '../auth/framing.ts';
-import type { BucketInfo, HeadObjectRequest, ObjectHead, ObjectSummary } from '../backend/backend.ts';
+import type { ObjectSummary } from '../backend/backend.ts';
 import { BackendError } from '../backend/errors.ts';
-import { given } from '../base/given.ts';
-import { RequestHeaders } from '../s3/http/headers.ts';
-import { deletePreconditions } from '../s3/operations/objects/delete_object.ts';
-import { contentMd5 } from '../s3/request/checksums.ts';
-import { headerValue } from '../s3/request/header_text.ts';
-import { sniffContentType } from '../s3/request/content_type.ts';
+import { S3Error } from '../s3/errors.ts';
+import type { Call } from '../s3/exchange.ts';
+import type { Reply } from '../s3/http/reply.ts';
+import { deleteObject } from '../s3/operations/objects/delete_object.ts';
+import { getObject } from '../s3/operations/objects/get_object.ts';
+import { headObject } from '../s3/operations/objects/head_object.ts';
+import { askedPage, listObjectsV2 } from '../s3/operations/objects/list_objects_v2.ts';
+import { putObject, storeObject } from '../s3/operations/objects/put_object.ts';
 import { defaultContentType } from '../s3/request/metadata.ts';
-import { answeredBytes, isPartial } from '../s3/request/object_headers.ts';
-import { readPreconditions, writePreconditions } from '../s3/request/preconditions.ts';
-import { parseRange } from '../s3/request/range.ts';
-import { rangeCondition, readIfRange } from '../s3/request/read_request.ts';
-import { answerRestError } from './rest_errors.ts';
-import { checkQuery, pageLimit, tagParameters } from './rest_query.ts';
+import { objectBody } from '../s3/request/object_body.ts';
+import { tagFilterHeaders } from '../s3/request/tag_filter.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
-import { verifiedBody } from './request_body.ts';
-import { ownBucket } from './authenticate.ts';
+import { answerRestError } from './rest_errors.ts';
+import { checkQuery, invalidParameter, pageLimit, tagParameters } from './rest_query.ts';
+import { answerByS3, jsonReply } from './s3_entrance.ts';
+
+/** Headers of S3's answer to a read that are passed on. Others would let a cache keep the content, or a client decode it. */
+const passedHeader = /^(?:x-amz-|(?:accept-ranges|content-(?:length|range|type)|etag|last-modified)$)/;
 
 /**
  * Returns the routes of the plain REST API, for scripts that don't speak S3. Content of objects is sent as raw bytes,
- * everything else as JSON.
+ * everything else as JSON. Each route runs an operation of S3, and only changes the format of its request and answer.
  */
 export function objectRoutes(options: AdminOptions): Hono<AdminEnv> {
-  const { backend } = options;
   const app = new Hono<AdminEnv>();
 
-  app.get('/objects/:bucket', async (c) => {
+  app.get('/objects/:bucket', (c) => {
     checkQuery(c, ['prefix', 'delimiter', 'marker', 'max_keys', 'tag']);
-    const { prefix = '', delimiter, marker } = c.req.query();
-    const [tag] = tagParameters(c) ?? [];
-    const page = await backend.listObjects({
-      ...target(c),
-      prefix,
-      maxKeys: pageLimit(c, { name: 'max_keys', max: 1000 }),
-      ...given({ delimiter, startAfter: marker, tag: tag && { key: tag[0], value: tag[1] } }),
-    });
-    return c.json({
-      objects: page.objects.map(describeObject),
-      prefixes: page.prefixes,
-      next_marker: page.next ?? null,
+    const { prefix, delimiter, marker, max_keys: limit } = c.req.query();
+    const maxKeys = limit === undefined ? undefined : String(pageLimit(c, { name: 'max_keys', max: 1000 }));
+    return answerByS3(c, options, {
+      method: 'GET',
+      bucket: c.req.param('bucket'),
+      query: { 'list-type': '2', prefix, delimiter, 'start-after': marker, 'max-keys': maxKeys },
+      headers: tagsAsHeader(c, 'x-s3d-tag-filter'),
+      operation: { name: listObjectsV2.name, handle: list },
     });
   });
 
-  app.post('/objects/:bucket/:key{.+}', async (c) => {
-    const headers = RequestHeaders.fromWeb(c.req.raw.headers);
-    checkFraming(headers.map, c.var.payload);
-    const preconditions = writePreconditions(headers);
-    const md5 = contentMd5(headers);
-    const tags = tagParameters(c);
-    const header = c.var.payload.kind === 'chunked' ? 'X-Amz-Decoded-Content-Length' : 'Content-Length';
-    const length = c.req.header(header);
-    if (length === undefined) {
-      return c.json({ error: 'MissingContentLength', message: `expected the header ${header}` }, 411);
-    }
-    // The signature is verified while the body is read, so a body that doesn't match it never becomes an object.
-    const { contentType, stream } = await typedBody(c, options);
-    const written = await backend.putObject({
-      ...target(c),
-      owner: c.var.owner,
-      metadata: { system: given({ contentType }), user: {} },
-      ...given({ tags, preconditions }),
-      body: { stream, sizeBytes: Number(length), ...given({ contentMd5: md5 }) },
-    });
-    return c.json({ etag: written.etag, size: written.sizeBytes }, 201);
+  app.post('/objects/:bucket/:key{.+}', (c) =>
+    answerByS3(c, options, {
+      method: 'PUT',
+      ...objectOf(c),
+      headers: tagsAsHeader(c, 'x-amz-tagging'),
+      operation: { name: putObject.name, handle: store },
+    }),
+  );
+
+  app.get('/objects/:bucket/:key{.+}', (c) => {
+    // Hono also calls this handler for HEAD.
+    const { method } = c.req;
+    const { name, handle } = method === 'HEAD' ? headObject : getObject;
+    const operation = { name, handle: async (call: Call) => asDownload(await handle(call)) };
+    return answerByS3(c, options, { method, ...objectOf(c), operation });
   });
 
-  app.get('/objects/:bucket/:key{.+}', async (c) => {
-    // Hono also calls this handler for HEAD and then drops the body, so the object must not be opened for HEAD.
-    if (c.req.method === 'HEAD') {
-      const head = await readAsAsked(c, (request) => backend.headObject(request));
-      return c.body(null, isPartial(head) ? 206 : 200, headersOf(head));
-    }
-    const found = await readAsAsked(c, (request) => backend.getObject(request));
-    try {
-      return c.body(webStream(found.body), isPartial(found) ? 206 : 200, headersOf(found));
-    } catch (error) {
-      await found.body[Symbol.asyncIterator]().return?.();
-      throw error;
-    }
-  });
-
-  app.delete('/objects/:bucket/:key{.+}', async (c) => {
-    const preconditions = deletePreconditions({ headers: RequestHeaders.fromWeb(c.req.raw.headers) });
-    await backend.deleteObject({ ...target(c), ...given({ preconditions }) });
-    return c.body(null, 204);
-  });
+  app.delete('/objects/:bucket/:key{.+}', (c) =>
+    answerByS3(c, options, { method: 'DELETE', ...objectOf(c), operation: deleteObject }),
+  );
 
   app.onError(answerRestError);
   return app;
 }
 
-/** Returns the body of an upload and its content type, which is guessed if the client sent none and this is enabled. */
-async function typedBody(
-  c: Context<AdminEnv>,
-  options: AdminOptions,
-): Promise<{ readonly contentType: string | undefined; readonly stream: AsyncIterable<Uint8Array> }> {
-  const sent = { contentType: c.req.header('content-type'), stream: verifiedBody(c) };
-  if (sent.contentType !== undefined || options.detectsContentType !== true) return sent;
-  const { contentType, stream } = await sniffContentType(sent.stream, target(c).key);
-  return { contentType: contentType === defaultContentType ? undefined : contentType, stream };
+async function list(call: Call): Promise<Reply> {
+  const { objects, prefixes, next = null } = await askedPage(call);
+  const page = { objects: objects.map(describeObject), prefixes, next_marker: next };
+  return jsonReply(200, page, tagFilterHeaders(call));
 }
 
-/** Reads an object with the range and the conditions of the request. They have the same meaning as in S3. */
-function readAsAsked<T extends ObjectHead>(
-  c: Context<AdminEnv>,
-  read: (request: HeadObjectRequest) => Promise<T>,
-): Promise<T> {
-  const headers = RequestHeaders.fromWeb(c.req.raw.headers);
-  const nowMs = Date.now();
-  const request = { ...target(c), ...given({ preconditions: readPreconditions(headers, { nowMs }) }) };
-  const range = parseRange(headers.get('range'));
-  const ifRange = headers.get('if-range');
-  if (range === undefined || ifRange === undefined) return read({ ...request, ...given({ range }) });
-  return readIfRange(request, { read, range, isSame: rangeCondition(ifRange, nowMs) });
+async function store(call: Call): Promise<Reply> {
+  // Ignoring it would replace the object with the empty body of a copy.
+  if (call.headers.has('x-amz-copy-source')) {
+    throw new S3Error('NotImplemented', 'objects can be copied only through S3');
+  }
+  const body = objectBody(call);
+  const { etag, headers } = await storeObject(call, () => body);
+  return jsonReply(201, { etag, size: body.sizeBytes }, headers);
 }
 
 function describeObject(object: ObjectSummary): object {
@@ -128,40 +91,30 @@ function describeObject(object: ObjectSummary): object {
   };
 }
 
-function headersOf(object: ObjectHead): Record<string, string> {
-  return {
-    'Accept-Ranges': 'bytes',
-    'Content-Length': String(answeredBytes(object)),
-    ...(isPartial(object)
-      ? { 'Content-Range': `bytes ${object.range.start}-${object.range.end}/${object.sizeBytes}` }
-      : {}),
-    'Content-Type': headerValue(object.metadata.system.contentType ?? 'application/octet-stream'),
-    ETag: `"${object.etag}"`,
-    'Last-Modified': new Date(object.lastModifiedMs).toUTCString(),
-    // An object's author must not be able to run code in the browser of an administrator who opens the object.
-    'Content-Disposition': 'attachment',
-    'Content-Security-Policy': 'sandbox',
-    'X-Content-Type-Options': 'nosniff',
-  };
+function asDownload(reply: Reply): Reply {
+  const headers = Object.fromEntries(
+    Object.entries(reply.headers).filter(([name]) => passedHeader.test(name)),
+  );
+  if (headers['content-type'] === defaultContentType) headers['content-type'] = 'application/octet-stream';
+  // An object's author must not be able to run code in the browser of an administrator who opens the object.
+  headers['content-disposition'] = 'attachment';
+  headers['content-security-policy'] = 'sandbox';
+  headers['x-content-type-options'] = 'nosniff';
+  return { ...reply, headers };
 }
 
-function webStream(body: AsyncIterable<Uint8Array>): ReadableStream {
-  return Readable.toWeb(Readable.from(body, { objectMode: false })) as ReadableStream;
+/** Converts the parameters `tag` into the header in which S3 expects them. */
+function tagsAsHeader(c: Context<AdminEnv>, header: string): Record<string, string> {
+  const tags = tagParameters(c);
+  if (tags === undefined) return {};
+  if (c.req.header(header) !== undefined) throw invalidParameter('tag', `expected either this or ${header}`);
+  return { [header]: [...tags].map((tag) => tag.map(encodeURIComponent).join('=')).join('&') };
 }
 
-function target(c: Context<AdminEnv>): {
-  bucket: string;
-  key: string;
-  authorize: (bucket: BucketInfo) => void;
-} {
-  const owner = c.var.owner;
+function objectOf(c: Context<AdminEnv>): { readonly bucket: string; readonly key: string } {
   // Ignoring it would read or delete another version than the caller means.
   if (Object.keys(c.req.query()).some((name) => /^version[_-]?id$/i.test(name))) {
     throw new BackendError('NotImplemented', 'versions can be reached only through S3');
   }
-  return {
-    bucket: c.req.param('bucket') ?? '',
-    key: c.req.param('key') ?? '',
-    authorize: (bucket) => ownBucket(owner, bucket),
-  };
+  return { bucket: c.req.param('bucket') ?? '', key: c.req.param('key') ?? '' };
 }

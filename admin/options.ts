@@ -6,6 +6,7 @@ import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
 import type { Usage } from '../backend/quotas/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
+import type { S3App } from '../s3/app.ts';
 import type { LockApi } from '../s3db/locks/lock_api.ts';
 import type { UserStore } from './users/user_store.ts';
 import type { AuditControl, ClusterControl } from './cluster_control.ts';
@@ -35,10 +36,10 @@ export interface AdminOptions {
   /** Requests and log of this process. If absent, there are no routes under `/diagnostics`. */
   readonly diagnostics?: DiagnosticsSource | undefined;
   readonly backend: Backend;
+  /** The S3 API, which answers all requests for objects and their listings. */
+  readonly s3: S3App;
   /** Accounts that can be named as the owner of a new bucket. Default: none. */
   readonly accounts?: AccountDirectory;
-  /** Whether the content type of an object that is sent without one is guessed. Default: false. */
-  readonly detectsContentType?: boolean;
   /** Makes the next listing by tag rebuild a bucket's tag index. If absent, there is no route for this. */
   readonly resetTagIndex?: (bucket: string) => Promise<void>;
   /** Returns approximately how much each bucket stores now. */

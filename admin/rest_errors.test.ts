@@ -4,24 +4,26 @@ import { staticCredentials } from '../auth/static_credentials.ts';
 import { BackendError } from '../backend/errors.ts';
 import { freePortBlock } from '../base/testing/free_ports.ts';
 import { createRegistry } from '../cmd/metrics/registry.ts';
+import { createHarness } from '../s3/testing/harness.ts';
+import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
 import { administrators } from './authenticate.ts';
 import { openApiDocument } from './openapi/document.ts';
 import type { AdminOptions } from './options.ts';
 import { serveAdmin, type AdminServer } from './server.ts';
 
 const region = 'us-east-1';
+const grants = [{ bucket: '*', actions: ['s3:*'] }];
 const admin = {
   accessKeyId: 'AK',
   secretAccessKey: 'secret',
   accountId: '1',
   displayName: 'main',
   admin: true,
-  policy: [],
+  policy: grants,
 };
 const ignore = (): void => undefined;
 const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
-const grants = [{ bucket: '*', actions: ['s3:*'] }];
 /** What a route needs to get as far as the database. */
 const requests: Readonly<Record<string, { readonly query?: string; readonly json?: object }>> = {
   'POST /buckets': { query: '?name=mine' },
@@ -50,11 +52,12 @@ const routes = Object.entries(openApiDocument().paths).flatMap(([path, operation
 
 let server: AdminServer;
 let failure: Error;
+const unavailable = new BackendError('ServiceUnavailable', 'no leader');
 
 /** Returns a stand-in for any part of the store. All its methods fail, and so do those of its own parts. */
-function failing(): never {
-  const fail = (): Promise<never> => Promise.reject(failure);
-  const get = (_: unknown, name: PropertyKey): unknown => (name === 'then' ? undefined : failing());
+function failing(error?: Error): never {
+  const fail = (): Promise<never> => Promise.reject(error ?? failure);
+  const get = (_: unknown, name: PropertyKey): unknown => (name === 'then' ? undefined : failing(error));
   return new Proxy(fail, { get, has: () => true }) as never;
 }
 
@@ -65,6 +68,8 @@ beforeAll(async () => {
     control: failing(),
     usages: failing(),
     backend: failing(),
+    // S3 reaches the database only through the backend, which converts its errors.
+    s3: createHarness({ backend: failing(unavailable) }).app,
     config: failing(),
     users: failing(),
     locks: failing(),
@@ -121,12 +126,15 @@ const withDatabase = routes.filter(
   ({ line }) => !/ \/(?:health|metrics|diagnostics|openapi|join)/.test(line),
 );
 
-test.each([new BackendError('ServiceUnavailable', 'no leader')])(
+test.each([unavailable, new UnavailableError('no leader'), new UnknownOutcomeError('no answer')])(
   'every route that needs the database answers $name with 503',
   async (error) => {
     failure = error;
     const answers: Record<string, number> = {};
     for (const { line } of withDatabase) answers[line] = (await send(line)).status;
-    expect(Object.entries(answers).filter(([, status]) => status !== 503)).toEqual([]);
+    // Clients of locks must know that a change may have been made.
+    const wanted = (line: string): number =>
+      error instanceof UnknownOutcomeError && line.includes('/v1/lock') ? 504 : 503;
+    expect(Object.entries(answers).filter(([line, status]) => status !== wanted(line))).toEqual([]);
   },
 );

@@ -29,13 +29,6 @@ export function answerRestError(error: Error, c: Context): Response {
     return c.json({ error: error.code, message: error.message }, error.code === 'NotImplemented' ? 501 : 400);
   }
   if (!(error instanceof BackendError)) throw error;
-  const { etag, lastModified, ActualObjectSize: size } = error.details;
-  if (error.code === 'NotModified') {
-    if (etag !== undefined) c.header('ETag', `"${etag}"`);
-    c.header('Last-Modified', lastModified);
-    return c.body(null, 304);
-  }
-  if (error.code === 'InvalidRange' && size !== undefined) c.header('Content-Range', `bytes */${size}`);
   return c.json({ error: error.code, message: error.message }, statusOf(error.code));
 }
 
@@ -56,8 +49,6 @@ function statusOf(code: BackendErrorCode): ContentfulStatusCode {
       return 409;
     case 'PreconditionFailed':
       return 412;
-    case 'InvalidRange':
-      return 416;
     case 'InternalError':
       return 500;
     case 'NotImplemented':

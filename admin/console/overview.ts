@@ -12,7 +12,7 @@ import { page } from './page.ts';
 /** Renders the overview: health, nodes, missing shards, database replicas and the administrator's buckets. */
 export async function overviewPage(
   view: ClusterView,
-  buckets: readonly BucketInfo[],
+  buckets: readonly BucketInfo[] | undefined,
 ): Promise<HtmlEscapedString> {
   const [obstacles, databases, nodes, repair, failedDisks = [], protection] = await Promise.all([
     view.obstacles(),
@@ -112,7 +112,8 @@ function databaseTable(databases: readonly DatabaseView[]): ReturnType<typeof pa
   </table>`;
 }
 
-function bucketTable(buckets: readonly BucketInfo[]): ReturnType<typeof page> {
+function bucketTable(buckets: readonly BucketInfo[] | undefined): ReturnType<typeof page> {
+  if (buckets === undefined) return html`<p class="quiet">This access key may not list them.</p>`;
   if (buckets.length === 0) return html`<p class="quiet">This account has none.</p>`;
   return html`<table>
     <tr>

@@ -1,16 +1,26 @@
-import { given } from '../../base/given.ts';
-import { Hono, type MiddlewareHandler } from 'hono';
+import { Hono } from 'hono';
 import { html } from 'hono/html';
+import type { ContentfulStatusCode } from 'hono/utils/http-status';
 import { BackendError } from '../../backend/errors.ts';
 import { visibleText } from '../../base/visible_text.ts';
-import { ownBucket } from '../authenticate.ts';
+import { errorTable, type Refusal } from '../../s3/errors.ts';
+import type { Reply } from '../../s3/http/reply.ts';
+import { askedPage, listObjectsV2 } from '../../s3/operations/objects/list_objects_v2.ts';
+import { keyGrants } from '../key_rights.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
+import { answerByS3, refusalMessage } from '../s3_entrance.ts';
 import { browsePage } from './browse.ts';
 import { overviewPage } from './overview.ts';
 import { page, pagePolicy, stylesheet } from './page.ts';
 
 const bucketsShown = 1000;
 const keysPerPage = 200;
+const pageHeaders = {
+  'Content-Security-Policy': pagePolicy,
+  'X-Content-Type-Options': 'nosniff',
+  'Referrer-Policy': 'no-referrer',
+  'Cache-Control': 'no-store',
+};
 
 /** Routes of the status pages. They are read-only, have no scripts, and take Basic or SigV4 credentials. */
 export function consoleRoutes(options: AdminOptions): Hono<AdminEnv> {
@@ -19,40 +29,46 @@ export function consoleRoutes(options: AdminOptions): Hono<AdminEnv> {
 
   app.get('/console.css', (c) => c.body(stylesheet, 200, { 'Content-Type': 'text/css; charset=utf-8' }));
 
-  app.get('/', asPage, async (c) => {
-    const { buckets } = await backend.listBuckets({ owner: c.var.owner, maxBuckets: bucketsShown });
-    return c.html(overviewPage(view, buckets));
+  app.get('/', async (c) => {
+    const listed = keyGrants(c, 's3:ListAllMyBuckets')
+      ? await backend.listBuckets({ owner: c.var.owner, maxBuckets: bucketsShown })
+      : undefined;
+    return c.html(overviewPage(view, listed?.buckets), 200, pageHeaders);
   });
 
-  app.get('/browse/:bucket', asPage, async (c) => {
+  app.get('/browse/:bucket', (c) => {
     const bucket = c.req.param('bucket');
-    const prefix = c.req.query('prefix') ?? '';
-    const after = c.req.query('after');
-    const listing = await backend.listObjects({
+    const { prefix = '', after } = c.req.query();
+    return answerByS3(c, options, {
+      method: 'GET',
       bucket,
-      prefix,
-      delimiter: '/',
-      maxKeys: keysPerPage,
-      ...given({ startAfter: after }),
-      authorize: (found) => ownBucket(c.var.owner, found),
+      query: {
+        'list-type': '2',
+        prefix,
+        delimiter: '/',
+        'start-after': after,
+        'max-keys': String(keysPerPage),
+      },
+      operation: {
+        name: listObjectsV2.name,
+        handle: async (call) => pageReply(200, browsePage({ bucket, prefix }, await askedPage(call))),
+      },
+      refused: (refusal, { status }) => pageReply(status, errorPage(refusal)),
     });
-    return c.html(browsePage({ bucket, prefix }, listing));
   });
 
   app.onError(async (error, c) => {
     if (!(error instanceof BackendError)) throw error;
-    return c.html(
-      page(error.code, html`<p>${visibleText(error.message)}</p>`),
-      error.code === 'AccessDenied' ? 403 : 404,
-    );
+    return c.html(errorPage(error), errorTable[error.code].status as ContentfulStatusCode, pageHeaders);
   });
   return app;
 }
 
-const asPage: MiddlewareHandler<AdminEnv> = async (c, next) => {
-  await next();
-  c.header('Content-Security-Policy', pagePolicy);
-  c.header('X-Content-Type-Options', 'nosniff');
-  c.header('Referrer-Policy', 'no-referrer');
-  c.header('Cache-Control', 'no-store');
-};
+function errorPage(refusal: Refusal): ReturnType<typeof page> {
+  return page(refusal.code, html`<p>${visibleText(refusalMessage(refusal))}</p>`);
+}
+
+async function pageReply(status: number, content: ReturnType<typeof page>): Promise<Reply> {
+  const headers = { ...pageHeaders, 'Content-Type': 'text/html; charset=UTF-8' };
+  return { status, headers, body: String(await content) };
+}

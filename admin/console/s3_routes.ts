@@ -3,6 +3,7 @@ import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import { BackendError } from '../../backend/errors.ts';
 import type { AdminEnv } from '../options.ts';
+import { forwardedHeaders } from '../s3_entrance.ts';
 import { objectFields, required, validated, type RouteOptions } from './requests.ts';
 import { proofOf } from './session_proof.ts';
 import type { Session } from './sessions.ts';
@@ -10,8 +11,6 @@ import { signedHeaders } from './signing.ts';
 
 /** Host of forwarded requests. The browser's own might be mistaken for the name of a bucket or a website. */
 const host = 'console.invalid';
-/** Headers that the S3 API gets. Cookies and tokens aren't among them, so they can't reach its logs. */
-const forwardedHeader = /^(?:x-amz-|content-|if-|(?:range|referer|user-agent|transfer-encoding)$)/;
 
 // The target is a parameter because browsers resolve `.` and `..` in a path, which would name another object.
 const s3Query = z.object({
@@ -76,10 +75,7 @@ async function forward(
   if (app === undefined) throw new BackendError('ServiceUnavailable', 'the gateway is starting or stopping');
   // The S3 app would wait for a `close` event that has already passed.
   if (outgoing.destroyed) return RESPONSE_ALREADY_SENT;
-  const headers: Record<string, string> = { host };
-  for (const [name, value] of Object.entries(incoming.headers)) {
-    if (forwardedHeader.test(name)) headers[name] = String(value);
-  }
+  const headers = { ...forwardedHeaders(incoming), host };
   const signer = { credential: session.credential, region, nowMs: call.clock() };
   const method = incoming.method ?? 'GET';
   incoming.rawHeaders = Object.entries(signedHeaders({ method, target, headers }, signer)).flat();

@@ -1,4 +1,5 @@
 import { Hono } from 'hono';
+import { needsGrant } from '../key_rights.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { answerRestError } from '../rest_errors.ts';
 import { backgroundRoutes } from './background_routes.ts';
@@ -10,6 +11,7 @@ import { usageRoutes } from './usage_routes.ts';
 /**
  * Routes for the maintenance of a store; `openapi/maintenance.ts` lists them. They cover the buckets of all accounts, and
  * show names and sizes but no content. Those that show object keys set a subject, which puts them into the audit log.
+ * They are bound by the policy of the caller's key, but not by that of a bucket: its owner can't lock the operator out.
  */
 export function maintenanceRoutes(options: AdminOptions): Hono<AdminEnv> {
   const app = new Hono<AdminEnv>();
@@ -17,6 +19,14 @@ export function maintenanceRoutes(options: AdminOptions): Hono<AdminEnv> {
   if (maintenance === undefined) return app;
 
   app.get('/info', async (c) => c.json(await describeStore(options, maintenance)));
+  app.get('/buckets/:bucket/usage', needsGrant('s3:ListBucket'));
+  app.get('/buckets/:bucket/inspect', needsGrant('s3:ListBucket'));
+  app.get('/buckets/:bucket/uploads', needsGrant('s3:ListBucketMultipartUploads'));
+  app.post(
+    '/buckets/:bucket/uploads/clean',
+    needsGrant('s3:ListBucketMultipartUploads'),
+    needsGrant('s3:AbortMultipartUpload'),
+  );
   app.route('/', backgroundRoutes(options.view, maintenance));
   app.route('/', usageRoutes(options, maintenance));
   app.route('/', uploadRoutes(options, maintenance));

@@ -103,7 +103,7 @@ export const objects: Subject = {
     },
     'GET /objects/{bucket}': {
       id: 'listObjects',
-      summary: "Lists one page of objects in a bucket of the caller's account.",
+      summary: 'Lists one page of objects in a bucket.',
       query: {
         'prefix?': text,
         'delimiter?': described(text, 'Groups the keys that contain it after the prefix.'),

@@ -318,3 +318,16 @@ describe('a record of an access log', () => {
     expect(line).toMatch(/ SigV4 TLS_\w+ AuthHeader \S+ TLSv1\.3 - -$/);
   });
 });
+
+it.each(['X-Amz-Credential', 'AWSAccessKeyId'])(
+  'an unverified %s is not logged: it may be a secret',
+  async (name) => {
+    await configure('source', 'logs');
+    const target = `/source/k?${name}=${alice.secretAccessKey}`;
+    await s3.send({ target, headers: { referer: `https://s3.test${target}` }, as: null });
+    await log.close();
+    const [line] = await linesAbout('REST.GET.OBJECT');
+    expect(line).toContain(`${name}=REDACTED`);
+    expect(line).not.toContain(alice.secretAccessKey);
+  },
+);

@@ -16,11 +16,14 @@ export function recordsOf(
   answered: { readonly atMs: number; readonly durationMs: number },
 ): AccessRecord[] {
   const { headers, method, target, resource, answer } = exchange;
-  const query = target.rawQuery === '' ? '' : `?${withoutSecrets(target.rawQuery)}`;
+  const query =
+    target.rawQuery === ''
+      ? ''
+      : `?${withoutSecrets(target.rawQuery, { isVerified: exchange.caller?.kind === 'signed' })}`;
   const record: AccessRecord = {
     ...commonFields(exchange, bucket, answered),
     operation: operationOf(exchange),
-    key: resource?.key === '' ? undefined : resource?.key,
+    key: exchange.access.form?.key ?? (resource?.key === '' ? undefined : resource?.key),
     request: `${method} ${target.rawPath}${query} HTTP/1.1`,
     status: exchange.status,
     errorCode: exchange.errorCode,
@@ -68,7 +71,8 @@ export function sourceRecord(
 }
 
 function commonFields(exchange: Exchange, bucket: Bucket, answered: { readonly atMs: number }) {
-  const { caller, answer, headers } = exchange;
+  const { answer, headers } = exchange;
+  const caller = exchange.access.form?.caller ?? exchange.caller;
   const signed = caller?.kind === 'signed' ? caller : undefined;
   const requester =
     signed === undefined || isRoot(signed.credential) ? signed?.owner.id : principalArn(signed.credential);
@@ -101,22 +105,26 @@ function refererOf({ headers }: Exchange): string | undefined {
   const referer = text(headers.get('referer'));
   const at = referer?.indexOf('?') ?? -1;
   if (referer === undefined || at < 0) return referer;
-  return `${referer.slice(0, at)}?${withoutSecrets(referer.slice(at + 1))}`;
+  return `${referer.slice(0, at)}?${withoutSecrets(referer.slice(at + 1), { isVerified: false })}`;
 }
 
 const secretParameter =
   /^(?:x-amz-)?(?:signature|security-token|(?:copy-source-)?server-side-encryption-customer-key)$/i;
+const keyIdParameter = /^(?:x-amz-credential|awsaccesskeyid)$/i;
 
 /**
  * Hides the signature, the session token and the client's own encryption keys, so that readers of the log can neither
- * use a presigned URL nor decrypt anything.
+ * use a presigned URL nor decrypt anything. An access key ID that wasn't verified may be a misplaced secret.
  */
-function withoutSecrets(rawQuery: string): string {
+function withoutSecrets(rawQuery: string, { isVerified }: { readonly isVerified: boolean }): string {
   return rawQuery
     .split('&')
     .map((pair) => {
       const [name = ''] = pair.split('=');
-      return secretParameter.test(unescaped(name)) ? `${name}=REDACTED` : pair;
+      const plain = unescaped(name);
+      return secretParameter.test(plain) || (!isVerified && keyIdParameter.test(plain))
+        ? `${name}=REDACTED`
+        : pair;
     })
     .join('&');
 }

@@ -72,7 +72,7 @@ class Client(Transport):
         max_keys: int | None = None,
         tag: str | None = None,
     ) -> models.ObjectPage:
-        """Lists one page of objects in a bucket of the caller's account.
+        """Lists one page of objects in a bucket.
 
         :param delimiter: Groups the keys that contain it after the prefix.
         :param marker: Name after which the page starts: next_marker of the previous page.

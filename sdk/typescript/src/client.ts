@@ -754,7 +754,7 @@ export class Client {
     });
   }
 
-  /** Lists one page of objects in a bucket of the caller's account. */
+  /** Lists one page of objects in a bucket. */
   listObjects(
     request: {
       bucket: string;
