@@ -89,6 +89,3 @@ export function nodeRoutes(options: AdminOptions): Hono<AdminEnv> {
 function idOf(c: Context<AdminEnv>): number {
   return nodeId.parse(Number(c.req.param('id')));
 }
-
-// Until the routes for users import it from there.
-export { readJson };

@@ -1,9 +1,10 @@
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import { AuthError } from '../auth/errors.ts';
+import { pastedCharacter } from '../base/pasted_characters.ts';
 import { ControlRefusedError } from './cluster_control.ts';
-import { readJson } from './node_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
+import { readJson } from './request_body.ts';
 import type { NewKey } from './users/key_pair.ts';
 import { fromPathParameter } from './users/path_names.ts';
 import { SealedSecretError } from './users/sealed_secret.ts';
@@ -137,7 +138,9 @@ function* importWarnings(
   { members, store }: { readonly members: readonly AccountMember[]; readonly store: UserStore },
 ): Generator<string> {
   yield* userWarnings(users, members);
-  for (const { accessKeyId, terms } of users.flatMap(({ keys }) => keys)) {
+  for (const { accessKeyId, secretAccessKey = '', terms } of users.flatMap(({ keys }) => keys)) {
+    const pasted = pastedCharacter(secretAccessKey);
+    if (pasted !== undefined) yield `the secret of key '${accessKeyId}' has ${pasted}`;
     for (const warning of grantWarnings(terms?.policy ?? []))
       yield `policy of key '${accessKeyId}': ${warning}`;
     if (store.hasExpired({ expiresMs: terms?.expiresMs ?? undefined }))

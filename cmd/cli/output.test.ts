@@ -19,6 +19,7 @@ const answers: Readonly<Record<string, object>> = {
   '/buckets/b/uploads': { uploads: [upload], next_marker: null },
   '/buckets/b/uploads/clean': { uploads: [upload], next_marker: null },
   '/buckets/b/inspect': { bucket: 'b', key: text, size: 1, parts: [], next_part: null },
+  '/keys': { keys: [{ access_key_id: 'k', user: 'u', created: '', description: text }] },
   '/config': { settings: { 'logging.rules': { value: [{ prefix: text }], source: 'runtime' } } },
   '/diagnostics/logs': { entries: [{ time: '', level: 'info', msg: 'request', key: text }] },
   '/v1/lock': { locks: [{ name: text, holder: null, waiters: [] }], next: null },
@@ -47,6 +48,7 @@ test.each([
   'admin uploads clean b -older-than 1h',
   'admin object inspect b k',
   'admin lock list',
+  'admin key list',
 ])('%s prints the text of users in its line, and does not take it for advice', async (line) => {
   expect(await s3d(...line.split(' '))).toMatchObject({
     code: 0,

@@ -2,6 +2,7 @@ import { open, rm, stat } from 'node:fs/promises';
 import { counted } from '../../base/counted.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
 import { readTextFile, TextEncodingError } from '../../base/files/text_file.ts';
+import { pastedInLine } from '../../base/pasted_characters.ts';
 import { repeatedName } from '../../base/repeated_name.ts';
 import type { Call } from '../cli/call.ts';
 import { UsageError } from '../errors.ts';
@@ -84,7 +85,9 @@ async function readUserFile(file: string): Promise<object> {
   } catch (error) {
     // The parser's message can quote the text, which has secrets.
     const place = /\(line \d+ column \d+\)$/.exec(String(error instanceof Error ? error.message : error));
-    throw refusal(['not valid JSON', ...(place ?? [])].join(' '));
+    // The parser names no place for an unexpected character, so all lines are searched.
+    const pastedLine = text.split('\n').findIndex((line) => pastedInLine(line, 1) !== '') + 1;
+    throw refusal(['not valid JSON', ...(place ?? [])].join(' ') + pastedInLine(text, pastedLine));
   }
   if (
     typeof content !== 'object' ||

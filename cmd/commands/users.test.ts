@@ -153,6 +153,16 @@ describe('warnings', () => {
   });
 });
 
+test('a pasted no-break space is named in a file, a policy and a secret', async () => {
+  for (const { stderr } of [
+    await importBytes('{"version": 1,\n"users":\u00a0[]}'),
+    await admin('user', 'policy', 'ann', '-policy', '[\u00a0]'),
+    await load([{ ...ann, keys: [{ ...job, secret_access_key: 'pasted secret\u00a0' }] }]),
+  ]) {
+    expect(stderr).toContain('has a no-break space');
+  }
+});
+
 test.each(['/users/ann/keys', '/keys/job/rotate'])(
   '%s makes no key that lacks given limits',
   async (path) => {

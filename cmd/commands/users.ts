@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { toPathSegment } from '../../admin/users/path_names.ts';
 import { given } from '../../base/given.ts';
+import { pastedInLine } from '../../base/pasted_characters.ts';
 import { repeatedName } from '../../base/repeated_name.ts';
 import type { Call } from '../cli/call.ts';
 import { columns } from '../cli/columns.ts';
@@ -31,7 +32,7 @@ export async function listUsers(call: Call): Promise<void> {
   const answer = await (
     await AdminClient.open(call)
   ).get<{ readonly users: readonly ListedUser[] }>('/users');
-  call.output.result(answer, answer.users.flatMap(userLines));
+  call.output.listing(answer, answer.users.flatMap(userLines));
 }
 
 export function addUser(call: Call): Promise<void> {
@@ -93,7 +94,7 @@ export async function listKeys(call: Call): Promise<void> {
     key.policy === undefined ? "the user's" : JSON.stringify(key.policy),
     key.description ?? '',
   ]);
-  call.output.result(
+  call.output.listing(
     { keys },
     columns([['key', 'user', 'state', 'made', 'expires', 'policy', 'description'], ...rows]),
   );
@@ -157,7 +158,9 @@ function policyOf(call: Call): unknown {
   try {
     policy = JSON.parse(text);
   } catch {
-    throw call.mistake('-policy expects JSON, such as [{"bucket":"*","actions":["s3:*"]}]');
+    throw call.mistake(
+      `-policy expects JSON, such as [{"bucket":"*","actions":["s3:*"]}]${pastedInLine(text, 1)}`,
+    );
   }
   const repeated = repeatedName(text);
   if (repeated !== undefined) throw call.mistake(`-policy has the field '${repeated}' twice in one object`);

@@ -35,7 +35,7 @@ test('the example configs cause no warnings', async () => {
     expect([file, await configWarnings(await loadConfig(file))]).toEqual([file, []]);
 });
 
-test('grants that can never match and accounts that look mistyped cause warnings', async () => {
+test('grants that can never match, accounts that look mistyped and pasted characters cause warnings', async () => {
   const config = await loadConfig('config/dev.toml');
   const [main] = config.auth;
   const warningsWith = (changes: Partial<(typeof config.auth)[number]>): Promise<readonly string[]> =>
@@ -57,5 +57,8 @@ test('grants that can never match and accounts that look mistyped cause warnings
       expect.stringMatching(/^auth: 'app': no other \[\[auth\]\] has account .*'123456789012'/),
     ]);
   }
+  expect(await warningsWith({ secret_access_key: 'a secret that was pasted\u00a0' })).toContainEqual(
+    expect.stringContaining("auth: the secret of 'app' has a no-break space"),
+  );
   expect(await warningsWith({ account_id: '222222222222' })).toEqual([]);
 });

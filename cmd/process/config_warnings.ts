@@ -2,6 +2,8 @@ import { stat } from 'node:fs/promises';
 import { grantWarnings, sharingAdvice, similarAccount } from '../../admin/users/user_warnings.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { isGranted } from '../../auth/policy.ts';
+import { closingCommand } from '../../base/files/file_rights.ts';
+import { pastedCharacter } from '../../base/pasted_characters.ts';
 import { unknownAction } from '../../s3/access/actions.ts';
 import { windowWarnings } from '../config/archive.ts';
 import { shellQuote } from '../config/command_line.ts';
@@ -38,6 +40,7 @@ export async function configWarnings(config: Config): Promise<readonly string[]>
           `${table}: the secret of '${accessKeyId}' has fewer than ${minSecretCharacters} characters, so it can be ` +
           'guessed from a presigned URL; make a new one (openssl rand -base64 30)',
       ),
+    ...pairs.flatMap(pastedWarnings),
     ...windowWarnings(config),
     ...config.auth.flatMap(({ access_key_id: id, policy }) =>
       [
@@ -70,6 +73,13 @@ function accountWarnings(keys: Config['auth']): readonly string[] {
   });
 }
 
+function pastedWarnings({ table, accessKeyId, secretAccessKey }: Pair): readonly string[] {
+  return Object.entries({ ID: accessKeyId, secret: secretAccessKey }).flatMap(([part, text]) => {
+    const pasted = pastedCharacter(text);
+    return pasted === undefined ? [] : [`${table}: the ${part} of '${accessKeyId}' has ${pasted}`];
+  });
+}
+
 function pairsOf(config: Config): readonly Pair[] {
   const { auth } = config;
   const db = hasSeeds(config) ? [databaseKeys(config)] : config.db;
@@ -85,10 +95,10 @@ function pairsOf(config: Config): readonly Pair[] {
 }
 
 async function fileWarnings(file: string): Promise<readonly string[]> {
-  const { mode } = await stat(file);
+  const { mode, uid } = await stat(file);
   if ((mode & exposingBits) === 0) return [];
   const shown = (mode & 0o777).toString(8).padStart(4, '0');
   return [
-    `has secrets, and others can read or change it (mode ${shown}); run: chmod 600 ${shellQuote(file)}`,
+    `has secrets, and others can read or change it (mode ${shown}); run: ${closingCommand(shellQuote(file), { uid })}`,
   ];
 }

@@ -30,6 +30,7 @@ const s3 = (credentials: Keys, store = 0) =>
     endpoint: `http://127.0.0.1:${portOf(store)}`,
     region: testRegion,
     forcePathStyle: true,
+    maxAttempts: 1,
     credentials: { ...credentials },
   });
 const get = (keys: Keys) =>
