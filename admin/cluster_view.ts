@@ -42,6 +42,8 @@ export interface DatabaseView {
   readonly up: boolean;
   /** True for a learner that is never promoted; absent otherwise. */
   readonly read_replica?: boolean;
+  /** Reason why the database takes no writes although it answers. Only a leader has it. */
+  readonly write_obstacle?: string;
   /** Position in the replicated log. Absent if the replica doesn't answer, like `disk`. */
   readonly progress?: { readonly commitIndex: number; readonly appliedIndex: number };
   readonly disk?: Omit<DiskView, 'name'>;

@@ -47,6 +47,7 @@ export const cluster: Subject = {
       role: oneOf('leader', 'follower', 'candidate', 'learner', 'unknown'),
       up: boolean,
       'read_replica?': boolean,
+      'write_obstacle?': text,
     }),
     ShardNode: object({
       id: integer,

@@ -35,6 +35,7 @@ import { openOwnNodes, type OwnNode } from './shard_nodes.ts';
 import { LiveNodes } from './live_nodes.ts';
 import { openMembership } from './membership.ts';
 import { startTolerance } from './tolerance_line.ts';
+import { withWriteObstacle } from './write_readiness.ts';
 
 /** Distributed backend of this process, without listeners for clients. */
 export interface DistributedParts {
@@ -182,7 +183,7 @@ export async function startDistributed(
     clusterId: identity.clusterId,
     nodes: () => nodes.members,
     members: () => members.current,
-    databases: () => database.status.read(),
+    databases: async () => withWriteObstacle(await database.status.read(), database.isFailing === true),
     state,
     rs: config.rs,
     storageClasses: config.storage_classes,

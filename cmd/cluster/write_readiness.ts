@@ -50,6 +50,18 @@ export function databaseWriteObstacles(databases: readonly DatabaseView[]): stri
     : [];
 }
 
+/**
+ * Adds to the leader why the database takes no writes, if that is so.
+ * @param isFailing whether this process's own writes fail
+ */
+export function withWriteObstacle(databases: readonly DatabaseView[], isFailing: boolean): DatabaseView[] {
+  const [obstacle = isFailing ? "the gateway's writes fail; its log has the reason" : undefined] =
+    databaseWriteObstacles(databases);
+  return databases.map((db) =>
+    db.role === 'leader' && obstacle !== undefined ? { ...db, write_obstacle: obstacle } : db,
+  );
+}
+
 export function isFull({ freeBytes = Infinity }: NodeView): boolean {
   return freeBytes < RESERVE_BYTES;
 }

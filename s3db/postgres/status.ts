@@ -1,7 +1,13 @@
 import { formatAddress } from '../../base/address.ts';
-import { dialectOf } from './dialect.ts';
-import { messageOf } from './failures.ts';
+import { mintRequestId } from '../request_id.ts';
+import { ConnectionLostError, messageOf } from './failures.ts';
+import { PendingBatch } from './pending_batch.ts';
+import { attemptRound } from './round.ts';
+import { readFacts, type ServerFacts } from './server_facts.ts';
+import type { Connected } from './servers.ts';
 import { Session, type Login } from './session.ts';
+import { SharedClock } from './shared_clock.ts';
+import { countStandbys } from './standbys.ts';
 import type { PostgresHost } from './url.ts';
 
 export type ServerStatus = { readonly address: string } & (
@@ -9,9 +15,12 @@ export type ServerStatus = { readonly address: string } & (
   | {
       readonly role: 'primary' | 'standby';
       readonly product: string;
+      readonly facts: ServerFacts;
       /** Bytes of the write-ahead log that the server has written or applied. Only PostgreSQL has this, and `sizeBytes`. */
       readonly positionBytes?: number;
       readonly sizeBytes?: number;
+      /** Whether commits wait for standbys that aren't connected. */
+      readonly isBlocked?: boolean;
       /** Reasons why writes can be lost or can't succeed, one line each. */
       readonly risks: readonly string[];
     }
@@ -19,7 +28,7 @@ export type ServerStatus = { readonly address: string } & (
 
 const details = `select case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - '0/0'::pg_lsn,
   pg_total_relation_size(to_regclass('s3d_rows')), current_setting('fsync'), current_setting('synchronous_standby_names'),
-  exists (select from pg_stat_replication)`;
+  to_json(array(select application_name from pg_stat_replication))`;
 
 /** Asks each host of the URL for its state, over a new connection. */
 export function serverStatuses(login: Login): Promise<ServerStatus[]> {
@@ -31,26 +40,54 @@ async function statusOf(host: PostgresHost, login: Login): Promise<ServerStatus>
   let session: Session | undefined;
   try {
     session = await Session.open(host, login);
-    const [[[version, readOnly] = []] = []] = await session.run([
-      "select version(), current_setting('transaction_read_only')",
-    ]);
-    const { product } = dialectOf(version ?? '');
-    const role = readOnly === 'off' ? 'primary' : 'standby';
-    if (!product.startsWith('PostgreSQL')) return { address, role, product, risks: [] };
-    const [[[position, size, fsync, standbys, hasStandby] = []] = []] = await session.run([details]);
-    const isAsynchronous = role === 'primary' && login.url.hosts.length > 1 && standbys === '';
-    const isBlocked = role === 'primary' && standbys !== '' && hasStandby === 'f';
+    const facts = await readFacts(session);
+    const role = facts.isWritable ? 'primary' : 'standby';
+    const status = { address, role, product: facts.dialect.product, facts } as const;
+    if (!facts.dialect.isPostgres) return { ...status, risks: [] };
+    const [[[position, size, fsync, setting, names] = []] = []] = await session.run([details]);
+    const { needed, present } = countStandbys(setting ?? '', JSON.parse(names ?? '[]') as string[]);
+    const isAsynchronous = role === 'primary' && login.url.hosts.length > 1 && needed === 0;
+    const isBlocked = role === 'primary' && present < needed;
+    const missing =
+      present === 0
+        ? 'no synchronous standby is connected'
+        : `only ${present} of ${needed} synchronous standbys are connected`;
     const risks = [
-      ...(isBlocked ? ['no synchronous standby is connected, so all writes wait'] : []),
+      ...(isBlocked ? [`${missing}, so all writes wait`] : []),
       ...(fsync === 'off' ? ['fsync is off, so a power loss can destroy the metadata'] : []),
       ...(isAsynchronous
         ? ['synchronous_standby_names is empty, so a failover can lose acknowledged writes']
         : []),
     ];
-    return { address, role, product, positionBytes: Number(position), sizeBytes: Number(size), risks };
+    return { ...status, positionBytes: Number(position), sizeBytes: Number(size), isBlocked, risks };
   } catch (error) {
     return { address, role: 'down', reason: messageOf(error) };
   } finally {
     session?.end('the status was read');
+  }
+}
+
+/**
+ * Commits a round as a gateway does, because no list of checks covers all reasons why writes fail. The round writes only
+ * its receipts, which expire.
+ * @throws errors of the session
+ */
+export async function tryWrite(connected: Connected, login: Login): Promise<void> {
+  const { session, dialect, pid } = connected;
+  const { timeMs } = await new SharedClock().read(session);
+  const pending = new PendingBatch({ conditions: [], operations: [] }, mintRequestId(timeMs));
+  try {
+    await attemptRound(connected, { id: mintRequestId(timeMs), pending: [pending] });
+  } catch (cause) {
+    if (session.isOpen || !dialect.isPostgres) throw cause;
+    // A commit that waits for a standby would keep its process, and a monitor's calls would use up the server's connections.
+    const other = await Session.open(session.host, login);
+    const text =
+      "select pg_terminate_backend(pid) from pg_stat_activity where pid = $1 and wait_event = 'SyncRep'";
+    const [ended = []] = await other
+      .run([{ text, values: [pid] }])
+      .finally(() => other.end('the test write has ended'));
+    if (ended.length === 0) throw cause;
+    throw new ConnectionLostError('commits wait for a synchronous standby that does not answer', { cause });
   }
 }

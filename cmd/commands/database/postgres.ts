@@ -13,7 +13,8 @@ import {
 } from '../../../s3db/postgres/failures.ts';
 import { PostgresDatabase } from '../../../s3db/postgres/postgres_database.ts';
 import { Servers, type Connected, type ServersOptions } from '../../../s3db/postgres/servers.ts';
-import { serverStatuses } from '../../../s3db/postgres/status.ts';
+import { serverStatuses, tryWrite, type ServerStatus } from '../../../s3db/postgres/status.ts';
+import { isSameServer } from '../../../s3db/postgres/timelines.ts';
 import { loadClusterSecret } from '../../certificates/cluster_secret.ts';
 import type { Config } from '../../config/config.ts';
 import { postgresLogin } from '../../config/postgres.ts';
@@ -33,7 +34,7 @@ export async function postgresAdmin(config: Config): Promise<EngineAdmin> {
     onlyReadsTimelines: true,
   };
   return {
-    status: () => status(options),
+    status: () => postgresStatus(options),
     backUp: (file) =>
       connected(options, (server) =>
         writeBackup(file, (target) => writeFile(target, dumpRows(server, clusterId))),
@@ -49,18 +50,21 @@ export async function postgresAdmin(config: Config): Promise<EngineAdmin> {
   };
 }
 
-async function status(options: ServersOptions): ReturnType<EngineAdmin['status']> {
+/** Returns the state of the servers. It is healthy only if a write succeeds. */
+export async function postgresStatus(options: ServersOptions): ReturnType<EngineAdmin['status']> {
   const statuses = await serverStatuses(options);
   const up = statuses.filter((one) => one.role !== 'down');
   const primaries = up.filter(({ role, positionBytes }) => role === 'primary' && positionBytes !== undefined);
+  const hasRivals = primaries.some((a) => primaries.some((b) => !isSameServer(a.facts, b.facts)));
   const newest = Math.max(...up.map(({ positionBytes = 0 }) => positionBytes));
-  const lines = up.map(({ address, role, product, positionBytes = newest, sizeBytes }) =>
+  const lines = up.map(({ address, role, product, positionBytes = newest, sizeBytes, facts: { history } }) =>
     [
       address,
       role,
       product,
       ...(sizeBytes === undefined ? [] : [readableBytes(sizeBytes)]),
       ...(role === 'standby' ? [`${readableBytes(newest - positionBytes)} behind`] : []),
+      ...(history === undefined ? [] : [`timeline ${history.timeline}`]),
     ].join('  '),
   );
   const problems = [
@@ -69,19 +73,37 @@ async function status(options: ServersOptions): ReturnType<EngineAdmin['status']
         ? [`${one.address} does not answer: ${one.reason}`]
         : one.risks.map((risk) => `${one.address}: ${risk}`),
     ),
-    ...(primaries.length > 1
-      ? ['several servers are writable; stop all but the one that was promoted last']
-      : []),
+    ...(hasRivals ? ['several servers are writable; stop all but the one that was promoted last'] : []),
     ...(up.length === 0
       ? []
-      : await connected(options, async () => []).catch((error: unknown) => [messageOf(error)])),
+      : await writeProblems(
+          options,
+          up.filter(({ isBlocked }) => isBlocked),
+        )),
   ];
   const databases = statuses.map((one) =>
     one.role === 'down'
       ? { address: one.address, error: one.reason }
-      : { address: one.address, role: one.role, product: one.product, size_bytes: one.sizeBytes },
+      : {
+          address: one.address,
+          role: one.role,
+          product: one.product,
+          size_bytes: one.sizeBytes,
+          timeline: one.facts.history?.timeline,
+        },
   );
   return { lines: [...lines, ...problems], healthy: problems.length === 0, problems, databases };
+}
+
+/** Returns why a gateway couldn't connect or write. Nothing is written to the servers that are known to be blocked. */
+function writeProblems(options: ServersOptions, blocked: readonly ServerStatus[]): Promise<string[]> {
+  return connected(options, async (server) => {
+    if (blocked.some(({ address }) => address === server.address)) return [];
+    return tryWrite(server, options).then(
+      () => [],
+      (error: unknown) => [`a test write failed: ${messageOf(error)}`],
+    );
+  }).catch((error: unknown) => [messageOf(error)]);
 }
 
 async function noteBackup(

@@ -25,6 +25,9 @@ async function fromGateway(call: Call): Promise<EngineStatus> {
     return { lines: ['the filesystem backend has no databases'], healthy: true, problems: [], databases: [] };
   const problems = [
     ...db.filter(({ up }) => !up).map(({ id }) => `db ${id} does not answer`),
+    ...db.flatMap(({ id, write_obstacle: obstacle }) =>
+      obstacle === undefined ? [] : [`db ${id}: ${obstacle}`],
+    ),
     ...(db.some(({ role }) => role === 'leader') ? [] : ['there is no leader']),
   ];
   const rows = db.map(({ id, role, up }) => [String(id), role, up ? 'up' : 'down']);

@@ -232,6 +232,7 @@ DatabaseReplica = TypedDict("DatabaseReplica", {
     "role": Literal["leader", "follower", "candidate", "learner", "unknown"],
     "up": bool,
     "read_replica": NotRequired[bool],
+    "write_obstacle": NotRequired[str],
 })
 
 ShardNode = TypedDict("ShardNode", {

@@ -233,6 +233,7 @@ export interface DatabaseReplica {
   role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
   up: boolean;
   read_replica?: boolean | undefined;
+  write_obstacle?: string | undefined;
 }
 
 export interface ShardNode {

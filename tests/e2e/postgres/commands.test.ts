@@ -39,8 +39,8 @@ test('a store moves from s3db to PostgreSQL and back, with all its objects', asy
     caFile: join(config.basePath, 'certs', 'ca.pem'),
   };
   const objects = new Map<string, Buffer>();
-  const addAndVerify = async () => {
-    const s3 = awsSdk(gateway);
+  const addAndVerify = async (attempts = 1) => {
+    const s3 = awsSdk({ ...gateway, attempts });
     for (const size of [100, 1_000_000]) {
       const [Key, Body] = [`object ${objects.size}`, randomBytes(size)];
       await s3.send(new PutObjectCommand({ Bucket, Key, Body }));
@@ -80,11 +80,17 @@ test('a store moves from s3db to PostgreSQL and back, with all its objects', asy
     writable: true,
     replication: [{ role: 'leader', up: true }],
   });
+  await postgres.reload('synchronous_standby_names', 'gone');
+  const throughGateway = ['-config', onPostgres, '-url', `https://127.0.0.1:${config.port + 1000}`];
+  await expect
+    .poll(() => db('status', ...throughGateway), { ...patience, interval: 2000 })
+    .toMatch(/the gateway's writes fail.*exit 1$/s);
+  await postgres.reload('synchronous_standby_names');
   await postgres.kill();
   await expect.poll(health, patience).toMatchObject({ status: 503 });
   expect(await db('status', '-config', onPostgres)).toMatch(/does not answer.*exit 1$/s);
   await postgres.start();
-  await addAndVerify();
+  await addAndVerify(3);
   expect(await store.kill('SIGTERM')).toMatchObject({ code: 0 });
 
   replica = await start('-db', '-config', back);

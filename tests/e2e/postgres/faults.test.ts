@@ -140,8 +140,7 @@ test('gateways follow a failover to a synchronous standby', async () => {
   const { url } = await primary.createDatabase();
   const standby = await PostgresServer.create({ standbyOf: primary });
   onTestFinished(() => standby.remove());
-  await primary.sql("alter system set synchronous_standby_names = '*'");
-  await primary.sql('select pg_reload_conf()');
+  await primary.reload('synchronous_standby_names', '*');
   await expect
     .poll(() => primary.sql('select sync_state from pg_stat_replication'), patience)
     .toEqual([['sync']]);
@@ -152,10 +151,7 @@ test('gateways follow a failover to a synchronous standby', async () => {
 test('a lost synchronous standby is reported, and waiting commits do not pile up', async () => {
   const { url } = await server.createDatabase();
   const database = await open(url);
-  const requireStandby = async (name: string) => {
-    await server.sql(`alter system set synchronous_standby_names = '${name}'`);
-    await server.sql('select pg_reload_conf()');
-  };
+  const requireStandby = (name: string) => server.reload('synchronous_standby_names', name);
   await requireStandby('gone');
   onTestFinished(() => requireStandby(''));
   let writes = 0;

@@ -6,7 +6,7 @@ import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import type { Database } from '../../../s3db/database.ts';
 import type { PostgresOptions } from '../../../s3db/postgres/postgres_database.ts';
 import { PostgresServer } from '../../cluster/postgres_server.ts';
-import { creation, openDatabase, patience } from './support.ts';
+import { creation, openDatabase, patience, statusOf } from './support.ts';
 
 // All tests begin after a failover: both servers are writable, and only the promoted one has the row `acknowledged`.
 const old = await PostgresServer.create();
@@ -127,4 +127,15 @@ test('a server that withholds its timeline is used only as the single writable o
   );
   await expect(open(both)).rejects.toThrow('are both writable');
   expect(await hasRow(await open(url))).toBe(false);
+});
+
+test('`db status` shows the timelines, and fails for two writable servers but not for two addresses', async () => {
+  const { lines, problems } = await statusOf(both);
+  expect(lines.slice(0, 2)).toEqual([
+    expect.stringMatching(/timeline 1$/),
+    expect.stringMatching(/timeline 2$/),
+  ]);
+  expect(problems).toContainEqual(expect.stringContaining('several servers are writable'));
+  const twice = await statusOf(urlOf(promoted, { host: 'localhost', port: promoted.port }));
+  expect(twice.problems).not.toContainEqual(expect.stringContaining('writable'));
 });

@@ -1,4 +1,5 @@
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
+import { postgresStatus } from '../../../cmd/commands/database/postgres.ts';
 import type { Batch } from '../../../s3db/database.ts';
 import { dialectOf } from '../../../s3db/postgres/dialect.ts';
 import { PostgresDatabase, type PostgresOptions } from '../../../s3db/postgres/postgres_database.ts';
@@ -28,4 +29,14 @@ export function openDatabase(url: string, options: Partial<PostgresOptions> = {}
 export function creation(name: string, value: Uint8Array = Buffer.from(name)): Batch {
   const row = { table: 'objects', key: Buffer.from(name) };
   return { conditions: [{ ...row, exists: false }], operations: [{ type: 'put', ...row, value }] };
+}
+
+/** Returns what `s3d admin db status` finds. */
+export function statusOf(url: string): ReturnType<typeof postgresStatus> {
+  return postgresStatus({
+    url: parsePostgresUrl(url),
+    clusterId: 'ours',
+    logger: quietLogger,
+    mayCreate: false,
+  });
 }
