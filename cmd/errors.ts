@@ -1,6 +1,6 @@
 /**
- * The process can't start or continue because of something that the operator must correct. The message says in one line
- * what is wrong and how to correct it.
+ * The process can't start or continue because of something that the operator must correct, or wait for. The message says
+ * in one line what is wrong and how to correct it. Give it its cause, which tells whether the fault may pass.
  */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
@@ -13,8 +13,8 @@ export class UsageError extends Error {
 }
 
 /**
- * Exit codes, which follow sysexits.h. Scripts rely on `config` for every `UsageError`, so its kind selects the code
- * only on request.
+ * Exit codes, which follow sysexits.h. Scripts rely on `config` for every `UsageError` of a command, so its kind selects
+ * the code only on request. A server has its own rule: `exitCodeOfServer`.
  */
 export const exitCodes = {
   ok: 0,
@@ -26,7 +26,7 @@ export const exitCodes = {
   refused: 65,
   not_found: 66,
   unreachable: 69,
-  /** The store answers, but can't do the work now. */
+  /** The store answers, but can't do the work now. Or a server lacks something that may come by itself. */
   unavailable: 75,
   /** The access key is wrong or lacks the right. */
   denied: 77,

@@ -1,10 +1,10 @@
 import { visibleText } from '../base/visible_text.ts';
 import { isHelpFlag } from './config/arguments.ts';
 import { completeCommands } from './config/command_line.ts';
-import { exitCodes, UsageError } from './errors.ts';
+import { UsageError } from './errors.ts';
 import { requireConfig } from './commands/first_start.ts';
 import { parseFlags } from './config/flags.ts';
-import { describeFailure } from './process/start_failure.ts';
+import { describeFailure, exitCodeOfServer } from './process/start_failure.ts';
 
 const versionFlags = ['-V', '-v', '-version', '--version'];
 
@@ -39,9 +39,8 @@ try {
   if (error instanceof UsageError) {
     for (const line of visibleText(completeCommands(error.message)).split('\n'))
       process.stderr.write(`s3d: ${line}\n`);
-    process.exitCode = exitCodes.config;
   } else {
     process.stderr.write(`s3d: ${visibleText(completeCommands(describeFailure(error)))}\n`);
-    process.exitCode = exitCodes.failure;
   }
+  process.exitCode = exitCodeOfServer(error);
 }

@@ -36,6 +36,7 @@ export function manPage(commands: readonly Syntax[], version: string): string {
     }),
     '.SH EXIT STATUS',
     '0 after success, 1 after a failure while running, and 78 if the operator must correct something.',
+    'A server ends with 75 if it lacks something that may come by itself, such as a mount or its database.',
     roff('With -detailed-exit-code, 78 is split into 64 (wrong arguments), 65 (refused), 66 (not found),'),
     '69 (unreachable), 75 (try again later), 77 (access denied) and 78 (wrong configuration).',
   ].join('\n');

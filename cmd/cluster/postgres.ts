@@ -1,7 +1,7 @@
 import type { Registry } from 'prom-client';
 import type { DatabaseView } from '../../admin/cluster_view.ts';
 import { reusedFor } from '../../base/reused_for.ts';
-import { PostgresSetupError } from '../../s3db/postgres/failures.ts';
+import { isPassing, PostgresSetupError } from '../../s3db/postgres/failures.ts';
 import { PostgresDatabase } from '../../s3db/postgres/postgres_database.ts';
 import { serverStatuses, type ServerStatus } from '../../s3db/postgres/status.ts';
 import { postgresLogin } from '../config/postgres.ts';
@@ -28,9 +28,9 @@ export async function connectPostgres(
     logger,
     registry,
   }).catch((error: unknown) => {
-    throw error instanceof PostgresSetupError
-      ? new UsageError(`${config.file}: metadata.url: ${error.message}`)
-      : error;
+    if (!(error instanceof PostgresSetupError)) throw error;
+    const kind = isPassing(error.cause) ? 'unavailable' : 'config';
+    throw new UsageError(`${config.file}: metadata.url: ${error.message}`, { kind });
   });
   const statuses = reusedFor(statusMs, () => serverStatuses(login));
   for (const status of await statuses()) {

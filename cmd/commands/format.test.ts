@@ -63,13 +63,13 @@ describe('a node with require_mark', { timeout: 400_000 }, () => {
     );
     const refused = await s3d(...start());
     expect(refused.stderr).toMatch(refusal);
-    expect(refused.code).toBe(78);
+    expect(refused.code).toBe(75);
     expect(existsSync(disk)).toBe(false);
     await mkdir(disk, { recursive: true });
     // The same holds when one process runs all nodes.
     const all = await s3d('-backend', 'distributed', '-config', config.file);
     expect(all.stderr).toMatch(refusal);
-    expect(all.code).toBe(78);
+    expect(all.code).toBe(75);
     expect(await readdir(disk)).toEqual([]);
   });
 

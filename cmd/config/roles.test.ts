@@ -33,6 +33,18 @@ describe('chooseRoles', () => {
     expect(chosen.dbs.map((db) => db.id)).toEqual([1, 2, 3]);
   });
 
+  test.each([
+    ['-backend distributed', ['10.0.0.1'], 'unavailable'],
+    ['-backend distributed', ['10.0.0.1', '10.0.0.2'], 'config'],
+    ['-backend distributed', ['store.example'], 'config'],
+    ['-db', ['10.0.0.1', '10.0.0.2'], 'unavailable'],
+    ['-db', ['store.example'], 'config'],
+  ])('%s on a machine that lacks %j is an error of the kind %s', (argv, hosts, kind) => {
+    const place = <T>(entry: T, at: number): T => ({ ...entry, host: hosts[at % hosts.length] });
+    const config = { ...cluster, nodes: cluster.nodes.map(place), db: cluster.db.map(place) };
+    expect(() => roles(argv, config, () => false)).toThrow(expect.objectContaining({ kind }));
+  });
+
   test('one process for all nodes is refused where the config names other hosts', () => {
     expect(() => roles('-backend distributed', spread, (host) => host === '10.0.0.1')).toThrow(
       'names other hosts (10.0.0.2',

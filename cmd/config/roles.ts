@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { Config } from './config.ts';
 import { hasSeeds } from './discovery.ts';
@@ -76,8 +77,11 @@ function chooseDb(flags: Flags, config: Config, dbs: readonly DbConfig[], isLoca
   const here = dbs.filter((db) => isLocal(db.host));
   const [only] = here;
   if (here.length === 1 && only !== undefined) return only;
-  if (here.length === 0)
-    throw new UsageError(`-db: ${config.file} has no [[db]] on this host; give one with -db-node ID`);
+  if (here.length === 0) {
+    throw new UsageError(`-db: ${config.file} has no [[db]] on this host; give one with -db-node ID`, {
+      kind: dbs.some((db) => mayBecomeLocal(db.host)) ? 'unavailable' : 'config',
+    });
+  }
   const ids = here.map((db) => db.id).join(', ');
   throw new UsageError(
     `-db: ${config.file} has several [[db]] on this host (ids ${ids}); choose one with -db-node ID`,
@@ -99,13 +103,15 @@ function wholeStoreRoles(flags: Flags, config: Config, dbs: readonly DbConfig[],
       `${config.file}: nodes: the distributed backend needs at least data + parity [[nodes]]`,
     );
   }
-  const elsewhere = [...config.nodes, ...dbs]
-    .filter((entry) => !isLocal(entry.host))
-    .map((entry) => entry.host);
+  const all = new Set([...config.nodes, ...dbs].map((entry) => entry.host));
+  const elsewhere = [...all].filter((host) => !isLocal(host));
   if (elsewhere.length > 0) {
-    const hosts = [...new Set(elsewhere)].join(', ');
+    const hosts = elsewhere.join(', ');
+    // Several addresses are those of a cluster, whose processes need -node.
+    const mayPass = elsewhere.length === 1 && elsewhere.every(mayBecomeLocal);
     throw new UsageError(
       `-node: ${config.file} names other hosts (${hosts}); say which node this is with -node N`,
+      { kind: mayPass ? 'unavailable' : 'config' },
     );
   }
   const chosen = flags.dbNode === -1 ? dbs : [dbById(flags, config, dbs)];
@@ -174,6 +180,11 @@ export function isLocalAddress(host: string): boolean {
   return Object.values(networkInterfaces()).some(
     (addresses) => addresses?.some((entry) => entry.address === host) ?? false,
   );
+}
+
+/** Returns whether this machine may get the address later in its boot, as from DHCP. A name never counts as local. */
+function mayBecomeLocal(host: string): boolean {
+  return isIP(host) !== 0;
 }
 
 /**

@@ -66,7 +66,7 @@ export class OwnDisks {
       unmarked.length < directories.length &&
       !unmarked.some((one) => isOnlyReplica(one, config)) &&
       existsSync(config.cluster.secret_file);
-    if (!canStart) throw new UsageError(missing.map(describeMissingMark).join('\n'));
+    if (!canStart) throw new UsageError(missing.map(describeMissingMark).join('\n'), { kind: 'unavailable' });
     return new OwnDisks(directories.map((one) => ({ ...one, requiresMark: true })));
   }
 

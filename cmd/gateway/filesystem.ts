@@ -123,6 +123,8 @@ async function requireDirectories({ file, buckets }: Config): Promise<void> {
       const { code = String(error) } = error as NodeJS.ErrnoException;
       throw new UsageError(
         `${file}: buckets: pathname of '${name}': ${pathname} is not a directory that can be read (${code}); make or mount it`,
+        // A directory that is missing may be on a file system that is mounted late.
+        { cause: error, kind: code === 'ENOENT' ? 'unavailable' : 'config' },
       );
     }
   }
