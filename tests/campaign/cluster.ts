@@ -2,9 +2,10 @@
  * Tests a cluster of real processes under faults: `node tests/campaign/cluster.ts --minutes N [--seed S]`.
  *
  * Three databases and five shard nodes with gateways run, and a sixth node joins and leaves. If network namespaces can
- * be created, each process has its own host. `--engine postgres` replaces the databases. With `--layout 1x4`, `3x4` or
- * `zones`, each host has one process and several real disks instead (`cluster/layouts.ts`). Clients write and read known
- * content through all gateways, while a nemesis injects one fault after another.
+ * be created, each process has its own host. `--engine postgres` replaces the databases by one PostgreSQL server, and
+ * `--engine patroni` by three under Patroni. With `--layout 1x4`, `3x4` or `zones`, each host has one process and
+ * several real disks instead (`cluster/layouts.ts`). Clients write and read known content through all gateways, while a
+ * nemesis injects one fault after another.
  *
  * At the end, every object must be correct through every gateway, every shard must be intact, and there must be no
  * orphans. After all objects were deleted, nothing may be left. Enough operations must have succeeded, and enough faults
@@ -51,7 +52,7 @@ const { values, tokens } = parseArgs({
   },
 });
 const seed = readSeed(values.seed);
-const engine = z.enum(['s3db', 'postgres']).parse(values.engine);
+const engine = z.enum(['s3db', 'postgres', 'patroni']).parse(values.engine);
 const layout =
   values.layout === undefined ? undefined : layouts[z.enum(['1x4', '3x4', 'zones']).parse(values.layout)];
 if (layout !== undefined && engine !== 's3db') throw new RangeError('--layout needs the engine s3db');

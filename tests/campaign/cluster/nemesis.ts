@@ -5,6 +5,7 @@ import { diskFaults } from './faults/disks.ts';
 import { hostFaults } from './faults/hosts.ts';
 import { Membership } from './faults/membership.ts';
 import { networkFaults } from './faults/network.ts';
+import { patroniFaults } from './faults/patroni.ts';
 import { processFaults } from './faults/processes.ts';
 import { realDiskFaults } from './faults/real_disks.ts';
 import type { Scene } from './faults/scene.ts';
@@ -76,6 +77,7 @@ async function faultsOf({ fleet, ...rest }: Scene<NodeFleet | HostFleet>): Promi
   const scene = { ...rest, fleet };
   return [
     ...(await processFaults(scene)),
+    ...patroniFaults(scene),
     ...diskFaults(scene),
     ...networkFaults(scene),
     ...new Membership(scene).faults,

@@ -7,8 +7,10 @@ import type { Database } from '../../../s3db/database.ts';
 import { PostgresDatabase } from '../../../s3db/postgres/postgres_database.ts';
 import { parsePostgresUrl } from '../../../s3db/postgres/url.ts';
 import { canMountDisks, Disk } from '../../cluster/disks.ts';
-import { PostgresServer, postgresTable } from '../../cluster/postgres_server.ts';
+import { postgresTable } from '../../cluster/postgres_server.ts';
 import { Fleet, type Address, type FleetOptions, type Replica } from './fleet.ts';
+import { Patroni } from './patroni.ts';
+import { startSingleServer, type PostgresEngine } from './postgres_engine.ts';
 import type { Place, Tolerance } from './protection.ts';
 
 const run = promisify(execFile);
@@ -36,19 +38,14 @@ export class NodeFleet extends Fleet {
   /** Ports of nodes that were replaced at another address. */
   readonly #moved = new Map<number, number>();
   #nextNode = firstNodes;
-  #postgres: { readonly server: PostgresServer; readonly url: string } | undefined;
+  #postgres: PostgresEngine | undefined;
   #smallDisk: Disk | undefined;
 
-  /** @param engine with `postgres`, one PostgreSQL server on the first host takes the place of the three databases */
-  static async start(options: FleetOptions, engine: 's3db' | 'postgres'): Promise<NodeFleet> {
+  /** @param engine what takes the place of the three databases: with `postgres` one server, with `patroni` three */
+  static async start(options: FleetOptions, engine: 's3db' | 'postgres' | 'patroni'): Promise<NodeFleet> {
     const fleet = new NodeFleet(options);
-    if (engine === 'postgres') {
-      const server = await PostgresServer.create({
-        host: options.network.address(1),
-        prefix: options.network.prefix(1),
-      });
-      fleet.#postgres = { server, ...(await server.createDatabase()) };
-    }
+    if (engine === 'postgres') fleet.#postgres = await startSingleServer(options.network);
+    if (engine === 'patroni') fleet.#postgres = await Patroni.create(options, databaseIds);
     if (canMountDisks) fleet.#smallDisk = await Disk.mount(fleet.directoryOf(nodeOnSmallDisk));
     await writeFile(fleet.configFile('all'), fleet.#config());
     // Creates the certificates for later nodes too.
@@ -58,8 +55,8 @@ export class NodeFleet extends Fleet {
     return fleet;
   }
 
-  get postgres(): PostgresServer | undefined {
-    return this.#postgres?.server;
+  get postgres(): PostgresEngine | undefined {
+    return this.#postgres;
   }
 
   get smallDisk(): Disk | undefined {
@@ -178,7 +175,7 @@ export class NodeFleet extends Fleet {
   /** Addresses at which the processes listen for each other. */
   get listeners(): { readonly host: number; readonly port: number }[] {
     return [
-      ...(this.postgres === undefined ? [] : [{ host: 1, port: this.postgres.port }]),
+      ...(this.postgres?.listeners ?? []),
       ...this.replicas.flatMap(({ host, port }) => [
         { host, port },
         { host, port: port + 1000 },

@@ -27,7 +27,7 @@ export function networkFaults(scene: Scene<NodeFleet>): Fault[] {
     { name: 'a slow network to a database', run: () => slow(scene, random.pick(databaseIds)) },
   ];
   const all = [...(network.canCut ? cuts : []), ...(network.canDelay ? delays : [])];
-  // The others expect a quorum of databases, or a way around TCP. A single PostgreSQL server has neither.
+  // The others expect a new leader within seconds, or a way around TCP. PostgreSQL has neither.
   return all.filter(({ name }) => fleet.postgres === undefined || /node|UDP|datagrams/.test(name));
 }
 

@@ -28,11 +28,8 @@ function databaseFaults(scene: Scene<NodeFleet>, canStep: boolean): Fault[] {
   const { random, fleet } = scene;
   const { postgres } = fleet;
   if (postgres !== undefined) {
-    const stop = async (signal: 'SIGKILL' | 'SIGSTOP'): Promise<void> => {
-      postgres.signal(signal);
-      await sleep(random.between(2000, 12_000));
-      postgres.signal('SIGCONT');
-    };
+    const stop = (signal: 'SIGKILL' | 'SIGSTOP'): Promise<void> =>
+      postgres.interrupt(signal, () => sleep(random.between(2000, 12_000)));
     return [
       { name: 'kill -9 of a database', run: () => stop('SIGKILL') },
       { name: 'SIGSTOP of a database', run: () => stop('SIGSTOP') },
