@@ -21,9 +21,9 @@ COPY --from=assembled /image /
 COPY --from=assembled --chown=10001:10001 /mount-points/data /data
 COPY --from=assembled --chown=10001:10001 /mount-points/nodes /nodes
 ENV PATH=/usr/bin:/bin
-# The HTTP/3 library passes the host's key through a temporary file. This folder is in memory, and stays writable
-# in a container with a read-only root.
-ENV TMPDIR=/dev/shm
+# A restore needs room for the whole database here, and LevelDB is loaded from here. With a read-only root, only the volume
+# allows both: /dev/shm has 64 MiB and is mounted noexec. A folder below /data would be missing in volumes that exist.
+ENV TMPDIR=/data
 USER 10001:10001
 WORKDIR /data
 VOLUME ["/data"]

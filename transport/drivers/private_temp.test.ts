@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Rig, echo } from '../testing/rig.ts';
 import { http3Driver } from './http3.ts';
+import { withPrivateTemp } from './private_temp.ts';
 
 it("another user of the temporary folder doesn't get the key of an HTTP/3 listener", async () => {
   const shared = mkdtempSync(join(tmpdir(), 's3d-shared-'));
@@ -22,4 +23,8 @@ it("another user of the temporary folder doesn't get the key of an HTTP/3 listen
   expect(readFileSync(join(shared, 'stolen'), 'utf8')).toBe('');
   expect(readdirSync(shared).toSorted()).toEqual([trap, 'stolen']);
   expect(process.env['TMPDIR']).toBe(shared);
+});
+
+it.skipIf(process.platform !== 'linux')('the key stays in memory (needs Linux)', () => {
+  expect(withPrivateTemp(tmpdir)).toMatch(/^\/dev\/shm\/s3d-key-/);
 });

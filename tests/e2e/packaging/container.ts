@@ -18,7 +18,7 @@ interface ContainerOptions {
   readonly user?: string;
   /** Lines for `/etc/hosts`. */
   readonly hosts?: readonly string[];
-  /** Whether `/dev/shm` exists, as it does in every runtime. Only the distributed backend needs it. */
+  /** Whether `/dev/shm` exists, with the limits that runtimes give it. Only the distributed backend uses it. */
   readonly hasSharedMemory?: boolean;
 }
 
@@ -55,7 +55,8 @@ export class Container {
         ...[source, root + target, readOnly === true ? 'ro' : 'rw'],
       );
     }
-    if (options.hasSharedMemory === true) await namespaces.shell('mkdir -m 1777 "$1/dev/shm"', root);
+    if (options.hasSharedMemory === true)
+      await namespaces.shell('mount --mkdir -t tmpfs -o size=64m,noexec shm "$1/dev/shm"', root);
     await namespaces.shell('mount -o remount,bind,ro "$1"', root);
     const env = { ...image.env, HOME: '/nonexistent', ...options.env };
     const prefix = below(root, { user: options.user ?? image.user, cwd: image.cwd, env });

@@ -60,6 +60,14 @@ test('an empty volume becomes a store, which keeps its keys and objects', async 
   await client.expectStored();
 });
 
+test('the temporary folder has room for a database, and programs can be run from it', async () => {
+  const volume = await namedVolume(image, { name: 'temporary', target: '/data' });
+  const container = await Container.create(image, { mounts: [volume], hasSharedMemory: true });
+  onTestFinished(() => container.close());
+  const script = 'cd "$(mktemp -d)" && fallocate -l 100M backup && cp /bin/busybox echo && ./echo ran';
+  expect(await container.exec('sh', '-c', script)).toBe('ran\n');
+});
+
 test('commands and the parts of a cluster get no config', async () => {
   const volume = await namedVolume(image, { name: 'unused', target: '/data' });
   const container = await Container.create(image, { mounts: [volume] });
