@@ -37,6 +37,8 @@ interface Gateway {
   readonly address?: string;
   /** Another network than that of the client. */
   readonly network?: Namespaces;
+  /** Whether the test has just killed a server. Only then is a request repeated after a 503. */
+  readonly isAfterFault?: boolean;
 }
 
 export interface StoreClient {
@@ -59,25 +61,33 @@ export async function storeClient({
   await writeFile(join(folder, 'ca.pem'), ca);
   const request = (
     path: string,
-    { url = env['AWS_ENDPOINT_URL'], address, network = own }: Gateway,
+    { url = env['AWS_ENDPOINT_URL'], address, network = own, isAfterFault = false }: Gateway,
     ...args: string[]
   ) =>
     run([
       ...[...network.prefix, 'curl', '--silent', '--show-error', '--fail', '--max-time', '60'],
-      // Like the AWS SDKs, it repeats a request that is answered with 503.
-      ...['--retry', '5', '--cacert', join(folder, 'ca.pem')],
+      ...['--retry', isAfterFault ? '5' : '0', '--cacert', join(folder, 'ca.pem')],
       ...['--aws-sigv4', `aws:amz:${env['AWS_DEFAULT_REGION']}:s3`],
       ...['--user', `${env['AWS_ACCESS_KEY_ID']}:${env['AWS_SECRET_ACCESS_KEY']}`],
       ...['--header', 'x-amz-content-sha256: UNSIGNED-PAYLOAD'],
       ...(address === undefined ? [] : ['--connect-to', `::${address}:`]),
       ...[...args, `${url}${path}`],
     ]);
+  /** Waits until the gateway has found the other servers, which may have started after it. */
+  const waitFor = async (check: 'ready' | 'write', gateway: Gateway): Promise<void> => {
+    const admin = new URL(gateway.url ?? env['AWS_ENDPOINT_URL']!);
+    admin.port = String(Number(admin.port) + 1000);
+    const ask = () => request(`/health/${check}`, { ...gateway, url: admin.origin });
+    await expect.poll(ask, { timeout: 60_000 }).toContain('"ok"');
+  };
   return {
     store: async (gateway = {}) => {
+      await waitFor('write', gateway);
       await request('/first', gateway, '--request', 'PUT');
       await request('/first/object', gateway, '--upload-file', join(folder, 'sent'));
     },
     expectStored: async (gateway = {}) => {
+      await waitFor('ready', gateway);
       await request('/first/object', gateway, '--output', join(folder, 'received'));
       expect((await readFile(join(folder, 'received'))).equals(content)).toBe(true);
     },
