@@ -21,6 +21,7 @@ config: |
   inline = "4KiB"
 
 # Name of a Secret of yours, whose files the nodes see in /etc/s3d/extra: an encryption key file or a metrics token.
+# The databases see only the file that metrics_token_file names.
 extraSecret: ''
 
 # Each node is a shard node and a gateway.
@@ -59,6 +60,11 @@ databases:
   nodeSelector: {}
   tolerations: []
   podAnnotations: {}
+
+updates:
+  # A pod that is to be replaced keeps running until the others of its role are up and repair is done, for at most this
+  # time. 0: it stops at once.
+  maxHoldSeconds: 86400
 
 # The Service for S3. The admin listener has another one, which is always internal.
 service:

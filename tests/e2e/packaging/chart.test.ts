@@ -1,6 +1,8 @@
 /** Checks of the Helm chart that need no Kubernetes. `slow/` installs it into an API server and runs its pods. */
-import { readFile } from 'node:fs/promises';
-import { beforeAll, expect, test } from 'vitest';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { installConda } from '../programs.ts';
 import { run } from './namespaces.ts';
 
@@ -33,4 +35,35 @@ test.each([
 ])('%s is refused', async (value, message) => {
   const refusal = run([helm, 'template', ...chart, `--set=${value}`]);
   await expect(refusal).rejects.toMatchObject({ stderr: expect.stringContaining(message) as string });
+});
+
+test('both roles hold their pods for updates.maxHoldSeconds, also with the values of an earlier chart', async () => {
+  const render = (value: string) => run([helm, 'template', ...chart, `--set=${value}`]);
+  const held = await render('updates=null');
+  expect(held.match(/\[timeout, "86400", sh, \/etc\/s3d\/chart\/stop.sh/g)).toHaveLength(2);
+  expect(held.match(/terminationGracePeriodSeconds: 86445\n/g)).toHaveLength(2);
+  expect(await render('updates.maxHoldSeconds=0')).not.toContain('preStop');
+});
+
+test.each([
+  { until: 'it may be stopped', codes: [1, 1, 1, 1, 0] },
+  { until: 'its own server was silent three times in a row', codes: [78, 78, 1, 78, 78, 78] },
+  { until: 'no pod of its role is ready', codes: [1], dnsError: 'ENOTFOUND' },
+  { until: 'it may be stopped, also while DNS fails', codes: [1, 0], dnsError: 'EAI_AGAIN' },
+  { until: 'the operator ends the wait', codes: [1], pause: 'touch stop-now' },
+])('the hook holds a pod until $until', async ({ codes, dnsError, pause = '' }) => {
+  const folder = await mkdtemp(join(tmpdir(), 's3d-hook-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const lookup = `(_, done) => done(${JSON.stringify(dnsError === undefined ? null : { code: dnsError })})`;
+  await writeFile(join(folder, 'dns.cjs'), `require('node:dns').lookup = ${lookup};`);
+  const programs = {
+    s3d: `echo "$*" | tee -a calls; set -- ${codes.join(' ')} 0; shift $(($(wc -l < calls) - 1)); exit $1`,
+    node: `exec '${process.execPath}' --require ./dns.cjs "$@"`,
+    sleep: pause,
+  };
+  for (const [name, script] of Object.entries(programs))
+    await writeFile(join(folder, name), `#!/bin/sh\ncd '${folder}'\n${script}\n`, { mode: 0o755 });
+  const env = { PATH: `${folder}:/usr/bin:/bin`, POD_NAME: 's3d-db-2', S3D_CONFIG: join(folder, 'config') };
+  const calls = await run(['sh', 'packaging/helm/s3d/files/stop.sh', 'db', 'ready.invalid'], env);
+  expect(calls).toBe('admin db ok-to-stop 3\n'.repeat(codes.length));
 });

@@ -7,3 +7,4 @@ metadata:
 data:
   cluster.toml: | {{- include "s3d.config" . | nindent 4 }}
   start.sh: | {{- .Files.Get "files/start.sh" | nindent 4 }}
+  stop.sh: | {{- .Files.Get "files/stop.sh" | nindent 4 }}

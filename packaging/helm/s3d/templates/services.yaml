@@ -37,4 +37,17 @@ spec:
   selector: {{- include "s3d.selector" (dict "root" $ "role" $role) | nindent 4 }}
   ports:
     - { name: {{ $role }}, port: {{ $port }} }
+---
+# Has a DNS name only while a pod is ready and isn't being deleted. files/stop.sh asks for it.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-{{ $role }}-ready
+  namespace: {{ $.Release.Namespace | quote }}
+  labels: {{- include "s3d.labels" $ | nindent 4 }}
+spec:
+  clusterIP: None
+  selector: {{- include "s3d.selector" (dict "root" $ "role" $role) | nindent 4 }}
+  ports:
+    - { name: {{ $role }}, port: {{ $port }} }
 {{- end }}

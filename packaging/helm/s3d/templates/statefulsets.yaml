@@ -1,8 +1,12 @@
 {{- $name := include "s3d.name" . -}}
+{{- /* `helm upgrade --reuse-values` brings no value that an earlier chart lacked. */ -}}
+{{- $holdSeconds := int (dig "maxHoldSeconds" 86400 (default dict .Values.updates)) -}}
+{{- $stopSeconds := 45 -}}
+{{- $tokenFile := regexFind `(?m)^[^#\n]*metrics_token_file\s*=\s*["']/etc/s3d/extra/[\w.-]+` .Values.config | regexFind `[\w.-]+$` -}}
 {{- range $role, $values := dict "db" .Values.databases "node" .Values.nodes }}
 {{- $of := dict "root" $ "role" $role }}
 {{- $selector := include "s3d.selector" $of }}
-{{- $hasExtraSecret := and (eq $role "node") $.Values.extraSecret }}
+{{- $hasExtraSecret := and (or (eq $role "node") $tokenFile) $.Values.extraSecret }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -16,7 +20,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-{{ $role }}
   replicas: {{ $values.replicas }}
-  # No pod becomes ready alone, so they start together. Updates still replace one pod at a time.
+  # No pod becomes ready alone, so they start together. files/stop.sh makes an update wait for pods that are down.
   podManagementPolicy: Parallel
   minReadySeconds: 15
   selector:
@@ -32,7 +36,7 @@ spec:
       automountServiceAccountToken: false
       # A Service with the name s3d would set S3D_PORT.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 45
+      terminationGracePeriodSeconds: {{ add $holdSeconds $stopSeconds }}
       securityContext:
         runAsNonRoot: true
         fsGroupChangePolicy: OnRootMismatch
@@ -66,6 +70,12 @@ spec:
           image: {{ printf "%s:%s" $.Values.image.repository (default $.Chart.AppVersion $.Values.image.tag) | quote }}
           imagePullPolicy: {{ $.Values.image.pullPolicy }}
           command: [sh, /etc/s3d/chart/start.sh, {{ $role }}, '$(POD_NAME).{{ include "s3d.domain" $of }}']
+          {{- if $holdSeconds }}
+          lifecycle:
+            preStop:
+              exec:
+                command: [timeout, {{ quote $holdSeconds }}, sh, /etc/s3d/chart/stop.sh, {{ $role }}, {{ $name }}-{{ $role }}-ready.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}.]
+          {{- end }}
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -81,8 +91,8 @@ spec:
             - { name: raft, containerPort: 7660 }
             - { name: raft-quic, containerPort: 7660, protocol: UDP }
           # /health fails while there is no leader. A restart would not help then, so only readiness asks it.
-          startupProbe: { tcpSocket: { port: db }, periodSeconds: 5, failureThreshold: 720 }
-          livenessProbe: { tcpSocket: { port: db }, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 }
+          startupProbe: { tcpSocket: { port: db }, periodSeconds: 5, failureThreshold: 720, terminationGracePeriodSeconds: {{ $stopSeconds }} }
+          livenessProbe: { tcpSocket: { port: db }, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6, terminationGracePeriodSeconds: {{ $stopSeconds }} }
           readinessProbe: { httpGet: { scheme: HTTPS, port: db, path: /health }, periodSeconds: 5, timeoutSeconds: 5 }
           {{- else }}
           ports:
@@ -91,8 +101,8 @@ spec:
             - { name: node, containerPort: 9990 }
             - { name: node-quic, containerPort: 9990, protocol: UDP }
           # A node that has to rebuild its index may take long to start.
-          startupProbe: { httpGet: { scheme: HTTPS, port: admin, path: /health/live }, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 4320 }
-          livenessProbe: { httpGet: { scheme: HTTPS, port: admin, path: /health/live }, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 }
+          startupProbe: { httpGet: { scheme: HTTPS, port: admin, path: /health/live }, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 4320, terminationGracePeriodSeconds: {{ $stopSeconds }} }
+          livenessProbe: { httpGet: { scheme: HTTPS, port: admin, path: /health/live }, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6, terminationGracePeriodSeconds: {{ $stopSeconds }} }
           readinessProbe: { httpGet: { scheme: HTTPS, port: admin, path: /health/ready }, periodSeconds: 5, timeoutSeconds: 5 }
           {{- end }}
           volumeMounts:
@@ -122,7 +132,16 @@ spec:
               - { key: db-secret, path: db-secret }
             {{- end }}
         {{- if $hasExtraSecret }}
-        - { name: extra, secret: { secretName: {{ $.Values.extraSecret | quote }}, defaultMode: 288 } }
+        - name: extra
+          secret:
+            secretName: {{ $.Values.extraSecret | quote }}
+            defaultMode: 288
+            {{- if eq $role "db" }}
+            # A database needs only the metrics token, and starts without it.
+            optional: true
+            items:
+              - { key: {{ quote $tokenFile }}, path: {{ quote $tokenFile }} }
+            {{- end }}
         {{- end }}
   volumeClaimTemplates:
     - metadata: { name: data }

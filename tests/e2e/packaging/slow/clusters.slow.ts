@@ -66,7 +66,7 @@ test('compose.cluster.yaml makes a cluster that outlasts two nodes, and never re
   const client = await storeClient({ network, variables, ca, folder });
   await client.store({ address: addressOf(0) });
   await Promise.all(servers.slice(0, 2).map((server) => server.kill('SIGKILL')));
-  await client.expectStored({ address: addressOf(4) });
+  await client.expectStored({ address: addressOf(4), isAfterFault: true });
 
   const secret = await container.exec('cat', '/data/cluster.secret');
   await setup.container.exec('sh', '-c', 'rm -r /data/*');
@@ -98,12 +98,30 @@ describe('the chart', () => {
   async function startPods() {
     const pods = (await statefulSets()).flatMap(podsOf);
     const hosts = pods.map(({ host }, index) => `${addressOf(index)} ${host}`);
-    const created = [];
+    const created: Awaited<ReturnType<typeof createPod>>[] = [];
     for (const pod of pods) created.push(await createPod(pod, { image, read, hosts }));
     const { network, servers } = await startAll(created);
     for (const [index, pod] of pods.entries())
       await expect.poll(() => probe(pod, { network, address: addressOf(index) })).toBeUndefined();
-    return { network, servers, containers: created.map(({ container }) => container) };
+    const containers = created.map(({ container }) => container);
+
+    /** Expects that the hook of a pod holds it while another pod is down, and lets it go when that one is back. */
+    async function expectHeld(
+      held: number,
+      down: { index: number; reason: string; meanwhile?: () => Promise<void> },
+    ) {
+      await servers[down.index]!.kill('SIGKILL');
+      await down.meanwhile?.();
+      const container = containers[held]!;
+      const { command } = pods[held]!.spec.containers[0].lifecycle.preStop.exec;
+      const hook = container.exec('sh', '-c', '"$@" > /run/s3d/hook', 'sh', ...command);
+      const said = () => container.exec('cat', '/run/s3d/hook');
+      await expect.poll(said).toContain(down.reason);
+      servers[down.index] = await containers[down.index]!.start(...created[down.index]!.command);
+      await hook;
+      expect(await said()).toMatch(/may be stopped\n$/);
+    }
+    return { network, servers, containers, expectHeld };
   }
 
   beforeAll(async () => {
@@ -125,7 +143,21 @@ describe('the chart', () => {
   });
 
   test('runs a store, which keeps its objects when it gets another node and new certificates', async () => {
+    const token = 'the-token-of-the-metrics';
+    const stringData = { key: 'a7'.repeat(32), token };
+    await api.request('POST', `${core}/secrets`, { metadata: { name: 'extra' }, stringData });
+    const withSecrets = [
+      'extraSecret=extra',
+      'config=[encryption]\nat_rest = true\nkey_file = "/etc/s3d/extra/key"\n' +
+        '[admin]\nmetrics_token_file = "/etc/s3d/extra/token"',
+    ];
+    await release('upgrade', ...withSecrets);
     const first = await startPods();
+    expect(await first.containers[0]!.exec('ls', '/etc/s3d/extra')).toBe('token\n');
+    for (const address of [`${addressOf(0)}:6660`, `${addressOf(3)}:9443`]) {
+      const curl = ['curl', '-ksSf', '--oauth2-bearer', token, `https://${address}/metrics`];
+      expect(await run([...first.network.prefix, ...curl])).toContain('s3d_');
+    }
     for (const container of first.containers)
       expect(await privateKeysIn(container)).toBe('/etc/s3d/tls/host.key\n');
     const node = first.containers[3]!;
@@ -136,10 +168,21 @@ describe('the chart', () => {
     await client.expectStored({ url: 'https://s3d:8443', address: addressOf(5) });
     await expectLeader(node);
     expect(await readFile(node.logFile, 'utf8')).toContain('"via":"http3"');
+    expect(await readFile(node.logFile, 'utf8')).not.toContain('LevelDB could not be loaded');
+    await first.expectHeld(2, { index: 0, reason: 'db 1 does not answer' });
+    const meanwhile = async (): Promise<void> => {
+      await expect.poll(() => node.exec('s3d', 'admin', 'node', 'status')).toContain('node 2 is down');
+    };
+    await first.expectHeld(3, { index: 5, reason: 'node 2 is down', meanwhile });
     await Promise.all(first.servers.slice(3).map((server) => server.kill('SIGTERM')));
     await Promise.all(first.servers.map((server) => server.kill('SIGTERM')));
 
-    await release('upgrade', 'nodes.replicas=4', 'certificates.names={s3.example.com,192.0.2.1}');
+    await release(
+      'upgrade',
+      ...withSecrets,
+      'nodes.replicas=4',
+      'certificates.names={s3.example.com,192.0.2.1}',
+    );
     const { network, containers } = await startPods();
     const added = containers[6]!;
     await expect.poll(() => added.exec('s3d', 'admin', 'node', 'status')).toContain('s3d-node-3');

@@ -30,6 +30,7 @@ interface PodSpec {
   readonly containers: [
     {
       readonly command: string[];
+      readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: string[] } } };
       readonly env: { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[];
       readonly ports: { readonly name: string; readonly containerPort: number }[];
       readonly volumeMounts: {
