@@ -29,6 +29,7 @@ const environment = userEnvironment(join(checkout, 'artifacts/clients/venv/bin')
 const env = {
   ...environment,
   npm_config_prefix: globals,
+  AWS_MAX_ATTEMPTS: '1',
   PATH: `${join(globals, 'bin')}:${environment['PATH'] ?? ''}`,
 };
 const failures: string[] = [];

@@ -54,8 +54,7 @@ export class SshHosts {
       HOME: process.env['HOME'] ?? this.#root,
       PATH: [join(this.#root, 'bin'), process.env['PATH']].join(delimiter),
       AWS_CONFIG_FILE: join(this.#root, 'none'),
-      // On a very busy machine, a cluster answers some requests with 503.
-      AWS_MAX_ATTEMPTS: '10',
+      AWS_MAX_ATTEMPTS: '1',
       AWS_EC2_METADATA_DISABLED: 'true',
     };
     const args = [...prefix, 'sh', '-c', enter, 'sh', this.#root, this.folder, commands];

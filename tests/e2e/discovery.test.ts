@@ -9,7 +9,7 @@ import { runInProcess } from '../../cmd/cli/testing/run_in_process.ts';
 import { loadConfig } from '../../cmd/config/load.ts';
 import { ServerProcess } from '../cluster/server_process.ts';
 import { testRegion, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 import { clusterStatus } from './cluster_status.ts';
 
@@ -94,7 +94,7 @@ async function expectProgress(): Promise<void> {
 }
 
 async function expectAllObjects(name: string): Promise<void> {
-  const s3 = awsSdk(endpointOf(name));
+  const s3 = awsSdk({ ...endpointOf(name), attempts: attemptsUnderFaults });
   for (const [key, sha256] of [...acknowledged])
     expect(await sha256OfObject(s3, { bucket, key })).toBe(sha256);
 }
@@ -228,6 +228,7 @@ test('a gateway and a replica restart although every replica of their configs is
   await Promise.all([start('gateway', gatewayArgs), start('db-5', ['-db'])]);
   expect(processes.get('gateway')!.stdout.join('\n')).toContain('1 of 3 databases may fail');
   const last = { bucket, key: 'last', sizeBytes: 10_000 };
-  acknowledged.set(last.key, await putRandom(awsSdk(endpointOf('gateway')), last));
+  const s3 = awsSdk({ ...endpointOf('gateway'), attempts: attemptsUnderFaults });
+  acknowledged.set(last.key, await putRandom(s3, last));
   await expectAllObjects('gateway');
 });

@@ -6,7 +6,7 @@ import { Cluster } from '../cluster/cluster.ts';
 import { runS3d } from '../cluster/run_s3d.ts';
 import { ServerProcess } from '../cluster/server_process.ts';
 import { testKeys, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 import { clusterStatus } from './cluster_status.ts';
 
@@ -49,7 +49,7 @@ describe('erasure sets, as real processes', () => {
     // The host's certificate must also name the nodes that join later.
     expect((await s3d('certs')).code).toBe(0);
     cluster = await Cluster.start(`${config.file}.four`);
-    s3 = awsSdk(gateway());
+    s3 = awsSdk({ ...gateway(), attempts: attemptsUnderFaults });
     await vi.waitFor(
       async () => expect(await status()).toMatchObject({ sets: [{ up: 2 }, { up: 2 }] }),
       patiently,

@@ -7,7 +7,7 @@ import { makeCertificates } from '../../cmd/commands/certs.ts';
 import { parseFlags } from '../../cmd/config/flags.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { testKeys } from '../cluster/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import type { Endpoint } from './clients/endpoint.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 import { clusterStatus } from './cluster_status.ts';
@@ -25,7 +25,8 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
     if (server === undefined) throw new Error(`node ${id} was never started`);
     return { url: server.url, caFile: store.cluster.caFile };
   };
-  const gateway = (id: number): ReturnType<typeof awsSdk> => awsSdk({ ...endpoint(id), keys: testKeys });
+  const gateway = (id: number): ReturnType<typeof awsSdk> =>
+    awsSdk({ ...endpoint(id), keys: testKeys, attempts: attemptsUnderFaults });
   const put = async (id: number, key: string, sizeBytes: number): Promise<void> => {
     acknowledged.set(key, await putRandom(gateway(id), { bucket: 'failures', key, sizeBytes }));
   };
@@ -138,7 +139,7 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
     const failures: unknown[] = [];
     let requests = 0;
     const work = async (worker: number): Promise<void> => {
-      const s3 = gateway(worker);
+      const s3 = awsSdk(endpoint(worker));
       for (let i = 0; !enough.signal.aborted; i++) {
         const target = { bucket: 'failures', key: `renewed-${worker}-${i % 10}` };
         try {

@@ -73,5 +73,7 @@ test('a download finishes although two hosts lose power during it', async () => 
   const [digest] = await Promise.all([reading(), downloading]);
   expect(digest).toBe(createHash('sha256').update(content).digest('hex'));
   // A new download can't have read any shard before the hosts were lost.
-  await hosts.run('eval "$(s3d env -host node5)"\naws s3 cp s3://first/large again && cmp large again');
+  await hosts.run(
+    'eval "$(s3d env -host node5)"\nAWS_MAX_ATTEMPTS=10 aws s3 cp s3://first/large again && cmp large again',
+  );
 });

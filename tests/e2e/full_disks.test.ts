@@ -35,7 +35,7 @@ async function startOn(disk: { readonly folder: string; readonly sizeMib: number
     return started;
   };
   const server = await start();
-  const s3 = awsSdk({ url: server.url, caFile: join(config.basePath, 'certs', 'ca.pem'), attempts: 1 });
+  const s3 = awsSdk({ url: server.url, caFile: join(config.basePath, 'certs', 'ca.pem') });
   await s3.send(new CreateBucketCommand({ Bucket }));
   return {
     mount,

@@ -17,7 +17,7 @@ import { runInProcess } from '../../cmd/cli/testing/run_in_process.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { ServerProcess } from '../cluster/server_process.ts';
 import { otherKeys, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 
 const Bucket = 'kept';
 const patience = { timeout: 120_000, interval: 200 };
@@ -62,7 +62,12 @@ describe('a cluster', () => {
     });
     cluster = await Cluster.start(config.file);
     // The buckets belong to another account than the administrator.
-    s3 = awsSdk({ url: cluster.nodes.get(0)?.url ?? '', caFile: cluster.caFile, keys: otherKeys });
+    s3 = awsSdk({
+      url: cluster.nodes.get(0)?.url ?? '',
+      caFile: cluster.caFile,
+      keys: otherKeys,
+      attempts: attemptsUnderFaults,
+    });
     await s3.send(new CreateBucketCommand({ Bucket }));
     await put('a b/../+%ü', content);
     await put('small', 'text');

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Cluster } from '../cluster/cluster.ts';
 import { ServerProcess } from '../cluster/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 
 const run = promisify(execFile);
@@ -28,7 +28,7 @@ describe('shard nodes that come and go, as real processes', () => {
   const s3 = (id: number): ReturnType<typeof awsSdk> => {
     const server = cluster.nodes.get(id);
     if (server === undefined) throw new Error(`node ${id} was never started`);
-    return awsSdk({ url: server.url, caFile: cluster.caFile, keys: testKeys });
+    return awsSdk({ url: server.url, caFile: cluster.caFile, keys: testKeys, attempts: attemptsUnderFaults });
   };
   const admin = async (...args: string[]): Promise<string> => {
     const { stdout } = await run(binary, ['admin', ...args, '-config', config.file]);

@@ -20,7 +20,7 @@ import {
   type TestConfigOptions,
 } from '../cluster/test_config.ts';
 import { Random } from '../sim/random.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 import { startFilesystem } from './servers.ts';
 
@@ -65,8 +65,8 @@ async function admin(...args: readonly string[]): Promise<string> {
   return output.trimEnd();
 }
 
-function clientOf({ url }: ServerProcess): S3Client {
-  return awsSdk({ url, caFile: join(config.basePath, 'certs', 'ca.pem') });
+function clientOf({ url }: ServerProcess, attempts = 1): S3Client {
+  return awsSdk({ url, caFile: join(config.basePath, 'certs', 'ca.pem'), attempts });
 }
 
 async function now(): Promise<string> {
@@ -151,7 +151,7 @@ test('an archive in the bucket of a second s3d has no gap after the leader is ki
   await awsSdk({ url, caFile }).send(new CreateBucketCommand({ Bucket: 'vault' }));
   const archiver = await startArchiver();
 
-  const s3 = clientOf(cluster.nodes.get(0)!);
+  const s3 = clientOf(cluster.nodes.get(0)!, attemptsUnderFaults);
   const put = async (key: string): Promise<[string, string]> => [
     key,
     await putRandom(s3, { bucket, key, sizeBytes: 100_000 }),

@@ -9,7 +9,7 @@ import { Cluster } from '../cluster/cluster.ts';
 import { runS3d } from '../cluster/run_s3d.ts';
 import { ServerProcess } from '../cluster/server_process.ts';
 import { otherKeys, writeTestConfig } from '../cluster/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { askAdmin } from './cluster_status.ts';
 
 const Bucket = 'settings';
@@ -85,7 +85,8 @@ test('settings reach every gateway, and health tells writes from reads', async (
         repair: { audit: { halted: false } },
       },
     });
-  for (const size of ['64KiB', '8MiB']) expect(await holds(second, size, content)).toBe(true);
+  const reader = awsSdk({ ...gateway(1), attempts: attemptsUnderFaults });
+  for (const size of ['64KiB', '8MiB']) expect(await holds(reader, size, content)).toBe(true);
 });
 
 test.each([

@@ -88,7 +88,8 @@ describe.each(backends)('tools that keep their data in S3, on the $backend backe
     const script = `
 import pyarrow as pa, pyarrow.parquet as pq, pyarrow.dataset as ds
 from pyarrow import fs
-s3 = fs.S3FileSystem(access_key=key, secret_key=secret, endpoint_override=host, scheme="https", region=region, tls_ca_file_path=ca)
+s3 = fs.S3FileSystem(access_key=key, secret_key=secret, endpoint_override=host, scheme="https", region=region, tls_ca_file_path=ca,
+                     retry_strategy=fs.AwsStandardS3RetryStrategy(max_attempts=1))
 n = 200_000
 table = pa.table({"id": range(n), "group": [i % 7 for i in range(n)], "text": [f"row {i}" * 10 for i in range(n)]})
 pq.write_table(table, "pyarrow/one.parquet", filesystem=s3, row_group_size=20_000)
@@ -116,6 +117,7 @@ db.execute(f"LOAD '{extension}'")
 # A bar on standard output, once a query takes two seconds, is no part of the answer.
 db.execute("SET enable_progress_bar = false")
 db.execute(f"SET ca_cert_file = '{ca}'")
+db.execute("SET http_retries = 0")
 db.execute("SET enable_server_cert_verification = true")
 db.execute(f"CREATE SECRET (TYPE s3, KEY_ID '{key}', SECRET '{secret}', ENDPOINT '{host}', REGION '{region}', URL_STYLE 'path')")
 db.execute("COPY (SELECT i AS id, i % 10 AS g, repeat('x', 50) || i AS t FROM range(300000) r(i)) TO 's3://duckdb/t/a.parquet' (FORMAT parquet)")

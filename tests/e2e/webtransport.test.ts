@@ -6,7 +6,7 @@ import { makeCertificates } from '../../cmd/commands/certs.ts';
 import { parseFlags } from '../../cmd/config/flags.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { testKeys, writeTestConfig } from '../cluster/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 
 const bucket = 'objects';
@@ -25,7 +25,12 @@ test('a cluster over WebTransport stores and returns objects, also after restart
   const processes = () => [...cluster.nodes.values(), ...cluster.databases.values()];
   const logOf = (name: string) => readFile(join(config.basePath, 'logs', `${name}.log`), 'utf8');
   const gateway = (id: number) =>
-    awsSdk({ url: cluster.nodes.get(id)!.url, caFile: cluster.caFile, keys: testKeys });
+    awsSdk({
+      url: cluster.nodes.get(id)!.url,
+      caFile: cluster.caFile,
+      keys: testKeys,
+      attempts: attemptsUnderFaults,
+    });
   const acknowledged = new Map<string, string>();
 
   async function storeAndReadAll(key: string): Promise<void> {

@@ -3,7 +3,7 @@ import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sd
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Cluster } from '../cluster/cluster.ts';
 import { testKeys, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 
 const hourMs = 3_600_000;
 /** Within what certificates last: a clock that is further off can't talk to anybody. */
@@ -22,10 +22,10 @@ afterAll(async () => {
   await config.remove();
 });
 
-/** The SDK corrects its own clock by the answers of the gateway. */
+/** The SDK corrects its own clock by the answers of the gateway, and then retries. */
 function gateway(id: number): ReturnType<typeof awsSdk> {
   const url = cluster.nodes.get(id)?.url ?? '';
-  return awsSdk({ url, caFile: cluster.caFile, keys: testKeys });
+  return awsSdk({ url, caFile: cluster.caFile, keys: testKeys, attempts: attemptsUnderFaults });
 }
 
 async function putAndGet(id: number, key: string): Promise<void> {

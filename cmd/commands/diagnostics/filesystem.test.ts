@@ -101,6 +101,7 @@ describe('a filesystem store whose collector hangs', { timeout: 240_000 }, () =>
       region: testRegion,
       forcePathStyle: true,
       credentials: testKeys,
+      maxAttempts: 1,
     });
     await s3.send(new CreateBucketCommand({ Bucket: 'photos' }));
   }, 240_000);

@@ -3,7 +3,7 @@ import { venv } from '../install_clients.ts';
 import { runCommand } from './command.ts';
 import { awsEnvironment, type Endpoint } from './endpoint.ts';
 
-/** Runs aws-cli with its default settings. */
+/** Runs aws-cli with its default settings, but without retries. */
 export async function aws(endpoint: Endpoint, ...args: readonly string[]): Promise<string> {
   return runCommand(join(venv, 'bin/aws'), { args, env: awsEnvironment(endpoint) });
 }

@@ -13,12 +13,13 @@ class CommandFailedError extends Error {
 
 /**
  * Runs a client to its end.
+ * @param options.retrySign matches what a client prints on stderr when it retries, if it can't be told not to
  * @returns its stdout
- * @throws CommandFailedError with its stderr
+ * @throws CommandFailedError with its stderr, and Error if it succeeded only by a retry
  */
 export async function runCommand(
   file: string,
-  options: { args: readonly string[]; env: Record<string, string>; timeoutMs?: number },
+  options: { args: readonly string[]; env: Record<string, string>; timeoutMs?: number; retrySign?: RegExp },
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const settings = {
@@ -28,15 +29,12 @@ export async function runCommand(
       encoding: 'utf8' as const,
     };
     execFile(file, options.args, settings, (error, stdout, stderr) => {
-      if (error === null) resolve(stdout);
-      else
-        reject(
-          new CommandFailedError(
-            `${file} ${options.args.join(' ')}`,
-            typeof error.code === 'number' ? error.code : null,
-            stderr,
-          ),
-        );
+      const command = `${file} ${options.args.join(' ')}`;
+      const retry = options.retrySign?.exec(stderr)?.[0];
+      if (error !== null) {
+        reject(new CommandFailedError(command, typeof error.code === 'number' ? error.code : null, stderr));
+      } else if (retry !== undefined) reject(new Error(`${command} needed a retry: ${retry}`));
+      else resolve(stdout);
     });
   });
 }

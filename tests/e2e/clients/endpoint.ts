@@ -20,5 +20,6 @@ export function awsEnvironment(endpoint: Endpoint): Record<string, string> {
     AWS_CA_BUNDLE: endpoint.caFile,
     AWS_ENDPOINT_URL: endpoint.url,
     AWS_EC2_METADATA_DISABLED: 'true',
+    AWS_MAX_ATTEMPTS: '1',
   };
 }

@@ -4,7 +4,7 @@ import { Client } from 'minio';
 import { testKeys } from '../../cluster/test_config.ts';
 import type { Endpoint } from './endpoint.ts';
 
-/** Returns a minio-js client with default settings. It requests the bucket's region itself. */
+/** Returns a minio-js client with default settings, but without retries. It requests the bucket's region itself. */
 export function minioJs(endpoint: Endpoint): Client {
   const url = new URL(endpoint.url);
   const keys = endpoint.keys ?? testKeys;
@@ -14,6 +14,7 @@ export function minioJs(endpoint: Endpoint): Client {
     useSSL: true,
     accessKey: keys.accessKeyId,
     secretKey: keys.secretAccessKey,
+    retryOptions: { disableRetry: true },
     transportAgent: new Agent({ ca: readFileSync(endpoint.caFile), keepAlive: true }),
   });
 }

@@ -2,11 +2,17 @@ import { testKeys, testRegion } from '../../cluster/test_config.ts';
 import { runCommand } from './command.ts';
 import type { Endpoint } from './endpoint.ts';
 
-/** Runs rclone with the remote `s3d:`, which is configured by environment variables. */
+/** Runs rclone with the remote `s3d:`, which is configured by environment variables. Fails if it retries. */
 export async function rclone(endpoint: Endpoint, ...args: readonly string[]): Promise<string> {
   const keys = endpoint.keys ?? testKeys;
   return runCommand('rclone', {
-    args: ['--config', '/dev/null', '--ca-cert', endpoint.caFile, ...args],
+    args: [
+      ...['--config', '/dev/null', '--ca-cert', endpoint.caFile],
+      // One retry remains with the lowest values, and only the dump shows it.
+      ...['--retries', '1', '--low-level-retries', '1', '--dump', 'headers'],
+      ...args,
+    ],
+    retrySign: /DEBUG : (?:HTTP\/1\.1 5\d\d|Error: ).*|low level retry.*/,
     env: {
       PATH: process.env['PATH'] ?? '',
       HOME: '/nonexistent',

@@ -2,7 +2,7 @@ import { testKeys, testRegion } from '../../cluster/test_config.ts';
 import { runCommand } from './command.ts';
 import type { Endpoint } from './endpoint.ts';
 
-/** Runs restic with a repository in a bucket. `init` creates it. */
+/** Runs restic with a repository in a bucket. `init` creates it. Fails if it retries. */
 export async function restic(
   endpoint: Endpoint,
   repository: { readonly bucket: string; readonly cacheDirectory: string },
@@ -10,7 +10,17 @@ export async function restic(
 ): Promise<string> {
   const keys = endpoint.keys ?? testKeys;
   return runCommand('restic', {
-    args: ['--cacert', endpoint.caFile, '--cache-dir', repository.cacheDirectory, ...args],
+    args: [
+      '--cacert',
+      endpoint.caFile,
+      '--cache-dir',
+      repository.cacheDirectory,
+      '-o',
+      's3.retries=1',
+      ...args,
+    ],
+    // The option limits the attempts of its S3 library. restic has retries of its own above that.
+    retrySign: /returned error, retrying after.*/,
     env: {
       PATH: process.env['PATH'] ?? '',
       HOME: '/nonexistent',

@@ -2,7 +2,7 @@ import { testKeys } from '../../cluster/test_config.ts';
 import { runCommand } from './command.ts';
 import type { Endpoint } from './endpoint.ts';
 
-/** Runs s3cmd with default settings except endpoint, CA and keys. */
+/** Runs s3cmd with default settings except endpoint, CA and keys. Fails if it retries. */
 export async function s3cmd(endpoint: Endpoint, ...args: readonly string[]): Promise<string> {
   const keys = endpoint.keys ?? testKeys;
   const host = new URL(endpoint.url).host;
@@ -17,6 +17,7 @@ export async function s3cmd(endpoint: Endpoint, ...args: readonly string[]): Pro
       '--no-progress',
       ...args,
     ],
+    retrySign: /WARNING: (?:Retrying|Upload failed).*/,
     env: { PATH: process.env['PATH'] ?? '', HOME: '/nonexistent', LC_ALL: 'C.UTF-8' },
   });
 }

@@ -6,7 +6,7 @@ import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { chromium, type Locator, type Page } from 'playwright-core';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { testKeys } from '../../cluster/test_config.ts';
-import { awsSdk } from '../clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../clients/aws_sdk.ts';
 import { startDistributed } from '../servers.ts';
 
 const flags = [
@@ -67,7 +67,8 @@ export async function openConsole(): Promise<ConsoleFixture> {
     await store.stop();
     await rm(work, { recursive: true, force: true });
   };
-  return { cluster, s3: awsSdk(store.endpoints[1]!), page, url, work, problems, close };
+  const s3 = awsSdk({ ...store.endpoints[1]!, attempts: attemptsUnderFaults });
+  return { cluster, s3, page, url, work, problems, close };
 }
 
 export async function signIn(page: Page, keys: typeof testKeys): Promise<void> {

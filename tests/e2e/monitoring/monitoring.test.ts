@@ -34,7 +34,7 @@ let stores: readonly WatchedStore[];
 let prometheus: Prometheus;
 
 function client(store: WatchedStore, keys = testKeys): S3Client {
-  const s3 = awsSdk({ url: store.url, caFile: store.caFile, keys, attempts: 1 });
+  const s3 = awsSdk({ url: store.url, caFile: store.caFile, keys });
   defer(() => s3.destroy());
   return s3;
 }
