@@ -142,7 +142,7 @@ describe('a TLS connection with an answer that is not yet sent', () => {
     const socket = await send(get.repeat(gets) + put(100_000), (incoming, outgoing) => {
       buffer(incoming).then(
         (body) => outgoing.end(`got ${body.length}`),
-        (error: Error) => outgoing.destroy(error),
+        () => outgoing.destroy(),
       );
     });
     const answers = (await buffer(socket)).toString();
