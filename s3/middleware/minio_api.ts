@@ -4,6 +4,7 @@ import { BackendError } from '../../backend/errors.ts';
 import { withTimeout } from '../../base/waiting.ts';
 import { S3Error } from '../errors.ts';
 import type { Exchange, S3Env } from '../exchange.ts';
+import type { Query } from '../http/query.ts';
 import { emptyReply } from '../http/reply.ts';
 import type { Answerer } from './answer.ts';
 
@@ -58,9 +59,7 @@ export function minioApi({ backend, health, answerer }: MinioOptions): Middlewar
     const exchange = c.get('exchange');
     const { resource, method, query } = exchange;
     if (resource === undefined || resource.website === true || c.env.translated !== undefined) return next();
-    if (method === 'GET' && resource.level !== 'object' && query?.get('events')?.startsWith('s3:') === true) {
-      throw missing('stream of events', "'s3d admin trace', or the notifications of the bucket");
-    }
+    if (method === 'GET' && resource.level !== 'object' && query !== undefined) refuseExtensions(query);
     if (resource.bucket !== bucket || resource.hosted === true) return next();
     const { key } = resource;
     if (/^(?:admin|kms)\/v\d+\//.test(key) && (hasEmptyRegion(exchange) || !(await isForBucket(exchange)))) {
@@ -82,6 +81,16 @@ export function minioApi({ backend, health, answerer }: MinioOptions): Middlewar
     exchange.operation = 'Health';
     return answerer.answer(c, emptyReply(check === 'live' || (await health(check)) ? 200 : 503));
   };
+}
+
+/** Refuses MinIO's own reads of a bucket, which would otherwise be answered with a listing. */
+function refuseExtensions(query: Query): void {
+  if (query.get('events')?.startsWith('s3:') === true)
+    throw missing('stream of events', "'s3d admin trace', or the notifications of the bucket");
+  if (
+    ['replication-metrics', 'replication-check', 'replication-reset-status'].some((name) => query.has(name))
+  )
+    throw missing('replication', "'s3d export' and 's3d import' to copy a bucket");
 }
 
 function missing(theirs: string, ours: string): S3Error {

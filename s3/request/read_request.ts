@@ -5,7 +5,7 @@ import { controlsAccess, isPermitted, readingObject } from '../authorization.ts'
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { readerKey, refusedToTheAuthorized } from './encryption.ts';
-import { partNumber, versionId } from './parameters.ts';
+import { invalidArgument, partNumber, versionId } from './parameters.ts';
 import { httpDate, readPreconditions } from './preconditions.ts';
 import { parseRange } from './range.ts';
 import { headerValue } from './header_text.ts';
@@ -143,11 +143,15 @@ export const overrideParameters: readonly string[] = overrides.map(([parameter])
 /**
  * Returns the response headers that `response-*` parameters set instead of the object's own.
  * @throws S3Error InvalidRequest for anonymous callers: otherwise anyone could make a link that shows a public object
- *   as another content type.
+ *   as another content type. InvalidArgument for a header that can't be set.
  */
 export function responseOverrides(call: Call): Readonly<Record<string, string>> {
   const headers: Record<string, string> = {};
   if (call.query.size === 0) return headers;
+  for (const [name, value] of call.query.entries()) {
+    if (name.startsWith('response-') && !overrideParameters.includes(name))
+      throw invalidArgument(name, value, 'This is not in the set of overridable response headers.');
+  }
   for (const [parameter, header] of overrides) {
     const value = call.query.get(parameter);
     if (value === undefined) continue;

@@ -20,6 +20,7 @@ import { readMetadata, readRedirect } from '../../request/metadata.ts';
 import { originOf } from '../../request/origin.ts';
 import { lockHeaders } from '../../request/object_lock.ts';
 import { objectMarks } from '../../request/object_marks.ts';
+import { invalidArgument } from '../../request/parameters.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
 import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { element, isoTime, root } from '../../xml/write.ts';
@@ -29,6 +30,10 @@ export const copyObject: Operation = {
   name: 'CopyObject',
   async handle(call) {
     refuseUnsupportedFeatures(call.headers);
+    const range = call.headers.get('x-amz-copy-source-range');
+    // Ignoring it would store the whole source where the client expects a piece.
+    if (range !== undefined)
+      throw invalidArgument('x-amz-copy-source-range', range, 'Only UploadPartCopy can copy a range.');
     const owner = signedOwner(call);
     const newTags = checkDirective(call, 'x-amz-tagging-directive') === 'REPLACE';
     const preconditions = writePreconditions(call.headers);

@@ -300,6 +300,14 @@ describe('metadata', () => {
 });
 
 describe('GetObject and HeadObject', () => {
+  it('ignore an unknown word, but refuse a header that they can not override', async () => {
+    await put('k', 'hello');
+    expect(await (await s3.send({ target: '/b/k?download' })).text()).toBe('hello');
+    expect(await errorOf(await s3.send({ target: '/b/k?response-content-typ=a' }))).toBe(
+      '400 InvalidArgument',
+    );
+  });
+
   beforeEach(async () => {
     await put('k', '0123456789');
   });
@@ -579,6 +587,12 @@ describe('RestoreObject', () => {
 });
 
 describe('CopyObject', () => {
+  it('refuses a range, instead of copying everything', async () => {
+    await put('k', 'hello');
+    const headers = { 'x-amz-copy-source': 'b/k', 'x-amz-copy-source-range': 'bytes=0-1' };
+    expect(await errorOf(await put('copy', '', headers))).toBe('400 InvalidArgument');
+  });
+
   it('copies, with the source in percent-encoding', async () => {
     await s3.send({
       method: 'PUT',
