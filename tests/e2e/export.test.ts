@@ -65,6 +65,7 @@ beforeAll(async () => {
     region: testRegion,
     credentials: { ...testKeys },
     forcePathStyle: true,
+    maxAttempts: 1,
     requestHandler,
   });
   const Bucket = 'source';
@@ -290,6 +291,52 @@ it('reports objects with SSE-C and keys that are taken, and overwrites nothing',
     ...before,
     { Key: 'tail', ServerSideEncryption: undefined },
   ]);
+});
+
+it('carries retention and legal holds, and names each one that it can not', async () => {
+  const Bucket = 'locked';
+  await s3.createBucket({ Bucket, ObjectLockEnabledForBucket: true });
+  const until = new Date('2099-01-01T00:00:00Z');
+  const kept = { ObjectLockMode: 'COMPLIANCE', ObjectLockRetainUntilDate: until } as const;
+  const held = { ObjectLockLegalHoldStatus: 'ON' } as const;
+  await s3.putObject({ Bucket, Key: 'free', Body: 'f' });
+  await s3.putObject({ Bucket, Key: 'held', Body: 'h', ...held });
+  await s3.putObject({ Bucket, Key: 'kept', Body: large.subarray(0, 8 * 1024 * 1024 + 1), ...kept });
+  const Resource = 'arn:aws:s3:::locked/held';
+  const deny = { Effect: 'Deny', Principal: '*', Action: 's3:GetObjectLegalHold', Resource };
+  await s3.putBucketPolicy({ Bucket, Policy: JSON.stringify({ Version: '2012-10-17', Statement: [deny] }) });
+  const transfer = async (...args: string[]): Promise<string> => {
+    const { code, stderr } = await s3d(...args);
+    return `${stderr}exit ${code}`;
+  };
+  expect(await transfer('export', Bucket, at('blind.tar'))).toMatch(
+    /not in the archive: bucket policy, [^]*"held".* may lack its retention or legal hold[^]*1 with problems[^]*exit 2/,
+  );
+  await s3.deleteBucketPolicy({ Bucket });
+  await s3.createMultipartUpload({ Bucket, Key: 'unfinished' });
+  const file = at('locked.tar');
+  expect(await transfer('export', Bucket, file)).toMatch(
+    /not in the archive: unfinished uploads, [^]*exit 0/,
+  );
+
+  expect(await transfer('import', 'relocked', file)).toMatch(
+    /not in the archive: unfinished uploads, [^]*exit 0/,
+  );
+  expect(await s3.headObject({ Bucket: 'relocked', Key: 'held' })).toMatchObject(held);
+  expect(await s3.headObject({ Bucket: 'relocked', Key: 'kept' })).toMatchObject(kept);
+  expect(await s3.headObject({ Bucket: 'relocked', Key: 'free' })).not.toHaveProperty(
+    'ObjectLockMode',
+    'COMPLIANCE',
+  );
+  await s3.putObjectLegalHold({ Bucket: 'relocked', Key: 'held', LegalHold: { Status: 'OFF' } });
+  expect(await transfer('import', 'relocked', file)).toMatch(
+    /"held".* without the retention or legal hold[^]*3 already present, 1 with problems[^]*exit 2/,
+  );
+
+  expect(await transfer('import', 'unlocked', file, '-without-locks')).toMatch(/done: 3 versions[^]*exit 0/);
+  expect(await transfer('import', 'unlocked', file)).toMatch(
+    /has no object lock[^]*2 with problems[^]*exit 2/,
+  );
 });
 
 it('exports from and imports into a served directory', async () => {

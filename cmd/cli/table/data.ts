@@ -6,7 +6,7 @@ export const dataCommands: readonly Command[] = [
   {
     name: 'export',
     args: 'BUCKET [FILE]',
-    summary: 'write all versions of a bucket, with metadata and tags, as a tar archive',
+    summary: 'write all versions of a bucket, with metadata, tags and locks, as a tar archive',
     details:
       'Without FILE it writes to standard output. An interrupted export to a FILE continues when the command is repeated.',
     shared: accessFlags,
@@ -22,6 +22,7 @@ export const dataCommands: readonly Command[] = [
       'default-encryption': {
         help: 'encrypt as the bucket says, and not with the method and KMS key that each object had',
       },
+      'without-locks': { help: 'leave out retention and legal holds, so that the copy can be deleted' },
     },
     shared: accessFlags,
     load: () => import('../../commands/export/command.ts').then(({ importArchive }) => importArchive),

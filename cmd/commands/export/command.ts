@@ -51,6 +51,7 @@ export async function importArchive(call: Call): Promise<number> {
         client,
         progress,
         defaultEncryption,
+        withoutLocks: call.has('without-locks'),
       });
     } finally {
       input.destroy();

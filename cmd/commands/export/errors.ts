@@ -21,3 +21,8 @@ export class RequestError extends TransferError {
     this.isTransient = details.isTransient;
   }
 }
+
+/** Returns whether a request failed because the setting that it asks for isn't set, or doesn't exist in that store. */
+export function isAbsent(error: unknown): boolean {
+  return error instanceof RequestError && /^NoSuch|NotFound|^NotImplemented$/.test(error.code);
+}

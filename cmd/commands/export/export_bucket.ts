@@ -1,9 +1,12 @@
 import { hasCode } from '../../../base/files/system_errors.ts';
+import { given } from '../../../base/given.ts';
 import { ArchiveWriter } from './archive_writer.ts';
 import type { BucketClient } from './bucket_client.ts';
 import { download, readAttributes } from './download.ts';
 import { RequestError, TransferError } from './errors.ts';
 import type { ExportOutput } from './export_output.ts';
+import { leftOutOf } from './left_out.ts';
+import { hasObjectLock, mayReadLock, lockOf } from './locks.ts';
 import type { Progress } from './progress.ts';
 import { archiveFormat, describeVersion } from './records.ts';
 import { listVersions, oldestFirst, type ListedVersion } from './versions.ts';
@@ -22,9 +25,24 @@ export async function exportBucket(output: ExportOutput, options: Export): Promi
   const { client, progress, versioned } = options;
   const { resumed } = output;
   const writer = new ArchiveWriter(output.write, resumed?.writer);
+  const objectLock = versioned && (await hasObjectLock(client));
+  const leftOut = await leftOutOf(client);
+  progress.report(`not in the archive: ${leftOut.join(', ')}`);
+  if (objectLock === undefined)
+    progress.report(
+      'this key may not read whether the bucket has object lock, so retention and legal holds may be missing',
+    );
   if (resumed === undefined) {
     const started = new Date().toISOString();
-    await writer.record({ type: 'start', format: archiveFormat, bucket: client.bucket, versioned, started });
+    await writer.record({
+      type: 'start',
+      format: archiveFormat,
+      bucket: client.bucket,
+      versioned,
+      started,
+      ...given({ object_lock: objectLock }),
+      left_out: leftOut,
+    });
   } else {
     if (resumed.versioned !== versioned) throw versioningChanged();
     Object.assign(progress.counts, resumed.counts);
@@ -42,7 +60,7 @@ export async function exportBucket(output: ExportOutput, options: Export): Promi
       await output.save?.({ afterKey, versioned, writer: writer.state, counts: progress.counts });
       savedMs = performance.now();
     }
-    await exportVersion(version, { ...options, writer });
+    await exportVersion(version, { ...options, writer, objectLock });
     afterKey = version.key;
   }
   await writer.end();
@@ -50,7 +68,13 @@ export async function exportBucket(output: ExportOutput, options: Export): Promi
 
 async function exportVersion(
   version: ListedVersion,
-  { client, progress, versioned, writer }: Export & { readonly writer: ArchiveWriter },
+  {
+    client,
+    progress,
+    versioned,
+    writer,
+    objectLock,
+  }: Export & { readonly writer: ArchiveWriter; readonly objectLock: boolean | undefined },
 ): Promise<void> {
   const { key, isLatest } = version;
   const identity = { key, version_id: version.versionId, last_modified: version.lastModified };
@@ -65,11 +89,15 @@ async function exportVersion(
   try {
     using object = await download(client, name);
     const attributes = await readAttributes(client, { ...name, headers: object.headers });
+    const lock = lockOf(object.headers);
+    const isLockKnown = objectLock !== true || (await mayReadLock(client, name, lock));
     await writer.object(
-      { type: 'object', ...identity, ...attributes },
+      { type: 'object', ...identity, ...attributes, ...given({ lock }) },
       { content: progress.counting(object.content), isLatest },
     );
     progress.counts.versions++;
+    if (!isLockKnown)
+      progress.problem(`${label} may lack its retention or legal hold: this key may not read them`);
     if ('x-amz-missing-meta' in object.headers)
       progress.problem(`${label} lacks metadata whose names can't be headers`);
   } catch (error) {

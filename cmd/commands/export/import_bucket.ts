@@ -1,12 +1,13 @@
-import { hash } from 'node:crypto';
 import { hasCode } from '../../../base/files/system_errors.ts';
 import { element, root } from '../../../s3/xml/write.ts';
 import type { ArchiveReader } from './archive_reader.ts';
 import type { BucketClient } from './bucket_client.ts';
 import { ArchiveError, TransferError } from './errors.ts';
 import { KeyImport, withoutEncryption } from './key_import.ts';
+import { hasObjectLock, inForce } from './locks.ts';
 import type { Progress } from './progress.ts';
 import { describeVersion } from './records.ts';
+import { contentMd5 } from './upload.ts';
 import { listVersions, readVersioning } from './versions.ts';
 
 interface Import {
@@ -14,15 +15,27 @@ interface Import {
   readonly progress: Progress;
   /** Whether objects are encrypted as the bucket says, and not as they were in the source. */
   readonly defaultEncryption: boolean;
+  /** Whether retention and legal holds are left out. */
+  readonly withoutLocks: boolean;
 }
 
 /** Adds the versions of an archive that a bucket lacks. Creates the bucket if it is missing. */
 export async function importBucket(
   reader: ArchiveReader,
-  { client, progress, defaultEncryption }: Import,
+  { client, progress, defaultEncryption, withoutLocks }: Import,
 ): Promise<void> {
   const start = await reader.start();
-  const versioned = await prepareBucket(client, start.versioned);
+  if (start.left_out !== undefined) progress.report(`not in the archive: ${start.left_out.join(', ')}`);
+  if (start.versioned && start.object_lock === undefined)
+    progress.report(
+      "the archive doesn't say whether the bucket had object lock, so retention and legal holds may be missing",
+    );
+  const versioned = await prepareBucket(client, {
+    versioning: start.versioned,
+    objectLock: start.object_lock === true && !withoutLocks,
+  });
+  // If the key may not ask, the write of a locked version will tell.
+  const takesLocks = versioned && (await hasObjectLock(client)) !== false;
   let current: KeyImport | undefined;
   const finishKey = async (): Promise<void> => {
     if (current === undefined || !(await current.finish())) return;
@@ -42,26 +55,43 @@ export async function importBucket(
       await finishKey();
       current = new KeyImport(client, { key: version.key, versioned });
     }
+    const lock = version.type === 'object' && !withoutLocks ? inForce(version.lock, Date.now()) : undefined;
     const outcome = await current.add(
-      version.type === 'object' && defaultEncryption
-        ? { ...version, headers: withoutEncryption(version.headers) }
+      version.type === 'object'
+        ? {
+            ...version,
+            headers: defaultEncryption ? withoutEncryption(version.headers) : version.headers,
+            lock: takesLocks ? lock : undefined,
+          }
         : version,
     );
-    if (outcome === 'conflict')
+    if (outcome === 'conflict') {
       progress.problem(`${label} is not imported: the bucket has something else under that key`);
-    else progress.counts[outcome === 'imported' ? 'versions' : 'present']++;
+      continue;
+    }
+    progress.counts[outcome === 'imported' ? 'versions' : 'present']++;
+    if (outcome === 'less locked')
+      progress.problem(
+        `${label} is in the bucket already, but without the retention or legal hold of the archive`,
+      );
+    else if (lock !== undefined && !takesLocks)
+      progress.problem(`${label} lacks its retention or legal hold: the bucket has no object lock`);
   }
   await finishKey();
 }
 
 /** Resolves with whether the bucket has, or once had, versioning. */
-async function prepareBucket(client: BucketClient, needsVersioning: boolean): Promise<boolean> {
+async function prepareBucket(
+  client: BucketClient,
+  needs: { readonly versioning: boolean; readonly objectLock: boolean },
+): Promise<boolean> {
   const status = await readVersioning(client).catch(async (error: unknown) => {
     if (!hasCode(error, 'NoSuchBucket')) throw error;
-    await client.send({ method: 'PUT' });
-    return undefined;
+    const headers = needs.objectLock ? { 'x-amz-bucket-object-lock-enabled': 'true' } : {};
+    await client.send({ method: 'PUT', headers });
+    return readVersioning(client);
   });
-  if (!needsVersioning || status === 'Enabled') return status !== undefined;
+  if (!needs.versioning || status === 'Enabled') return status !== undefined;
   // Versioning can't be taken back, so for a bucket that is in use, its owner decides.
   if ((await listVersions(client).next()).done !== true) {
     throw new TransferError(
@@ -69,7 +99,7 @@ async function prepareBucket(client: BucketClient, needsVersioning: boolean): Pr
     );
   }
   const body = Buffer.from(root('VersioningConfiguration', element('Status', 'Enabled')));
-  const headers = { 'content-md5': hash('md5', body, 'base64') };
+  const headers = contentMd5(body);
   await client.retrying(() => client.send({ method: 'PUT', query: { versioning: '' }, headers, body }));
   return true;
 }

@@ -4,8 +4,12 @@ import type { ArchivedObject, ArchivedVersion } from './archive_reader.ts';
 import type { BucketCall, BucketClient } from './bucket_client.ts';
 import { download, readAttributes, type Attributes, type VersionName } from './download.ts';
 import { TransferError } from './errors.ts';
+import { covers, lockOf } from './locks.ts';
 import { stageObject } from './upload.ts';
 import { oldestFirst, versionsOfKey, type ListedVersion } from './versions.ts';
+
+/** `less locked`: the bucket has the version, but not all of its retention and legal hold. */
+type Outcome = 'imported' | 'present' | 'less locked' | 'conflict';
 
 /**
  * Imports the versions of one key. Those that the bucket has must be the archive's first ones; the others are added. So the
@@ -29,13 +33,14 @@ export class KeyImport {
   }
 
   /** Takes the key's next version. After a conflict, all further ones are conflicts too. */
-  async add(version: ArchivedVersion): Promise<'imported' | 'present' | 'conflict'> {
+  async add(version: ArchivedVersion): Promise<Outcome> {
     if (this.#conflicts) return 'conflict';
     const existing = await this.#existing.next();
     if (existing.done !== true) {
       this.#last = existing.value;
-      this.#conflicts = !(await this.#isSame(version, existing.value));
-      return this.#conflicts ? 'conflict' : 'present';
+      const outcome = await this.#compare(version, existing.value);
+      this.#conflicts = outcome === 'conflict';
+      return outcome;
     }
     await this.#commit(
       version.type === 'object'
@@ -81,9 +86,9 @@ export class KeyImport {
     return added;
   }
 
-  async #isSame(version: ArchivedVersion, existing: ListedVersion): Promise<boolean> {
-    if (version.type === 'delete_marker') return existing.isDeleteMarker;
-    if (existing.isDeleteMarker) return false;
+  async #compare(version: ArchivedVersion, existing: ListedVersion): Promise<Outcome> {
+    if (version.type === 'delete_marker') return existing.isDeleteMarker ? 'present' : 'conflict';
+    if (existing.isDeleteMarker) return 'conflict';
     const client = this.#client;
     const { key } = this;
     const versionId = this.#versioned ? existing.versionId : undefined;
@@ -91,8 +96,10 @@ export class KeyImport {
       client.send({ method: 'HEAD', key, query: { versionId } }),
     );
     const found = await readAttributes(client, { key, versionId, headers });
-    if (!isDeepStrictEqual(comparable(found), comparable(version))) return false;
-    return found.etag === version.etag || this.#hasContent(version, { key, versionId });
+    if (!isDeepStrictEqual(comparable(found), comparable(version))) return 'conflict';
+    if (found.etag !== version.etag && !(await this.#hasContent(version, { key, versionId })))
+      return 'conflict';
+    return covers(lockOf(headers), version.lock) ? 'present' : 'less locked';
   }
 
   /** Compares the bytes, because other parts or another encryption give the same content another ETag. */

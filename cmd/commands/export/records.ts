@@ -11,6 +11,14 @@ export const preservedHeaders =
 /** An empty key would address the bucket itself. */
 const version = { key: z.string().min(1), version_id: z.string(), last_modified: z.string() };
 
+/** Object lock of a version. `until` is a time in ISO 8601. */
+const lock = z.object({
+  retention: z.object({ mode: z.enum(['GOVERNANCE', 'COMPLIANCE']), until: z.iso.datetime() }).optional(),
+  legal_hold: z.boolean().optional(),
+});
+
+export type Lock = z.infer<typeof lock>;
+
 export const archiveRecord = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('start'),
@@ -18,6 +26,8 @@ export const archiveRecord = z.discriminatedUnion('type', [
     bucket: z.string(),
     versioned: z.boolean(),
     started: z.string(),
+    object_lock: z.boolean().optional(),
+    left_out: z.array(z.string().regex(/^[ -~]*$/)).optional(),
   }),
   z.object({
     type: z.literal('object'),
@@ -30,6 +40,7 @@ export const archiveRecord = z.discriminatedUnion('type', [
     etag: z.string(),
     headers: z.record(z.string().regex(preservedHeaders), z.string()),
     tags: z.array(z.tuple([z.string(), z.string()])),
+    lock: lock.optional(),
   }),
   z.object({ type: z.literal('digest'), sha256: z.string() }),
   z.object({ type: z.literal('delete_marker'), ...version }),

@@ -4,6 +4,7 @@ import { headerValue } from '../../../s3/request/header_text.ts';
 import { element, parent, root } from '../../../s3/xml/write.ts';
 import type { ArchivedObject } from './archive_reader.ts';
 import type { BucketCall, BucketClient } from './bucket_client.ts';
+import { lockHeaders } from './locks.ts';
 
 const minPartBytes = 8 * 1024 * 1024;
 /**
@@ -23,8 +24,10 @@ interface Upload {
  */
 export async function stageObject(client: BucketClient, object: ArchivedObject): Promise<BucketCall> {
   const { key, size, content } = object;
-  if (size <= minPartBytes)
-    return { method: 'PUT', key, headers: headersOf(object), body: await buffer(content) };
+  if (size <= minPartBytes) {
+    const body = await buffer(content);
+    return { method: 'PUT', key, headers: { ...headersOf(object), ...contentMd5(body) }, body };
+  }
   const { upload, etags } = (await findUpload(client, object)) ?? (await createUpload(client, object));
   const parts: string[] = [];
   for await (const body of inParts(content, Math.max(minPartBytes, Math.ceil(size / (labelPart - 1))))) {
@@ -40,11 +43,12 @@ export async function stageObject(client: BucketClient, object: ArchivedObject):
   return { method: 'POST', key, query: { uploadId: upload.uploadId }, body };
 }
 
-function headersOf({ headers, tags }: ArchivedObject): Record<string, string> {
+function headersOf({ headers, tags, lock }: ArchivedObject): Record<string, string> {
   const tagging = tags.map((tag) => tag.map(encodeURIComponent).join('=')).join('&');
   return {
     ...Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, headerValue(value)])),
     ...(tagging === '' ? {} : { 'x-amz-tagging': tagging }),
+    ...lockHeaders(lock),
   };
 }
 
@@ -54,21 +58,24 @@ interface OpenUpload {
   readonly etags: ReadonlyMap<number, string>;
 }
 
+/** An upload gets its lock when it begins, so one that began with another lock isn't continued. */
+function labelOf({ chain, lock }: ArchivedObject): string {
+  return chain + Object.values(lockHeaders(lock)).join();
+}
+
 async function createUpload(client: BucketClient, object: ArchivedObject): Promise<OpenUpload> {
-  const { key, chain } = object;
+  const { key } = object;
   const call = { method: 'POST', key, query: { uploads: '' }, headers: headersOf(object) } as const;
   const upload = {
     key,
     uploadId: (await client.document(call, 'InitiateMultipartUploadResult')).requiredText('UploadId'),
   };
-  await putPart(client, { ...upload, number: labelPart, body: Buffer.from(chain) });
+  await putPart(client, { ...upload, number: labelPart, body: Buffer.from(labelOf(object)) });
   return { upload, etags: new Map() };
 }
 
-async function findUpload(
-  client: BucketClient,
-  { key, chain }: ArchivedObject,
-): Promise<OpenUpload | undefined> {
+async function findUpload(client: BucketClient, object: ArchivedObject): Promise<OpenUpload | undefined> {
+  const { key } = object;
   const page = await client.document(
     { method: 'GET', query: { uploads: '', prefix: key } },
     'ListMultipartUploadsResult',
@@ -76,7 +83,7 @@ async function findUpload(
   for (const listed of page.all('Upload').filter((one) => one.text('Key') === key)) {
     const upload = { key, uploadId: listed.requiredText('UploadId') };
     const etags = await listParts(client, upload);
-    if (etags.get(labelPart) === etagOf(chain)) return { upload, etags };
+    if (etags.get(labelPart) === etagOf(labelOf(object))) return { upload, etags };
   }
   return undefined;
 }
@@ -101,7 +108,14 @@ async function putPart(
 ): Promise<string | undefined> {
   const { key, uploadId, number, body } = part;
   const query = { uploadId, partNumber: String(number) };
-  return (await client.retrying(() => client.send({ method: 'PUT', key, query, body }))).headers.etag;
+  return (
+    await client.retrying(() => client.send({ method: 'PUT', key, query, headers: contentMd5(body), body }))
+  ).headers.etag;
+}
+
+/** Returns the header that S3 requires for documents, and for content in a bucket with object lock. */
+export function contentMd5(body: Buffer): Record<string, string> {
+  return { 'content-md5': hash('md5', body, 'base64') };
 }
 
 function etagOf(content: string | Buffer): string {
