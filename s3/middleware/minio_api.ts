@@ -121,7 +121,8 @@ function bucketLookup(backend: MinioOptions['backend']): (exchange: Exchange) =>
   };
   return async ({ headers, query }) => {
     const lookup = new AbortController();
-    const exists = await withTimeout(look(lookup.signal), { ms: lookupMs, late: () => void lookup.abort() });
+    const exists = await withTimeout(look(lookup.signal), { ms: lookupMs, late: () => undefined });
+    lookup.abort();
     const isSigned =
       headers.has('authorization') ||
       query?.has('X-Amz-Signature') === true ||
