@@ -8,6 +8,12 @@ const page = 'docs/MIGRATING.md';
 /** Headings of the steps that not every store needs. The names are those in drivers/old_store.py. */
 const extraHeadings = { tags: 'Tags', lifecycle: 'Lifecycle rules', policy: 'Bucket policy', cors: 'CORS' };
 
+const userHeadings = (store: string): string[] => [
+  'Users and keys',
+  `Rights in ${store}`,
+  'Grant the rights',
+];
+
 interface OldStore {
   readonly name: string;
   readonly heading: string;
@@ -100,7 +106,7 @@ function withRclone(old: OldStore): Recipe {
   return {
     name: `from-${old.name}`,
     page,
-    headings: [old.heading, 'Copy', 'Verify', 'Cut over', ...extras, 'Users and keys'],
+    headings: [old.heading, 'Copy', 'Verify', 'Cut over', ...extras, ...userHeadings('Garage or SeaweedFS')],
     needs: { debian: ['rclone'], conda: old.conda },
     version: old.version,
     async run(terminal, store) {
@@ -109,6 +115,7 @@ function withRclone(old: OldStore): Recipe {
       await terminal.next();
       await terminal.next();
       await drive(terminal, 'change');
+      await terminal.shell('APP_KEY=$OLD_KEY APP_SECRET=$OLD_SECRET');
       while (terminal.remaining.length > 0) await terminal.next();
       await store.restart();
       await drive(terminal, 'check_objects', 'check_old_key', ...old.extras.map((name) => `check_${name}`));
@@ -136,7 +143,38 @@ function withVersions(old: OldStore): Recipe {
   };
 }
 
+/** Moves several keys of MinIO, and asks both stores what each of them may do. */
+const rightsFromMinio: Recipe = {
+  name: 'rights-from-minio',
+  page,
+  headings: [minio.heading, ...userHeadings('MinIO')],
+  needs: { conda: { ...minio.conda, mc: 'minio-client' } },
+  version: minio.version,
+  async run(terminal) {
+    await start(terminal, minio, 'docs');
+    await terminal.shell('python3 "$DRIVERS/minio_rights.py" prepare');
+    const steps: string[] = [];
+    while (terminal.remaining.length > 0) steps.push(await terminal.take());
+    await writeFile(terminal.path('move.sh'), steps.join('\n'));
+    await terminal.shell('python3 "$DRIVERS/minio_rights.py" check');
+  },
+};
+
+/** Moves a bucket with object lock. */
+const locksFromMinio: Recipe = {
+  ...withVersions(minio),
+  name: 'locks-from-minio',
+  async run(terminal) {
+    await start(terminal, minio, 'locks-from-minio');
+    await drive(terminal, 'create_locked');
+    while (terminal.remaining.length > 0) await terminal.next();
+    await drive(terminal, 'check_locks');
+  },
+};
+
 export const migrationRecipes: readonly Recipe[] = [
   ...[minio, garage, seaweedFs].map(withRclone),
   ...[minio, seaweedFs].map(withVersions),
+  rightsFromMinio,
+  locksFromMinio,
 ];

@@ -7,6 +7,7 @@ import json
 import os
 import random
 import sys
+from datetime import datetime, timezone
 
 import boto3
 from botocore import UNSIGNED
@@ -26,6 +27,8 @@ rules = [{"ID": "tmp", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expir
 cors_rules = [{"AllowedMethods": ["GET"], "AllowedOrigins": ["https://example.com"], "MaxAgeSeconds": 60}]
 statement = {"Effect": "Allow", "Principal": "*", "Action": ["s3:GetObject"],
              "Resource": [f"arn:aws:s3:::{bucket}/public/*"]}
+lock = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": datetime(2099, 1, 1, tzinfo=timezone.utc),
+        "ObjectLockLegalHoldStatus": "ON"}
 final = {"large": large, "a b+ü/note.txt": b"note", "empty": b"", "folder/": b"", "packed.txt": packed,
          "changed": b"after!", "public/added": b"added"}
 
@@ -84,7 +87,28 @@ def check_versions():
 
 
 def check_old_key():
-    assert read(boto3.client("s3", **old_key), "changed") == final["changed"]
+    """The page gives the key the right to read, and no other."""
+    client = boto3.client("s3", **old_key)
+    assert read(client, "changed") == final["changed"]
+    for write in client.put_object, client.delete_object:
+        try:
+            write(Bucket=bucket, Key="changed")
+        except client.exceptions.ClientError as error:
+            assert error.response["Error"]["Code"] == "AccessDenied", error
+        else:
+            raise AssertionError("the key may write")
+
+
+def create_locked():
+    old.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+    put("free", b"free")
+    put("locked", b"locked", ChecksumAlgorithm="CRC32", **lock)
+
+
+def check_locks():
+    head = new.head_object(Bucket=bucket, Key="locked")
+    assert {name: head.get(name) for name in lock} == lock, head
+    assert not lock.keys() & new.head_object(Bucket=bucket, Key="free").keys()
 
 
 def set_tags():
