@@ -122,9 +122,9 @@ test('one server with two addresses is not taken for two', async () => {
 
 test('a server that withholds its timeline is used only as the single writable one', async () => {
   await old.sql('revoke execute on function pg_control_system from public', name);
-  onTestFinished(
-    async () => void (await old.sql('grant execute on function pg_control_system to public', name)),
-  );
+  onTestFinished(async () => {
+    await old.sql('grant execute on function pg_control_system to public', name);
+  });
   await expect(open(both)).rejects.toThrow('are both writable');
   expect(await hasRow(await open(url))).toBe(false);
 });

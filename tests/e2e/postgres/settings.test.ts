@@ -144,7 +144,9 @@ describe('`db status`', () => {
 
   test('fails with the reason for which the server refuses a write', async () => {
     await server.sql('alter table s3d_rows add constraint refusal check (false) not valid', name);
-    onTestFinished(async () => void (await server.sql('alter table s3d_rows drop constraint refusal', name)));
+    onTestFinished(async () => {
+      await server.sql('alter table s3d_rows drop constraint refusal', name);
+    });
     expect(await statusOf(url)).toMatchObject({
       healthy: false,
       problems: [expect.stringMatching(/^a test write failed: .*"refusal"/)],
