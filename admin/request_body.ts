@@ -56,7 +56,7 @@ function textOf(bytes: Buffer): string {
  * Yields the body of an administrator's request. Nothing may be changed before it has ended without an error.
  * @throws AuthError if the body doesn't match the signature, or if the key lost its rights while the body arrived
  */
-export async function* verifiedBody(c: Context<AdminEnv>): AsyncGenerator<Uint8Array> {
+async function* verifiedBody(c: Context<AdminEnv>): AsyncGenerator<Uint8Array> {
   yield* decodePayload(chunksOf(c.req.raw.body), c.var.payload).stream;
   await c.var.confirmKey();
 }
