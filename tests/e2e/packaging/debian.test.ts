@@ -103,12 +103,15 @@ test('the units of a cluster serve it', async () => {
     `[[nodes]]\nid = ${id}\nhost = "${host}"\nport = ${9990 + id}\npath = "shards/${id}"`;
   const config = [
     'version = "1.0"\nbase_path = "/var/lib/s3d/cluster"\n[rs]\ndata = 2\nparity = 1',
+    '[encryption]\nat_rest = true\nkey_file = "/etc/s3d/key"',
+    '[admin]\nmetrics_token_file = "/etc/s3d/token"',
     '[[db]]\nid = 1\nhost = "127.0.0.3"\nport = 6660\npath = "db"',
     'access_key_id = "database"\nsecret_access_key = "secret of the test database"',
     ...[node(0, '127.0.0.1'), node(1, '127.0.0.2'), node(2, '127.0.0.2')],
   ].join('\n');
   await shell(
     `{ echo "$1"; sed -n '/^\\[\\[auth/,$p' /etc/s3d/server.toml; } | install -g s3d -m 640 /dev/fd/0 /etc/s3d/cluster.toml
+     for name in key token; do head -c 32 /dev/urandom | base64 | install -g s3d -m 640 /dev/fd/0 /etc/s3d/$name; done
      setpriv --reuid=s3d --regid=s3d --init-groups s3d certs -config /etc/s3d/cluster.toml`,
     config,
   );
