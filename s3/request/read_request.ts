@@ -84,7 +84,7 @@ const strongAfterMs = 60_000;
  * ETags are compared as strong validators, and dates must be equal:
  * https://www.rfc-editor.org/rfc/rfc9110#section-13.1.5
  */
-export function rangeCondition(ifRange: string, nowMs: number): (object: ObjectHead) => boolean {
+function rangeCondition(ifRange: string, nowMs: number): (object: ObjectHead) => boolean {
   const text = ifRange.trim();
   const dateMs = !text.includes('"') && /\s/.test(text) ? httpDate(text) : undefined;
   if (dateMs === undefined) {
@@ -99,7 +99,7 @@ export function rangeCondition(ifRange: string, nowMs: number): (object: ObjectH
  * Reads the range if the object is still the one that the client has a part of, else the whole object. The check uses
  * the result of the same read that is answered, so an answer never mixes two objects.
  */
-export async function readIfRange<T extends ObjectHead & Partial<ObjectRead>>(
+async function readIfRange<T extends ObjectHead & Partial<ObjectRead>>(
   request: HeadObjectRequest,
   options: {
     readonly read: (request: HeadObjectRequest) => Promise<T>;

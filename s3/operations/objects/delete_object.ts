@@ -35,7 +35,7 @@ export const deleteObject: Operation = {
 };
 
 /** @throws S3Error InvalidArgument, NotImplemented */
-export function deletePreconditions(call: Pick<Call, 'headers'>): DeleteObjectRequest['preconditions'] {
+function deletePreconditions(call: Pick<Call, 'headers'>): DeleteObjectRequest['preconditions'] {
   const conditions = writePreconditions(call.headers);
   if (conditions?.ifNoneMatch !== undefined)
     throw new S3Error('NotImplemented', '', { Header: 'If-None-Match' });
