@@ -47,6 +47,8 @@ export class Runner {
       XDG_CACHE_HOME: join(work, 'cache'),
       LC_ALL: 'C.UTF-8',
       NO_COLOR: '1',
+      // Retries would hide faults of the store.
+      AWS_MAX_ATTEMPTS: '1',
       DRIVERS: join(import.meta.dirname, 'drivers'),
       STORE: join(work, 'store'),
     };
