@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { link, open, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { changeMode, rightsOf, takeRights } from '../../base/files/file_rights.ts';
+import { changeMode, closingCommand, rightsOf, takeRights } from '../../base/files/file_rights.ts';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { syncDirectory } from '../../base/files/durable_files.ts';
 import { readTextFile, TextEncodingError } from '../../base/files/text_file.ts';
@@ -47,7 +47,7 @@ const groupWrites = 0o020;
  * @throws CertificateError `exposed`
  */
 export async function requirePrivate(file: string): Promise<void> {
-  const { mode } = await stat(file);
+  const { mode, uid } = await stat(file);
   const isOpen = (mode & 0o007) !== 0;
   if (!isOpen && (mode & groupWrites) === 0) return;
   if (!isOpen && (await changeMode(file, mode & 0o777 & ~groupWrites))) return;
@@ -56,7 +56,7 @@ export async function requirePrivate(file: string): Promise<void> {
     'exposed',
     file,
     `${isOpen ? 'is open to everybody on this machine' : 'can be changed by its group'} (mode ${shown}); ` +
-      `run: chmod 600 ${shellQuote(file)}`,
+      `run: ${closingCommand(shellQuote(file), { uid })}`,
   );
 }
 
