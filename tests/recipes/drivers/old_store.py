@@ -17,6 +17,8 @@ bucket = os.environ["BUCKET"]
 old_key = {"aws_access_key_id": os.environ["OLD_KEY"], "aws_secret_access_key": os.environ["OLD_SECRET"]}
 old = boto3.client("s3", os.environ["OLD_REGION"], endpoint_url=os.environ["OLD_URL"], **old_key,
                    config=Config(request_checksum_calculation="when_required"))
+# With Garage and SeaweedFS, the request after an empty PUT with `Expect: 100-continue` waits until it times out.
+old.meta.events.register("before-sign.s3", lambda request, **_: request.headers.__delitem__("Expect"))
 new = boto3.client("s3")
 
 large = random.Random(1).randbytes(20 << 20)
