@@ -33,7 +33,7 @@ const floors = {
   ],
   's3/operations': ['bucket_settings', 'buckets', 'objects', 'uploads'],
   admin: ['diagnostics', 'openapi', 'users', 'console'],
-  cmd: ['config', 'certificates', 'metrics', 'process', 'disks', 'gateway', 'cluster', 'commands'],
+  server: ['config', 'certificates', 'metrics', 'process', 'disks', 'gateway', 'cluster'],
 };
 
 /** What each top folder may import. `cmd` may import all. */
@@ -48,6 +48,7 @@ const allowed = {
   backend: ['base', 's3db', 'shards'],
   s3: ['base', 'auth', 'backend'],
   admin: ['base', 'auth', 'backend', 's3db', 's3'],
+  server: ['base', 'auth', 'transport', 'wal', 'shards', 's3db', 'backend', 's3', 'admin'],
 };
 
 const code = [...Object.keys(allowed), 'cmd'];

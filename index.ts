@@ -12,8 +12,8 @@ export {
   type EmbeddedBackend,
   type EmbedOptions,
   type FilesystemBackendOptions,
-} from './cmd/embed.ts';
-export { UsageError } from './cmd/errors.ts';
+} from './server/embed.ts';
+export { UsageError } from './server/errors.ts';
 export type { Logger } from './base/logger.ts';
 
 export { holdLock, type HeldLock, type HoldOptions } from './s3db/locks/held_lock.ts';

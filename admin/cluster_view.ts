@@ -2,7 +2,7 @@ import type { ContentLayout } from '../backend/distributed/locator.ts';
 import type { MayFail, ProtectionView } from './protection.ts';
 import type { MovingView, RingView, SetView } from './ring_view.ts';
 
-/** State of the cluster for the admin listener. `cmd/` collects it from the parts of the system. */
+/** State of the cluster for the admin listener. `server/` collects it from the parts of the system. */
 export interface ClusterView {
   readonly clusterId: string;
   /** Replicas of the metadata database. Empty for the filesystem backend. */

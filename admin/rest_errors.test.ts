@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { staticCredentials } from '../auth/static_credentials.ts';
 import { BackendError } from '../backend/errors.ts';
 import { freePortBlock } from '../base/testing/free_ports.ts';
-import { createRegistry } from '../cmd/metrics/registry.ts';
+import { createRegistry } from '../server/metrics/registry.ts';
 import { createHarness } from '../s3/testing/harness.ts';
 import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
 import { administrators } from './authenticate.ts';

@@ -39,7 +39,7 @@ const rarelyUsed = [
 ];
 
 it('a process that only runs a database loads nothing of the S3 API and the object engine', async () => {
-  const loaded = await loadedBy('cmd/commands/serve.ts', 'cmd/cluster/databases.ts');
+  const loaded = await loadedBy('cmd/commands/serve.ts', 'server/cluster/databases.ts');
   expect(loaded).toContain('s3db/server');
   for (const name of ['s3/operations', 'backend/distributed', 'fast-xml-parser', ...rarelyUsed]) {
     expect(loaded).not.toContain(name);
@@ -47,7 +47,7 @@ it('a process that only runs a database loads nothing of the S3 API and the obje
 });
 
 it('a gateway loads no library for what it does not do', async () => {
-  const loaded = await loadedBy('cmd/commands/serve.ts', 'cmd/cluster/distributed.ts');
+  const loaded = await loadedBy('cmd/commands/serve.ts', 'server/cluster/distributed.ts');
   expect(loaded).toContain('s3/operations');
   for (const name of rarelyUsed) expect(loaded).not.toContain(name);
 });

@@ -13,7 +13,7 @@ import { runS3d } from '../tests/cluster/run_s3d.ts';
 import { ServerProcess } from '../tests/cluster/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../tests/cluster/test_config.ts';
 import { makeCertificates } from './commands/certs.ts';
-import { parseFlags } from './config/flags.ts';
+import { parseFlags } from '../server/config/flags.ts';
 
 const binary = fileURLToPath(new URL('../bin/s3d', import.meta.url));
 
@@ -235,7 +235,7 @@ describe('the s3d command', { timeout: 400_000 }, () => {
   });
 
   test('what nobody closed keeps no process that has ended its work', async () => {
-    const shutdown = new URL('process/shutdown.ts', import.meta.url).href;
+    const shutdown = new URL('../server/process/shutdown.ts', import.meta.url).href;
     const program = `import { exitWithin } from '${shutdown}';
       setInterval(() => undefined, 1000);
       process.exitCode = 3;

@@ -1,10 +1,10 @@
 import { visibleText } from '../base/visible_text.ts';
-import { isHelpFlag } from './config/arguments.ts';
-import { completeCommands } from './config/command_line.ts';
-import { UsageError } from './errors.ts';
+import { isHelpFlag } from '../server/config/arguments.ts';
+import { completeCommands } from '../server/config/command_line.ts';
+import { UsageError } from '../server/errors.ts';
 import { requireConfig } from './commands/first_start.ts';
-import { parseFlags } from './config/flags.ts';
-import { describeFailure, exitCodeOfServer } from './process/start_failure.ts';
+import { parseFlags } from '../server/config/flags.ts';
+import { describeFailure, exitCodeOfServer } from '../server/process/start_failure.ts';
 
 const versionFlags = ['-V', '-v', '-version', '--version'];
 

@@ -41,7 +41,7 @@ export interface Feed {
   close(): void;
 }
 
-/** Shows what a process does. `cmd/` implements it. */
+/** Shows what a process does. `server/` implements it. */
 export interface DiagnosticsSource {
   /** Resolves when all threads collect. */
   open(topic: Topic): Promise<Feed>;

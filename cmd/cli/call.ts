@@ -1,6 +1,6 @@
 import { parseBytes } from '../../base/byte_sizes.ts';
 import { withPastedCharacter } from '../../base/pasted_characters.ts';
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../../server/errors.ts';
 import { usageLine, type Syntax } from './syntax.ts';
 import type { Output } from './output.ts';
 
@@ -92,7 +92,7 @@ export class Call {
   async durationMs(flag: string): Promise<number | undefined> {
     const text = this.text(flag);
     if (text === undefined) return undefined;
-    const parsed = (await import('../config/units.ts')).duration.safeParse(text);
+    const parsed = (await import('../../server/config/units.ts')).duration.safeParse(text);
     if (!parsed.success) throw this.mistake(`-${flag} expects a duration such as 30s, got '${text}'`);
     return Math.round(parsed.data);
   }

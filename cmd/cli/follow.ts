@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../../server/errors.ts';
 import type { Output } from './output.ts';
 
 /** State of work that runs in the store. */

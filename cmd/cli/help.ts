@@ -1,4 +1,4 @@
-import { flagTable } from '../config/flags.ts';
+import { flagTable } from '../../server/config/flags.ts';
 import { columns } from './columns.ts';
 import {
   commandsBelow,

@@ -1,4 +1,4 @@
-import { flagTable } from '../config/flags.ts';
+import { flagTable } from '../../server/config/flags.ts';
 import { flagText, outputFlags, sharedFlags, usageLine, type Flags, type Syntax } from './syntax.ts';
 import { description, sentence } from './help.ts';
 

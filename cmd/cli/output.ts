@@ -1,5 +1,5 @@
 import { visibleLine, visibleText } from '../../base/visible_text.ts';
-import type { FailureKind } from '../errors.ts';
+import type { FailureKind } from '../../server/errors.ts';
 
 /** The part of a standard stream that commands use. */
 export interface Stream {

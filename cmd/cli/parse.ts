@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { withLongFlags } from '../config/arguments.ts';
+import { withLongFlags } from '../../server/config/arguments.ts';
 import { mistake, type Parsed } from './call.ts';
 import { commandsBelow, flagsOf, flagText, type Syntax, type Flags } from './syntax.ts';
 

@@ -1,7 +1,7 @@
-import { isHelpFlag } from '../config/arguments.ts';
-import { completeCommands } from '../config/command_line.ts';
-import { exitCodes, UsageError } from '../errors.ts';
-import { describeFailure } from '../process/start_failure.ts';
+import { isHelpFlag } from '../../server/config/arguments.ts';
+import { completeCommands } from '../../server/config/command_line.ts';
+import { exitCodes, UsageError } from '../../server/errors.ts';
+import { describeFailure } from '../../server/process/start_failure.ts';
 import { Call, type Environment } from './call.ts';
 import { groupUsage, helpText } from './help.ts';
 import { Output, type Stream } from './output.ts';

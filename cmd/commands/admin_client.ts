@@ -1,6 +1,6 @@
 import { adminService } from '../../admin/authenticate.ts';
 import type { Call } from '../cli/call.ts';
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../../server/errors.ts';
 import { callAdmin } from './https_call.ts';
 import { readStoreAccess, type StoreAccess } from './store_access.ts';
 

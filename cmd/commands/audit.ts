@@ -1,5 +1,5 @@
 import type { Call } from '../cli/call.ts';
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../../server/errors.ts';
 import { AdminClient, change } from './admin_client.ts';
 import type { StatusAnswer } from './node_status.ts';
 

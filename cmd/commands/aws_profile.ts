@@ -1,8 +1,8 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { readIfPresent } from '../certificates/files.ts';
+import { readIfPresent } from '../../server/certificates/files.ts';
 import type { Environment } from '../cli/call.ts';
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../../server/errors.ts';
 
 const keyPair = ['aws_access_key_id', 'aws_secret_access_key'];
 

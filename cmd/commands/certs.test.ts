@@ -3,10 +3,10 @@ import { appendFile, cp, mkdir, readdir, readFile, rename, stat, writeFile } fro
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { writeTestConfig, type TestConfig } from '../../tests/cluster/test_config.ts';
-import { loadIdentity } from '../certificates/identity.ts';
-import { loadClusterSecret } from '../certificates/cluster_secret.ts';
-import { parseFlags } from '../config/flags.ts';
-import { UsageError } from '../errors.ts';
+import { loadIdentity } from '../../server/certificates/identity.ts';
+import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
+import { parseFlags } from '../../server/config/flags.ts';
+import { UsageError } from '../../server/errors.ts';
 import { runInProcess } from '../cli/testing/run_in_process.ts';
 import { makeCertificates } from './certs.ts';
 

@@ -1,11 +1,11 @@
-import { s3dCommand } from '../config/command_line.ts';
-import type { Config } from '../config/config.ts';
-import { withEmbeddedDatabase } from '../config/embedded_database.ts';
-import { loadConfig } from '../config/load.ts';
-import { isHost } from '../config/consistency.ts';
-import { UsageError } from '../errors.ts';
-import type { Flags } from '../config/flags.ts';
-import { certificateDirectory, makeIdentity } from '../certificates/cluster_identity.ts';
+import { s3dCommand } from '../../server/config/command_line.ts';
+import type { Config } from '../../server/config/config.ts';
+import { withEmbeddedDatabase } from '../../server/config/embedded_database.ts';
+import { loadConfig } from '../../server/config/load.ts';
+import { isHost } from '../../server/config/consistency.ts';
+import { UsageError } from '../../server/errors.ts';
+import type { Flags } from '../../server/config/flags.ts';
+import { certificateDirectory, makeIdentity } from '../../server/certificates/cluster_identity.ts';
 import type { Call } from '../cli/call.ts';
 import { serverFlagsOf } from './server_flags.ts';
 

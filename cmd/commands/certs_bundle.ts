@@ -2,16 +2,16 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, relative } from 'node:path';
 import { urlHost } from '../../base/address.ts';
-import { certificateDirectory, makeIdentity } from '../certificates/cluster_identity.ts';
-import { readIfPresent, requirePrivate } from '../certificates/files.ts';
-import { hostFiles, hostsOf, isAuthorityName } from '../certificates/hosts.ts';
-import { shellQuote } from '../config/command_line.ts';
-import type { Config } from '../config/config.ts';
-import { isHost } from '../config/consistency.ts';
+import { certificateDirectory, makeIdentity } from '../../server/certificates/cluster_identity.ts';
+import { readIfPresent, requirePrivate } from '../../server/certificates/files.ts';
+import { hostFiles, hostsOf, isAuthorityName } from '../../server/certificates/hosts.ts';
+import { shellQuote } from '../../server/config/command_line.ts';
+import type { Config } from '../../server/config/config.ts';
+import { isHost } from '../../server/config/consistency.ts';
 import type { Call } from '../cli/call.ts';
 import { serverFlagsOf } from './server_flags.ts';
-import { loadConfig } from '../config/load.ts';
-import { UsageError } from '../errors.ts';
+import { loadConfig } from '../../server/config/load.ts';
+import { UsageError } from '../../server/errors.ts';
 
 /**
  * Runs `s3d certs bundle HOST`: collects the files that prove the identity of one host. These are the CA's certificate,

@@ -1,6 +1,6 @@
 import { parse, TomlError } from 'smol-toml';
 import type { ConfigValues, ShownConfig } from '../../admin/config_control.ts';
-import { requireRuntimeKey } from '../config/settings.ts';
+import { requireRuntimeKey } from '../../server/config/settings.ts';
 import type { Call } from '../cli/call.ts';
 import { AdminClient } from './admin_client.ts';
 

@@ -1,16 +1,16 @@
 import { lchown, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { hasCode } from '../../base/files/system_errors.ts';
-import { loadClusterSecret } from '../certificates/cluster_secret.ts';
+import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import type { Call } from '../cli/call.ts';
-import type { Config } from '../config/config.ts';
-import { loadConfig } from '../config/load.ts';
-import { isLocalAddress } from '../config/roles.ts';
-import { directoriesOf, nameOf, type DataDirectory } from '../disks/directories.ts';
-import { isOnSystemDisk, markNode, markReplica } from '../disks/marks.ts';
-import { isOnlyReplica } from '../disks/own_disks.ts';
-import { noMark, probe } from '../disks/probe.ts';
-import { UsageError } from '../errors.ts';
+import type { Config } from '../../server/config/config.ts';
+import { loadConfig } from '../../server/config/load.ts';
+import { isLocalAddress } from '../../server/config/roles.ts';
+import { directoriesOf, nameOf, type DataDirectory } from '../../server/disks/directories.ts';
+import { isOnSystemDisk, markNode, markReplica } from '../../server/disks/marks.ts';
+import { isOnlyReplica } from '../../server/disks/own_disks.ts';
+import { noMark, probe } from '../../server/disks/probe.ts';
+import { UsageError } from '../../server/errors.ts';
 import { serverFlagsOf } from './server_flags.ts';
 
 /**

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { formatAddress, loopbackOf } from '../../base/address.ts';
-import { authorityFileFor } from '../certificates/client_trust.ts';
-import { exportLine } from '../config/command_line.ts';
-import type { Config } from '../config/config.ts';
-import { readEnvironment } from '../config/environment.ts';
-import { loadConfig } from '../config/load.ts';
-import { UsageError } from '../errors.ts';
+import { authorityFileFor } from '../../server/certificates/client_trust.ts';
+import { exportLine } from '../../server/config/command_line.ts';
+import type { Config } from '../../server/config/config.ts';
+import { readEnvironment } from '../../server/config/environment.ts';
+import { loadConfig } from '../../server/config/load.ts';
+import { UsageError } from '../../server/errors.ts';
 import type { Call } from '../cli/call.ts';
 import { serverFlagsOf } from './server_flags.ts';
 

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
-import { givenValue } from '../config/arguments.ts';
-import { configFlag, s3dCommand } from '../config/command_line.ts';
-import { hasFilesystemStore } from '../config/backend.ts';
-import type { Config } from '../config/config.ts';
-import { UsageError } from '../errors.ts';
-import type { Flags } from '../config/flags.ts';
-import type { Roles } from '../config/roles.ts';
+import { givenValue } from '../../server/config/arguments.ts';
+import { configFlag, s3dCommand } from '../../server/config/command_line.ts';
+import { hasFilesystemStore } from '../../server/config/backend.ts';
+import type { Config } from '../../server/config/config.ts';
+import { UsageError } from '../../server/errors.ts';
+import type { Flags } from '../../server/config/flags.ts';
+import type { Roles } from '../../server/config/roles.ts';
 
 /** Returns whether the command line or the environment names a config file. */
 function isConfigNamed(argv: readonly string[], env: Readonly<Record<string, string | undefined>>): boolean {

@@ -1,11 +1,11 @@
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { describeSetSize, type Stamp } from '../../shards/errors.ts';
 import { readStamp, replaceStamp } from '../../shards/store/stamp.ts';
-import { loadClusterSecret } from '../certificates/cluster_secret.ts';
-import { loadConfig } from '../config/load.ts';
-import { isOnSystemDisk } from '../disks/marks.ts';
-import { UsageError } from '../errors.ts';
-import { openStampedStore } from '../cluster/shard_nodes.ts';
+import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
+import { loadConfig } from '../../server/config/load.ts';
+import { isOnSystemDisk } from '../../server/disks/marks.ts';
+import { UsageError } from '../../server/errors.ts';
+import { openStampedStore } from '../../server/cluster/shard_nodes.ts';
 import type { Call } from '../cli/call.ts';
 import { serverFlagsOf } from './server_flags.ts';
 

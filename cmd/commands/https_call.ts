@@ -3,7 +3,7 @@ import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import aws4 from 'aws4';
 import { given } from '../../base/given.ts';
-import { kindOfStatus, UsageError } from '../errors.ts';
+import { kindOfStatus, UsageError } from '../../server/errors.ts';
 
 const callMs = 30_000;
 

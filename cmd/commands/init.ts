@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 import type { Call } from '../cli/call.ts';
-import { configFlag, inText, s3dCommand, s3dCommandAnywhere } from '../config/command_line.ts';
-import { readEnvironment } from '../config/environment.ts';
-import { parseFlags, type Flags } from '../config/flags.ts';
-import { loadConfig } from '../config/load.ts';
+import { configFlag, inText, s3dCommand, s3dCommandAnywhere } from '../../server/config/command_line.ts';
+import { readEnvironment } from '../../server/config/environment.ts';
+import { parseFlags, type Flags } from '../../server/config/flags.ts';
+import { loadConfig } from '../../server/config/load.ts';
 import { initCluster } from './init/cluster.ts';
 import { singleHostText } from './init/config_text.ts';
 import { allOrNothing, requireAbsent } from './init/created_paths.ts';

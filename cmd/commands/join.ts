@@ -4,13 +4,13 @@ import { stringify } from 'smol-toml';
 import { parseAddress } from '../../base/address.ts';
 import { readPemFile } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
-import { loadClusterSecret } from '../certificates/cluster_secret.ts';
-import { CertificateError } from '../certificates/errors.ts';
-import { s3dCommand } from '../config/command_line.ts';
-import { loadConfig } from '../config/load.ts';
-import { UsageError } from '../errors.ts';
+import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
+import { CertificateError } from '../../server/certificates/errors.ts';
+import { s3dCommand } from '../../server/config/command_line.ts';
+import { loadConfig } from '../../server/config/load.ts';
+import { UsageError } from '../../server/errors.ts';
 import { callAdmin } from './https_call.ts';
-import { joinCredential, joinService } from '../certificates/join_credential.ts';
+import { joinCredential, joinService } from '../../server/certificates/join_credential.ts';
 import type { Call } from '../cli/call.ts';
 
 interface Fetched {

@@ -2,7 +2,7 @@ import { parseAddress } from '../../base/address.ts';
 import { given } from '../../base/given.ts';
 import type { Call } from '../cli/call.ts';
 import { follow, type WorkState } from '../cli/follow.ts';
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../../server/errors.ts';
 import { AdminClient, change } from './admin_client.ts';
 import { warnIfStopped } from './maintenance/rebalance.ts';
 import { nodeStatus, stoppedText, type StatusAnswer } from './node_status.ts';

@@ -2,7 +2,7 @@
 import { counted } from '../../base/counted.ts';
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import type { Call } from '../cli/call.ts';
-import { exitCodes, UsageError } from '../errors.ts';
+import { exitCodes, UsageError } from '../../server/errors.ts';
 import { AdminClient } from './admin_client.ts';
 import { s3dbConfig, withReplicas } from './database/open.ts';
 import { isHealed } from './maintenance/heal.ts';

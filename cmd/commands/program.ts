@@ -3,7 +3,7 @@ import { completions, completionScripts } from '../cli/completion.ts';
 import { helpText } from '../cli/help.ts';
 import { manPage } from '../cli/manual.ts';
 import { findCommand } from '../cli/parse.ts';
-import { readVersion } from '../version.ts';
+import { readVersion } from '../../server/version.ts';
 
 export async function help(call: Call): Promise<void> {
   const { group, next } = findCommand(call.commands, call.args);

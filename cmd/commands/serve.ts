@@ -3,34 +3,34 @@ import { formatAddress } from '../../base/address.ts';
 import { exitNow } from '../../base/files/exit_now.ts';
 import type { Logger } from '../../base/logger.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
-import { requireMovedMetadata } from '../config/metadata.ts';
-import { Settings } from '../config/settings.ts';
-import { Ballast } from '../process/ballast.ts';
-import { configFlag, s3dCommandAnywhere } from '../config/command_line.ts';
-import type { Config } from '../config/config.ts';
-import { loadConfig } from '../config/load.ts';
-import type { ProcessContext } from '../process/context.ts';
-import { configWarnings } from '../process/config_warnings.ts';
-import { refuseExampleKeys } from '../process/credentials.ts';
-import { OwnDisks } from '../disks/own_disks.ts';
-import { withEmbeddedDatabase } from '../config/embedded_database.ts';
-import { exitCodes, UsageError } from '../errors.ts';
+import { requireMovedMetadata } from '../../server/config/metadata.ts';
+import { Settings } from '../../server/config/settings.ts';
+import { Ballast } from '../../server/process/ballast.ts';
+import { configFlag, s3dCommandAnywhere } from '../../server/config/command_line.ts';
+import type { Config } from '../../server/config/config.ts';
+import { loadConfig } from '../../server/config/load.ts';
+import type { ProcessContext } from '../../server/process/context.ts';
+import { configWarnings } from '../../server/process/config_warnings.ts';
+import { refuseExampleKeys } from '../../server/process/credentials.ts';
+import { OwnDisks } from '../../server/disks/own_disks.ts';
+import { withEmbeddedDatabase } from '../../server/config/embedded_database.ts';
+import { exitCodes, UsageError } from '../../server/errors.ts';
 import { clientEnvironment } from './env.ts';
 import { requireUsedTables } from './first_start.ts';
 import { startLines } from './start_lines.ts';
-import type { Flags } from '../config/flags.ts';
-import { expiryMetric, watchExpiry } from '../certificates/expiry.ts';
-import { openIdentity } from '../certificates/cluster_identity.ts';
-import { GatewayThreads } from '../process/gateway_threads.ts';
-import { releaseIdleMemory } from '../process/idle_memory.ts';
-import { Reloads } from '../process/reloads.ts';
-import { exitWithin, Shutdown } from '../process/shutdown.ts';
-import { LogHistory } from '../process/diagnostics/log_history.ts';
-import { ProcessDiagnostics } from '../process/diagnostics/process_diagnostics.ts';
-import { openTracer } from '../process/tracing/open_tracer.ts';
-import { openLogger } from '../process/logger.ts';
-import { processMeters, type Meters } from '../metrics/meters.ts';
-import { chooseRoles, isLoopback } from '../config/roles.ts';
+import type { Flags } from '../../server/config/flags.ts';
+import { expiryMetric, watchExpiry } from '../../server/certificates/expiry.ts';
+import { openIdentity } from '../../server/certificates/cluster_identity.ts';
+import { GatewayThreads } from '../../server/process/gateway_threads.ts';
+import { releaseIdleMemory } from '../../server/process/idle_memory.ts';
+import { Reloads } from '../../server/process/reloads.ts';
+import { exitWithin, Shutdown } from '../../server/process/shutdown.ts';
+import { LogHistory } from '../../server/process/diagnostics/log_history.ts';
+import { ProcessDiagnostics } from '../../server/process/diagnostics/process_diagnostics.ts';
+import { openTracer } from '../../server/process/tracing/open_tracer.ts';
+import { openLogger } from '../../server/process/logger.ts';
+import { processMeters, type Meters } from '../../server/metrics/meters.ts';
+import { chooseRoles, isLoopback } from '../../server/config/roles.ts';
 
 /** Maximum time to close all parts. It includes the time for running requests to finish. */
 const closeMs = 30_000;
@@ -151,16 +151,16 @@ async function start(
   const { roles, config } = context;
   const { metrics: registry } = parts;
   if (roles.gateway && config.backend === 'filesystem') {
-    return import('../gateway/filesystem.ts').then(({ startFilesystem }) =>
+    return import('../../server/gateway/filesystem.ts').then(({ startFilesystem }) =>
       startFilesystem(context, registry),
     );
   }
   if (!roles.gateway) expiryMetric(registry, context.identity.used);
-  const databases = await import('../cluster/databases.ts').then(({ startDatabases }) =>
+  const databases = await import('../../server/cluster/databases.ts').then(({ startDatabases }) =>
     startDatabases(context, parts),
   );
   if (roles.gateway) {
-    return import('../cluster/distributed.ts').then(({ startDistributed }) =>
+    return import('../../server/cluster/distributed.ts').then(({ startDistributed }) =>
       startDistributed(context, { ...parts, databases }),
     );
   }

@@ -1,5 +1,5 @@
 import type { Call } from '../cli/call.ts';
-import { flagTable, parseFlags, type Flags } from '../config/flags.ts';
+import { flagTable, parseFlags, type Flags } from '../../server/config/flags.ts';
 
 /** Returns the flags of a server from a command's arguments and environment. */
 export function serverFlagsOf(call: Call): Flags {

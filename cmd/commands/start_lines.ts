@@ -1,8 +1,8 @@
 import { visibleText } from '../../base/visible_text.ts';
-import type { Config } from '../config/config.ts';
-import type { Roles } from '../config/roles.ts';
-import { nameOf } from '../disks/directories.ts';
-import type { OwnDisks } from '../disks/own_disks.ts';
+import type { Config } from '../../server/config/config.ts';
+import type { Roles } from '../../server/config/roles.ts';
+import { nameOf } from '../../server/disks/directories.ts';
+import type { OwnDisks } from '../../server/disks/own_disks.ts';
 
 /** Returns the lines that say where a process keeps its data, which members of the cluster it runs, and which of them can't serve. */
 export function startLines(

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatAddress, loopbackOf, portOfUrl } from '../../base/address.ts';
-import { readIfPresent } from '../certificates/files.ts';
+import { readIfPresent } from '../../server/certificates/files.ts';
 import type { Call } from '../cli/call.ts';
-import { readEnvironment } from '../config/environment.ts';
-import { UsageError } from '../errors.ts';
+import { readEnvironment } from '../../server/config/environment.ts';
+import { UsageError } from '../../server/errors.ts';
 import { readProfile } from './aws_profile.ts';
 
 type Listener = 's3' | 'admin';
@@ -86,8 +86,8 @@ async function fromConfig(
   { file, listener }: { readonly file: string; readonly listener: Listener },
 ): Promise<Found> {
   const [{ loadConfig }, { adminUsesTls }] = await Promise.all([
-    import('../config/load.ts'),
-    import('../config/roles.ts'),
+    import('../../server/config/load.ts'),
+    import('../../server/config/roles.ts'),
   ]);
   // The bind address decides whether the admin listener of `tls = false` speaks TLS.
   const bind = readEnvironment(call.env, 'BIND')?.value;
@@ -105,7 +105,9 @@ async function fromConfig(
     url: `${tls ? 'https' : 'http'}://${formatAddress({ host: loopbackOf(config.host), port })}`,
     caFile: join(config.base_path, 'certs', 'ca.pem'),
     publicAuthorities: () =>
-      import('../certificates/client_trust.ts').then(({ publicAuthorities }) => publicAuthorities(config)),
+      import('../../server/certificates/client_trust.ts').then(({ publicAuthorities }) =>
+        publicAuthorities(config),
+      ),
     region: config.region,
     accessKeyId: auth.access_key_id,
     secretAccessKey: auth.secret_access_key,

@@ -5,7 +5,7 @@ import { readTextFile, TextEncodingError } from '../../base/files/text_file.ts';
 import { pastedInLine } from '../../base/pasted_characters.ts';
 import { repeatedName } from '../../base/repeated_name.ts';
 import type { Call } from '../cli/call.ts';
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../../server/errors.ts';
 import { AdminClient } from './admin_client.ts';
 import { printWarnings } from './users.ts';
 

@@ -12,8 +12,8 @@ import { LocalState } from '../../backend/filesystem/local_state.ts';
 import { nearest } from '../../base/nearest.ts';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
 import { runInProcess } from '../cli/testing/run_in_process.ts';
-import { openUsers } from '../gateway/runtime_users.ts';
-import type { ProcessContext } from '../process/context.ts';
+import { openUsers } from '../../server/gateway/runtime_users.ts';
+import type { ProcessContext } from '../../server/process/context.ts';
 
 vi.mock('../../base/nearest.ts', { spy: true });
 

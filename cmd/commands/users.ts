@@ -5,8 +5,8 @@ import { pastedInLine } from '../../base/pasted_characters.ts';
 import { repeatedName } from '../../base/repeated_name.ts';
 import type { Call } from '../cli/call.ts';
 import { columns } from '../cli/columns.ts';
-import { duration } from '../config/units.ts';
-import { UsageError } from '../errors.ts';
+import { duration } from '../../server/config/units.ts';
+import { UsageError } from '../../server/errors.ts';
 import { AdminClient, change } from './admin_client.ts';
 
 interface ListedUser {

@@ -3,8 +3,8 @@ import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
 import { StampMissingError } from '../../shards/errors.ts';
 import type { Call } from '../cli/call.ts';
 import { jsonValue } from '../cli/output.ts';
-import { inText, s3dCommand } from '../config/command_line.ts';
-import { exitCodes, UsageError } from '../errors.ts';
+import { inText, s3dCommand } from '../../server/config/command_line.ts';
+import { exitCodes, UsageError } from '../../server/errors.ts';
 
 export async function verify(call: Call): Promise<number> {
   const directory = call.arg(0);

@@ -2,10 +2,10 @@
  * Runs a shard node like `s3d -node N`, but with small segments and frequent maintenance, so that every kind of write
  * happens within a second: `node tests/campaign/eager_node.ts CONFIG`
  */
-import { loadConfig } from '../../cmd/config/load.ts';
-import { parseFlags } from '../../cmd/config/flags.ts';
-import { openIdentity } from '../../cmd/certificates/cluster_identity.ts';
-import { transportDriver } from '../../cmd/cluster/transport_driver.ts';
+import { loadConfig } from '../../server/config/load.ts';
+import { parseFlags } from '../../server/config/flags.ts';
+import { openIdentity } from '../../server/certificates/cluster_identity.ts';
+import { transportDriver } from '../../server/cluster/transport_driver.ts';
 import { listenTransport } from '../../transport/server.ts';
 import { shardHandlers } from '../../shards/shard_server.ts';
 import { ShardStore } from '../../shards/store/shard_store.ts';

@@ -1,5 +1,5 @@
 /** `make cluster`: starts the cluster of a config file on this machine and stops it when interrupted. */
-import { shellQuote } from '../../cmd/config/command_line.ts';
+import { shellQuote } from '../../server/config/command_line.ts';
 import { Cluster } from './cluster.ts';
 
 const configFile = process.argv[2] ?? 'cluster.toml';

@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
-import { shellQuote } from '../../cmd/config/command_line.ts';
+import { shellQuote } from '../../server/config/command_line.ts';
 import { run } from '../campaign/network/ip.ts';
 import { NamespaceNetwork } from '../campaign/network/namespace_network.ts';
 import { runCommand } from '../e2e/clients/command.ts';

@@ -9,7 +9,7 @@ import { parse } from 'smol-toml';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
 import type { HealthAnswer } from '../../cmd/commands/diagnostics/findings.ts';
-import { isOnSystemDisk } from '../../cmd/disks/marks.ts';
+import { isOnSystemDisk } from '../../server/disks/marks.ts';
 import { canMountDisks, Disk } from '../cluster/disks.ts';
 import { rawRequest } from '../cluster/raw_request.ts';
 import { runS3d } from '../cluster/run_s3d.ts';

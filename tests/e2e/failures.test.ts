@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { CreateBucketCommand, DeleteObjectsCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { makeCertificates } from '../../cmd/commands/certs.ts';
-import { parseFlags } from '../../cmd/config/flags.ts';
+import { parseFlags } from '../../server/config/flags.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { testKeys } from '../cluster/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';

@@ -6,7 +6,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { createAuthority, issueCertificate } from '../../cmd/certificates/authority.ts';
+import { createAuthority, issueCertificate } from '../../server/certificates/authority.ts';
 import { logLines } from '../cluster/log_lines.ts';
 import { rawRequest, readPolicy, type RawAnswer, type RawRequest } from '../cluster/raw_request.ts';
 import { ServerProcess } from '../cluster/server_process.ts';

@@ -8,7 +8,7 @@ export default defineConfig({
       'tests/e2e/**/*.test.ts',
       // `make test` skips the parts of these that need nats-server or aws-cli, if they aren't installed.
       'backend/notifications/destinations/nats.test.ts',
-      'cmd/certificates/acceptance.test.ts',
+      'server/certificates/acceptance.test.ts',
       'cmd/commands/init.test.ts',
     ],
     reporters: ['default', new SkippedTests([])],

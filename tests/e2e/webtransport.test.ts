@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { makeCertificates } from '../../cmd/commands/certs.ts';
-import { parseFlags } from '../../cmd/config/flags.ts';
+import { parseFlags } from '../../server/config/flags.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { testKeys, writeTestConfig } from '../cluster/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';

@@ -10,7 +10,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
     why: 'make e2e installs nats-server and runs it',
   },
   {
-    test: 'cmd/certificates/acceptance.test.ts > openssl (needs to be installed) > aws-cli',
+    test: 'server/certificates/acceptance.test.ts > openssl (needs to be installed) > aws-cli',
     why: 'make e2e installs aws-cli and runs it',
   },
   {

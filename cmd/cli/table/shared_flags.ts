@@ -1,4 +1,4 @@
-import { flagTable } from '../../config/flags.ts';
+import { flagTable } from '../../../server/config/flags.ts';
 import type { Flags } from '../syntax.ts';
 
 /** Flags of the commands that read the config of a server. */

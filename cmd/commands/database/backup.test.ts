@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { BackupDamagedError, encodeBackup, type BackupRow } from '../../../s3db/state/backup_file.ts';
-import { UsageError } from '../../errors.ts';
+import { UsageError } from '../../../server/errors.ts';
 import { backUp, publishFile, readBackup } from './backup.ts';
 
 type Source = Parameters<typeof backUp>[0];

@@ -16,7 +16,7 @@ import { syncDirectory } from '../../../base/files/durable_files.ts';
 import { restoreIdOf } from '../../../s3db/backup/restore.ts';
 import type { UsedKey } from '../../../backend/encryption/key_register.ts';
 import type { Output } from '../../cli/output.ts';
-import { UsageError } from '../../errors.ts';
+import { UsageError } from '../../../server/errors.ts';
 import { keysInUse } from './backup_keys.ts';
 import { DatabaseRefusedError, post, type DatabaseAdmin } from './client.ts';
 import { isThere } from './is_there.ts';

@@ -1,5 +1,5 @@
 import type { Call } from '../../cli/call.ts';
-import { exitCodes } from '../../errors.ts';
+import { exitCodes } from '../../../server/errors.ts';
 import { backupJson, readBackup } from './backup.ts';
 import { describeKeys } from './backup_keys.ts';
 import { DatabaseRefusedError } from './client.ts';

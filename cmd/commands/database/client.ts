@@ -5,13 +5,13 @@ import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import { formatAddress } from '../../../base/address.ts';
 import { readPemFile, TextEncodingError } from '../../../base/files/text_file.ts';
 import type { ReplicaDiscovery } from '../../../s3db/client/replica_discovery.ts';
-import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../cluster/discovery.ts';
-import { hasSeeds } from '../../config/discovery.ts';
-import { CertificateError } from '../../certificates/errors.ts';
-import { loadClusterSecret } from '../../certificates/cluster_secret.ts';
-import type { Config } from '../../config/config.ts';
-import { UsageError } from '../../errors.ts';
-import { certificateDirectory } from '../../certificates/cluster_identity.ts';
+import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../../server/cluster/discovery.ts';
+import { hasSeeds } from '../../../server/config/discovery.ts';
+import { CertificateError } from '../../../server/certificates/errors.ts';
+import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
+import type { Config } from '../../../server/config/config.ts';
+import { UsageError } from '../../../server/errors.ts';
+import { certificateDirectory } from '../../../server/certificates/cluster_identity.ts';
 
 /** The database refused a request. */
 export class DatabaseRefusedError extends Error {

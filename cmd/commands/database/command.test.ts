@@ -10,8 +10,8 @@ import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import { ServerProcess } from '../../../tests/cluster/server_process.ts';
 import { testRegion, writeTestConfig, type TestConfig } from '../../../tests/cluster/test_config.ts';
 import { certificateName } from '../../../transport/peer_name.ts';
-import { loadClusterSecret } from '../../certificates/cluster_secret.ts';
-import { loadConfig } from '../../config/load.ts';
+import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
+import { loadConfig } from '../../../server/config/load.ts';
 import { runInProcess } from '../../cli/testing/run_in_process.ts';
 
 const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import type { Call } from '../../cli/call.ts';
-import type { Config } from '../../config/config.ts';
-import { readEnvironment } from '../../config/environment.ts';
-import { defaultConfigFile } from '../../config/flags.ts';
-import { loadConfig } from '../../config/load.ts';
-import { usesPostgres } from '../../config/postgres.ts';
-import { UsageError } from '../../errors.ts';
+import type { Config } from '../../../server/config/config.ts';
+import { readEnvironment } from '../../../server/config/environment.ts';
+import { defaultConfigFile } from '../../../server/config/flags.ts';
+import { loadConfig } from '../../../server/config/load.ts';
+import { usesPostgres } from '../../../server/config/postgres.ts';
+import { UsageError } from '../../../server/errors.ts';
 import { DatabaseAdmin } from './client.ts';
 import { s3dbAdmin, type EngineAdmin } from './engine.ts';
 

@@ -7,10 +7,10 @@ import {
   supersede,
   type Survivor,
 } from '../../../s3db/backup/recover.ts';
-import type { Config } from '../../config/config.ts';
+import type { Config } from '../../../server/config/config.ts';
 import type { Output } from '../../cli/output.ts';
 import { isThere } from './is_there.ts';
-import { exitCodes, UsageError } from '../../errors.ts';
+import { exitCodes, UsageError } from '../../../server/errors.ts';
 
 interface RecoverOptions {
   /** IDs of the surviving replicas to choose from. Undefined: every [[db]] whose directory is on this host. */

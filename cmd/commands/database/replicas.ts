@@ -1,7 +1,7 @@
 import { formatAddress, parseAddress } from '../../../base/address.ts';
 import type { Call } from '../../cli/call.ts';
-import type { Config } from '../../config/config.ts';
-import { UsageError } from '../../errors.ts';
+import type { Config } from '../../../server/config/config.ts';
+import { UsageError } from '../../../server/errors.ts';
 import { DatabaseRefusedError, post, type DatabaseAdmin } from './client.ts';
 import { s3dbConfig, withReplicas } from './open.ts';
 import { recover } from './recover.ts';

@@ -1,7 +1,7 @@
 import type { DatabaseView } from '../../../admin/cluster_view.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
-import { exitCodes } from '../../errors.ts';
+import { exitCodes } from '../../../server/errors.ts';
 import { AdminClient } from '../admin_client.ts';
 import { accessConfig } from '../store_access.ts';
 import type { EngineStatus } from './engine.ts';

@@ -1,5 +1,5 @@
 import type { Call } from '../../cli/call.ts';
-import { durationText } from '../../config/archive.ts';
+import { durationText } from '../../../server/config/archive.ts';
 import type { Query } from './gateway.ts';
 
 interface Range {

@@ -5,8 +5,8 @@ import { Header, Pax } from 'tar';
 import type { Report } from '../../../admin/diagnostics/report.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
-import { exitCodes, UsageError } from '../../errors.ts';
-import { readVersion } from '../../version.ts';
+import { exitCodes, UsageError } from '../../../server/errors.ts';
+import { readVersion } from '../../../server/version.ts';
 import { askEach, Gateway, reportFailures } from './gateway.ts';
 
 type Entry = readonly [path: string, text: string];

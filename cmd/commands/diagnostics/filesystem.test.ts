@@ -25,7 +25,7 @@ import {
   type TestConfig,
 } from '../../../tests/cluster/test_config.ts';
 import { runInProcess } from '../../cli/testing/run_in_process.ts';
-import { OtlpReceiver } from '../../process/tracing/testing/otlp_receiver.ts';
+import { OtlpReceiver } from '../../../server/process/tracing/testing/otlp_receiver.ts';
 import { jsonLines, listening } from './testing/running_command.ts';
 
 const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));

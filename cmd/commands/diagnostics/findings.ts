@@ -3,8 +3,8 @@ import type { FailedDiskView } from '../../../admin/cluster_view.ts';
 import { failedDiskText } from '../../../admin/failed_disks.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
-import { inText, shellQuote } from '../../config/command_line.ts';
-import { isLoopback } from '../../config/network.ts';
+import { inText, shellQuote } from '../../../server/config/command_line.ts';
+import { isLoopback } from '../../../server/config/network.ts';
 import { roomText, type StatusAnswer } from '../node_status.ts';
 
 /** Answer to `GET /health`. Only administrators get the fields after `warnings`. */

@@ -5,7 +5,7 @@ import { adminService } from '../../../admin/authenticate.ts';
 import { formatAddress, portOfUrl } from '../../../base/address.ts';
 import { given } from '../../../base/given.ts';
 import type { Call } from '../../cli/call.ts';
-import { kindOfStatus, UsageError } from '../../errors.ts';
+import { kindOfStatus, UsageError } from '../../../server/errors.ts';
 import { unreachable } from '../https_call.ts';
 import { AdminClient } from '../admin_client.ts';
 import type { StatusAnswer } from '../node_status.ts';

@@ -1,6 +1,6 @@
 import type { LogEntry } from '../../../admin/diagnostics/source.ts';
 import type { Call } from '../../cli/call.ts';
-import { exitCodes } from '../../errors.ts';
+import { exitCodes } from '../../../server/errors.ts';
 import { wholeNumber } from './arguments.ts';
 import { fieldsText } from './format.ts';
 import { askEach, Gateway, reportFailures } from './gateway.ts';

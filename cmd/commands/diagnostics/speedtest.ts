@@ -3,7 +3,7 @@ import { readableBytes } from '../../../base/byte_sizes.ts';
 import { element, parent, root } from '../../../s3/xml/write.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
-import { exitCodes, UsageError, type FailureKind } from '../../errors.ts';
+import { exitCodes, UsageError, type FailureKind } from '../../../server/errors.ts';
 import { BucketClient } from '../export/bucket_client.ts';
 import { RequestError, TransferError } from '../export/errors.ts';
 import { readStoreAccess } from '../store_access.ts';

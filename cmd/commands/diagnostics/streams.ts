@@ -1,6 +1,6 @@
 import type { StreamLine } from '../../../admin/diagnostics/stream.ts';
 import type { Call } from '../../cli/call.ts';
-import { exitCodes, UsageError } from '../../errors.ts';
+import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Gateway, Query } from './gateway.ts';
 
 interface Watch {

@@ -6,7 +6,7 @@ import { visibleText } from '../../../base/visible_text.ts';
 import type { RequestRecord } from '../../../s3/watch/request_record.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
-import { exitCodes } from '../../errors.ts';
+import { exitCodes } from '../../../server/errors.ts';
 import { milliseconds, requestFilter, wholeNumber } from './arguments.ts';
 import { readableMs, resourceOf, word } from './format.ts';
 import { askEach, Gateway, reportFailures, type Answers } from './gateway.ts';

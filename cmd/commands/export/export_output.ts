@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { makeDirectory } from '../../../base/files/durable_directories.ts';
 import { replaceFile, syncDirectory } from '../../../base/files/durable_files.ts';
 import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
-import { UsageError } from '../../errors.ts';
+import { UsageError } from '../../../server/errors.ts';
 
 const count = z.int().min(0);
 const checkpointSchema = z.object({

@@ -3,11 +3,11 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { hostFiles } from '../../certificates/hosts.ts';
+import { hostFiles } from '../../../server/certificates/hosts.ts';
 import { runInProcess } from '../../cli/testing/run_in_process.ts';
-import { parseFlags } from '../../config/flags.ts';
-import { loadConfig } from '../../config/load.ts';
-import { chooseRoles } from '../../config/roles.ts';
+import { parseFlags } from '../../../server/config/flags.ts';
+import { loadConfig } from '../../../server/config/load.ts';
+import { chooseRoles } from '../../../server/config/roles.ts';
 import { allOrNothing } from './created_paths.ts';
 
 let folder: string;

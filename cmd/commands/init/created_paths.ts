@@ -2,8 +2,8 @@ import { mkdir, rm, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { syncDirectory } from '../../../base/files/durable_files.ts';
-import { createOnce, ensureDirectory } from '../../certificates/files.ts';
-import { UsageError } from '../../errors.ts';
+import { createOnce, ensureDirectory } from '../../../server/certificates/files.ts';
+import { UsageError } from '../../../server/errors.ts';
 
 /** Creates files and folders that must not exist yet. Paths are absolute. */
 export interface Creator {

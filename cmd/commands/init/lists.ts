@@ -1,5 +1,5 @@
-import { expandText } from '../../config/ranges.ts';
-import { UsageError } from '../../errors.ts';
+import { expandText } from '../../../server/config/ranges.ts';
+import { UsageError } from '../../../server/errors.ts';
 
 export const maxNodes = 1024;
 

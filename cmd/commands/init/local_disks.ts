@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { unexpandedPath } from '../../config/unexpanded_paths.ts';
-import { UsageError } from '../../errors.ts';
+import { unexpandedPath } from '../../../server/config/unexpanded_paths.ts';
+import { UsageError } from '../../../server/errors.ts';
 import { checkDistinct, isDevicePath, isInside, parseList, refusal } from './lists.ts';
 
 /** Folder of this machine that stands for a disk. */

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { counted } from '../../../base/counted.ts';
-import { certificateDirectory, makeIdentity } from '../../certificates/cluster_identity.ts';
+import { certificateDirectory, makeIdentity } from '../../../server/certificates/cluster_identity.ts';
 import type { Call } from '../../cli/call.ts';
-import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../config/command_line.ts';
-import { defaultConfigFile, type Flags } from '../../config/flags.ts';
-import { loadConfig } from '../../config/load.ts';
-import { markNode, markReplica } from '../../disks/marks.ts';
+import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../server/config/command_line.ts';
+import { defaultConfigFile, type Flags } from '../../../server/config/flags.ts';
+import { loadConfig } from '../../../server/config/load.ts';
+import { markNode, markReplica } from '../../../server/disks/marks.ts';
 import { machineText } from './config_text.ts';
 import { allOrNothing, requireEmpty } from './created_paths.ts';
 import { deviceWarnings, requireOffDisks, type LocalDisk } from './local_disks.ts';

@@ -1,5 +1,5 @@
 import { domainOf, type NodePlace } from '../../../backend/distributed/members/failure_domains.ts';
-import { domainNameProblem } from '../../config/domain_rules.ts';
+import { domainNameProblem } from '../../../server/config/domain_rules.ts';
 import { parseList, refusal } from './lists.ts';
 import { parseHost, type Hardware } from './plan.ts';
 

@@ -1,9 +1,9 @@
 import { isIP } from 'node:net';
 import { posix } from 'node:path';
-import { hostFiles, isAuthorityName } from '../../certificates/hosts.ts';
-import { isHost } from '../../config/consistency.ts';
-import { isLoopback } from '../../config/roles.ts';
-import { unexpandedPath } from '../../config/unexpanded_paths.ts';
+import { hostFiles, isAuthorityName } from '../../../server/certificates/hosts.ts';
+import { isHost } from '../../../server/config/consistency.ts';
+import { isLoopback } from '../../../server/config/roles.ts';
+import { unexpandedPath } from '../../../server/config/unexpanded_paths.ts';
 import { checkDistinct, isDevicePath, maxNodes, parseList, refusal } from './lists.ts';
 
 /** Numbers of data and parity shards of an object. */

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { shellQuote } from '../../config/command_line.ts';
-import { loadConfig } from '../../config/load.ts';
+import { shellQuote } from '../../../server/config/command_line.ts';
+import { loadConfig } from '../../../server/config/load.ts';
 
 const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 const controlC = '\u0003';

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
 import type { Call } from '../../cli/call.ts';
-import { isHost } from '../../config/consistency.ts';
-import { parseFlags, type Flags } from '../../config/flags.ts';
-import { unexpandedPath } from '../../config/unexpanded_paths.ts';
-import { UsageError } from '../../errors.ts';
+import { isHost } from '../../../server/config/consistency.ts';
+import { parseFlags, type Flags } from '../../../server/config/flags.ts';
+import { unexpandedPath } from '../../../server/config/unexpanded_paths.ts';
+import { UsageError } from '../../../server/errors.ts';
 
 interface Question<T> {
   /** Value of the flag or variable. If there is one, nothing is asked. */

@@ -1,4 +1,4 @@
-import { shellQuote } from '../../config/command_line.ts';
+import { shellQuote } from '../../../server/config/command_line.ts';
 
 /**
  * Returns the script `start` of a host's folder. With it, the command is the same on each host, and the folder may be

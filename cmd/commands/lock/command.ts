@@ -4,7 +4,7 @@ import { LockError, type LockApi, type LockStatus } from '../../../s3db/locks/lo
 import { statusToJson } from '../../../s3db/locks/lock_json.ts';
 import { RestLocks } from '../../../s3db/locks/rest_locks.ts';
 import type { Call } from '../../cli/call.ts';
-import { exitCodes } from '../../errors.ts';
+import { exitCodes } from '../../../server/errors.ts';
 import { readStoreAccess } from '../store_access.ts';
 import { lockExitCodes, runLocked } from './run.ts';
 

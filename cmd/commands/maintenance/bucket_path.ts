@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import { UsageError } from '../../errors.ts';
+import { UsageError } from '../../../server/errors.ts';
 
 /** Returns the path of a route for a bucket, with the parameters that have a value. */
 export function bucketPath(

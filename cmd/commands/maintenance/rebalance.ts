@@ -1,6 +1,6 @@
 import type { Call } from '../../cli/call.ts';
 import type { WorkState } from '../../cli/follow.ts';
-import { UsageError } from '../../errors.ts';
+import { UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../admin_client.ts';
 import { moves, stoppedText, type RepairStatus } from '../node_status.ts';
 import { watch } from './watch.ts';

@@ -6,7 +6,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { loadClusterSecret } from '../../../cmd/certificates/cluster_secret.ts';
+import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { DatabaseClient } from '../../../s3db/client/client.ts';
 import type { Database } from '../../../s3db/database.ts';
 import { LaneLink } from '../../../s3db/client/lane_link.ts';

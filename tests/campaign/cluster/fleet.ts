@@ -3,7 +3,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { loadClusterSecret } from '../../../cmd/certificates/cluster_secret.ts';
+import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { DatabaseClient } from '../../../s3db/client/client.ts';
 import type { Database } from '../../../s3db/database.ts';
 import { certificateName } from '../../../transport/peer_name.ts';

@@ -1,8 +1,8 @@
 import { cp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseFlags } from '../../../cmd/config/flags.ts';
-import { loadConfig } from '../../../cmd/config/load.ts';
-import { markNode, markReplica } from '../../../cmd/disks/marks.ts';
+import { parseFlags } from '../../../server/config/flags.ts';
+import { loadConfig } from '../../../server/config/load.ts';
+import { markNode, markReplica } from '../../../server/disks/marks.ts';
 import { canMountDisks, Disk } from '../../cluster/disks.ts';
 import { Fleet, type Address, type FleetOptions, type Replica } from './fleet.ts';
 import type { Layout } from './layouts.ts';

@@ -3,11 +3,11 @@
  * them. It serves each shard store at its port all the same, so that the campaign can see which shards are really there.
  */
 import { join } from 'node:path';
-import { loadClusterSecret } from '../../../cmd/certificates/cluster_secret.ts';
-import { hostFiles } from '../../../cmd/certificates/hosts.ts';
-import { loadIdentity } from '../../../cmd/certificates/identity.ts';
-import { parseFlags } from '../../../cmd/config/flags.ts';
-import { loadConfig } from '../../../cmd/config/load.ts';
+import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
+import { hostFiles } from '../../../server/certificates/hosts.ts';
+import { loadIdentity } from '../../../server/certificates/identity.ts';
+import { parseFlags } from '../../../server/config/flags.ts';
+import { loadConfig } from '../../../server/config/load.ts';
 import { shardHandlers } from '../../../shards/shard_server.ts';
 import { ShardStore } from '../../../shards/store/shard_store.ts';
 import { listenTransport } from '../../../transport/server.ts';

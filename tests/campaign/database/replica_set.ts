@@ -4,7 +4,7 @@ import { open, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { loadClusterSecret } from '../../../cmd/certificates/cluster_secret.ts';
+import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { DatabaseClient } from '../../../s3db/client/client.ts';
 import { ClientEndpoint, type Answer, type Call } from '../../../s3db/client/client_endpoint.ts';
 import type { Database } from '../../../s3db/database.ts';

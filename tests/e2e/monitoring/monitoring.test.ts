@@ -12,8 +12,8 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
-import { dayMs, issueCertificate } from '../../../cmd/certificates/authority.ts';
-import { seriesOf } from '../../../cmd/metrics/testing/series.ts';
+import { dayMs, issueCertificate } from '../../../server/certificates/authority.ts';
+import { seriesOf } from '../../../server/metrics/testing/series.ts';
 import { otherKeys, testKeys } from '../../cluster/test_config.ts';
 import { awsSdk } from '../clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from '../clients/objects.ts';

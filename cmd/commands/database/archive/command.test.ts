@@ -1,8 +1,8 @@
 import { readdir } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { writeTestConfig, type TestConfig } from '../../../../tests/cluster/test_config.ts';
-import { loadConfig } from '../../../config/load.ts';
-import { configWarnings } from '../../../process/config_warnings.ts';
+import { loadConfig } from '../../../../server/config/load.ts';
+import { configWarnings } from '../../../../server/process/config_warnings.ts';
 import { runInProcess } from '../../../cli/testing/run_in_process.ts';
 
 async function configWith(keys: string): Promise<TestConfig> {

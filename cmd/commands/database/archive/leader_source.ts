@@ -1,7 +1,7 @@
 import { ArchiveUnavailableError } from '../../../../s3db/backup/archive/archive_store.ts';
 import type { ArchiveSource } from '../../../../s3db/backup/archive/archiver.ts';
 import type { LogPosition } from '../../../../s3db/backup/archive/feed_messages.ts';
-import type { Config } from '../../../config/config.ts';
+import type { Config } from '../../../../server/config/config.ts';
 import { DatabaseAdmin, post } from '../client.ts';
 
 const pageStallMs = 15_000;

@@ -6,10 +6,10 @@ import type { ArchiveFiles } from '../../../../s3db/backup/archive/archive_files
 import { baseName, restoreName, timeText } from '../../../../s3db/backup/archive/catalog.ts';
 import { replayToBackup } from '../../../../s3db/backup/archive/replay.ts';
 import { planRestore, type RestoreRequest } from '../../../../s3db/backup/archive/restore_plan.ts';
-import { durationText } from '../../../config/archive.ts';
+import { durationText } from '../../../../server/config/archive.ts';
 import type { Call } from '../../../cli/call.ts';
-import type { Config } from '../../../config/config.ts';
-import { readGcDelayMs } from '../../../config/stored_values.ts';
+import type { Config } from '../../../../server/config/config.ts';
+import { readGcDelayMs } from '../../../../server/config/stored_values.ts';
 import type { GlobalState } from '../../../../backend/global_state.ts';
 import { backupJson, readBackup, restore, type CheckedBackup } from '../backup.ts';
 import { describeKeys } from '../backup_keys.ts';

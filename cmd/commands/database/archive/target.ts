@@ -4,10 +4,10 @@ import { readPemFile, TextEncodingError } from '../../../../base/files/text_file
 import { ArchiveFiles } from '../../../../s3db/backup/archive/archive_files.ts';
 import type { ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';
 import { DirectoryStore } from '../../../../s3db/backup/archive/directory_store.ts';
-import { loadClusterSecret } from '../../../certificates/cluster_secret.ts';
-import { isArchiveTarget, isUrl } from '../../../config/archive.ts';
-import type { Config } from '../../../config/config.ts';
-import { UsageError } from '../../../errors.ts';
+import { loadClusterSecret } from '../../../../server/certificates/cluster_secret.ts';
+import { isArchiveTarget, isUrl } from '../../../../server/config/archive.ts';
+import type { Config } from '../../../../server/config/config.ts';
+import { UsageError } from '../../../../server/errors.ts';
 
 /**
  * Opens the archive that the arguments name, or else that of the config. Changes nothing.

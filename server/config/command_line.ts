@@ -106,7 +106,7 @@ function npmRoot(cwd: string): string {
 }
 
 function findLauncher(): string {
-  // The first path is for a checkout, the second for a package, where this file is in dist/cmd/config/.
+  // The first path is for a checkout, the second for a package, where this file is in dist/server/config/.
   const files = ['../../bin/s3d', '../../../bin/s3d'].map((path) =>
     fileURLToPath(new URL(path, import.meta.url)),
   );
