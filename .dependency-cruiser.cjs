@@ -33,7 +33,17 @@ const floors = {
   ],
   's3/operations': ['bucket_settings', 'buckets', 'objects', 'uploads'],
   admin: ['diagnostics', 'openapi', 'users', 'console'],
-  server: ['config', 'certificates', 'metrics', 'process', 'disks', 'gateway', 'cluster'],
+  server: [
+    'config',
+    'certificates',
+    'metrics',
+    'process',
+    'disks',
+    'gateway',
+    'database',
+    'shard_host',
+    'cluster',
+  ],
 };
 
 /** What each top folder may import. `cmd` may import all. */

@@ -39,7 +39,7 @@ const rarelyUsed = [
 ];
 
 it('a process that only runs a database loads nothing of the S3 API and the object engine', async () => {
-  const loaded = await loadedBy('cmd/commands/serve.ts', 'server/cluster/databases.ts');
+  const loaded = await loadedBy('cmd/commands/serve.ts', 'server/database/databases.ts');
   expect(loaded).toContain('s3db/server');
   for (const name of ['s3/operations', 'backend/distributed', 'fast-xml-parser', ...rarelyUsed]) {
     expect(loaded).not.toContain(name);

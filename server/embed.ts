@@ -159,7 +159,7 @@ async function loadClusterParts() {
   const { OwnDisks } = await import('./disks/own_disks.ts');
   const { openIdentity } = await import('./certificates/cluster_identity.ts');
   const { createRegistry } = await import('./metrics/registry.ts');
-  const { startDatabases } = await import('./cluster/databases.ts');
+  const { startDatabases } = await import('./database/databases.ts');
   // The check for unused exports recognizes a dynamic import only in this form.
   const openDistributed = await import('./cluster/distributed.ts').then((parts) => parts.openDistributed);
   return {

@@ -5,7 +5,7 @@ import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import { loadConfig } from '../../server/config/load.ts';
 import { isOnSystemDisk } from '../../server/disks/marks.ts';
 import { UsageError } from '../../server/errors.ts';
-import { openStampedStore } from '../../server/cluster/shard_nodes.ts';
+import { openStampedStore } from '../../server/shard_host/shard_nodes.ts';
 import type { Call } from '../cli/call.ts';
 import { serverFlagsOf } from './server_flags.ts';
 

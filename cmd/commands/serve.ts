@@ -156,7 +156,7 @@ async function start(
     );
   }
   if (!roles.gateway) expiryMetric(registry, context.identity.used);
-  const databases = await import('../../server/cluster/databases.ts').then(({ startDatabases }) =>
+  const databases = await import('../../server/database/databases.ts').then(({ startDatabases }) =>
     startDatabases(context, parts),
   );
   if (roles.gateway) {

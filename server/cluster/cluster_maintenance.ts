@@ -20,7 +20,7 @@ import { ShardClient } from '../../shards/shard_client.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { LiveNodes } from './live_nodes.ts';
-import type { OwnNode } from './shard_nodes.ts';
+import type { OwnNode } from '../shard_host/shard_nodes.ts';
 
 interface MaintenanceParts {
   readonly state: GlobalState;

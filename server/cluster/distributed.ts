@@ -9,14 +9,14 @@ import type { Database } from '../../s3db/database.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import { StoredSettings } from '../gateway/stored_settings.ts';
 import { garbageOptions } from './garbage_options.ts';
-import { clockObstacles, SkewWatch } from './clock_skew.ts';
+import { clockObstacles, SkewWatch } from '../shard_host/clock_skew.ts';
 import type { Config } from '../config/config.ts';
 import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
-import { connectDatabase, type ConnectedDatabase, type OwnReplica } from './databases.ts';
+import { connectDatabase, type ConnectedDatabase, type OwnReplica } from '../database/databases.ts';
 import { clusterControl } from './cluster_control.ts';
 import { clusterMaintenance, followScrubOrder } from './cluster_maintenance.ts';
 import { joinEndpoint } from './join_endpoint.ts';
@@ -30,8 +30,8 @@ import { changeObservers } from '../gateway/change_observers.ts';
 import type { ReadUsages } from '../gateway/quotas.ts';
 import { startRepair } from './repair.ts';
 import { viewFailedDisks, watchDamage } from './node_reports.ts';
-import { keepPositions } from './node_positions.ts';
-import { openOwnNodes, type OwnNode } from './shard_nodes.ts';
+import { keepPositions } from '../shard_host/node_positions.ts';
+import { openOwnNodes, type OwnNode } from '../shard_host/shard_nodes.ts';
 import { LiveNodes } from './live_nodes.ts';
 import { openMembership } from './membership.ts';
 import { startTolerance } from './tolerance_line.ts';
@@ -69,7 +69,7 @@ export async function openDistributed(
   const own = await openOwnNodes(context, disks);
   const nodes = await LiveNodes.open(context, own);
   const database = usesPostgres(config)
-    ? await import('./postgres.ts').then((module) => module.connectPostgres(context, metrics))
+    ? await import('../database/postgres.ts').then((module) => module.connectPostgres(context, metrics))
     : await connectDatabase(context, databases);
   shutdown.add('database connection', () => database.close());
   const state = new DistributedState(

@@ -23,7 +23,7 @@ import { distributedView } from './distributed_view.ts';
 import type { LiveNodes } from './live_nodes.ts';
 import { openMembership } from './membership.ts';
 import { setTolerance } from './set_tolerance.ts';
-import { openStampedStore } from './shard_nodes.ts';
+import { openStampedStore } from '../shard_host/shard_nodes.ts';
 
 const rs = { data: 3, parity: 2 };
 const nodes = (count: number, hosts = count) =>

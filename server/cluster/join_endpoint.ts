@@ -7,7 +7,7 @@ import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import type { Config } from '../config/config.ts';
 import { databaseKeys, hasSeeds } from '../config/discovery.ts';
 import { expandRanges } from '../config/ranges.ts';
-import { isOutdated } from './discovery.ts';
+import { isOutdated } from '../database/discovery.ts';
 import { authenticate } from '../../auth/authenticate.ts';
 import { AuthError } from '../../auth/errors.ts';
 import { staticCredentials } from '../../auth/static_credentials.ts';

@@ -8,10 +8,10 @@ import type { ShardStore } from '../../shards/store/shard_store.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedStorage } from '../process/tracing/traced_ports.ts';
-import { dial } from './dial.ts';
-import type { OwnNode } from './shard_nodes.ts';
-import { transportDriver } from './transport_driver.ts';
-import { trustedAuthority, type TrustedAuthority } from './trusted_authority.ts';
+import { dial } from '../process/dial.ts';
+import type { OwnNode } from '../shard_host/shard_nodes.ts';
+import { transportDriver } from '../process/transport_driver.ts';
+import { trustedAuthority, type TrustedAuthority } from '../process/trusted_authority.ts';
 
 /**
  * Deadline for the transfer of a whole shard. It is long because a slow client may delay an upload. If a node makes no

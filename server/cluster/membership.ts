@@ -21,7 +21,7 @@ import { hasSeeds } from '../config/discovery.ts';
 import { hostOf, type NodeConfig } from '../config/roles.ts';
 import { watchCapacities } from './node_capacities.ts';
 import { requireRecordedPlacement } from './recorded_placement.ts';
-import { transportDriver } from './transport_driver.ts';
+import { transportDriver } from '../process/transport_driver.ts';
 
 /** Maximum time to wait for an answer from a node's old address. */
 const probeMs = 3000;

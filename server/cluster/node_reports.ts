@@ -9,9 +9,9 @@ import { isSame, readFailedDisks } from '../disks/failed_disk_rows.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
 import type { ProcessContext } from '../process/context.ts';
-import type { ConnectedDatabase } from './databases.ts';
+import type { ConnectedDatabase } from '../database/databases.ts';
 import type { LiveNodes } from './live_nodes.ts';
-import type { OwnNode } from './shard_nodes.ts';
+import type { OwnNode } from '../shard_host/shard_nodes.ts';
 
 /** Time for which a result is reused, because one request for metrics needs it several times. */
 const keptMs = 1000;

@@ -6,7 +6,7 @@ import { canMountDisks, Disk } from '../../tests/cluster/disks.ts';
 import { runS3d } from '../../tests/cluster/run_s3d.ts';
 import { writeTestConfig, type TestConfig } from '../../tests/cluster/test_config.ts';
 import { openIdentity } from '../certificates/cluster_identity.ts';
-import { openStampedStore } from '../cluster/shard_nodes.ts';
+import { openStampedStore } from '../shard_host/shard_nodes.ts';
 import { parseFlags } from '../config/flags.ts';
 import { loadConfig } from '../config/load.ts';
 import { openDistributedBackend } from '../embed.ts';

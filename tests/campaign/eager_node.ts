@@ -5,7 +5,7 @@
 import { loadConfig } from '../../server/config/load.ts';
 import { parseFlags } from '../../server/config/flags.ts';
 import { openIdentity } from '../../server/certificates/cluster_identity.ts';
-import { transportDriver } from '../../server/cluster/transport_driver.ts';
+import { transportDriver } from '../../server/process/transport_driver.ts';
 import { listenTransport } from '../../transport/server.ts';
 import { shardHandlers } from '../../shards/shard_server.ts';
 import { ShardStore } from '../../shards/store/shard_store.ts';

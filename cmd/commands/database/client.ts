@@ -5,7 +5,7 @@ import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import { formatAddress } from '../../../base/address.ts';
 import { readPemFile, TextEncodingError } from '../../../base/files/text_file.ts';
 import type { ReplicaDiscovery } from '../../../s3db/client/replica_discovery.ts';
-import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../../server/cluster/discovery.ts';
+import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../../server/database/discovery.ts';
 import { hasSeeds } from '../../../server/config/discovery.ts';
 import { CertificateError } from '../../../server/certificates/errors.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';

@@ -8,7 +8,7 @@ import { Registry } from 'prom-client';
 import { formatAddress, loopbackOf } from '../../../base/address.ts';
 import { openIdentity } from '../../../server/certificates/cluster_identity.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
-import { startDatabases } from '../../../server/cluster/databases.ts';
+import { startDatabases } from '../../../server/database/databases.ts';
 import { OwnDisks } from '../../../server/disks/own_disks.ts';
 import { shellQuote } from '../../../server/config/command_line.ts';
 import type { Config } from '../../../server/config/config.ts';

@@ -21,7 +21,7 @@ import type { DiskContext, OwnDisks } from '../disks/own_disks.ts';
 import { UsageError } from '../errors.ts';
 import { openListeners } from '../process/listener_failure.ts';
 import { reloadListener } from '../process/reload_listener.ts';
-import { transportDriver } from './transport_driver.ts';
+import { transportDriver } from '../process/transport_driver.ts';
 import type { Config } from '../config/config.ts';
 import type { NodeConfig } from '../config/roles.ts';
 

@@ -7,7 +7,7 @@ import { ClientEndpoint } from '../../s3db/client/client_endpoint.ts';
 import { certificateName } from '../../transport/peer_name.ts';
 import { listenTransport } from '../../transport/server.ts';
 import { TestAuthority } from '../../transport/testing/certificates.ts';
-import type { ProcessContext } from '../process/context.ts';
+import type { ProcessContext } from './context.ts';
 import { dial } from './dial.ts';
 import { trustedAuthority } from './trusted_authority.ts';
 

@@ -21,14 +21,14 @@ import { isDiskError } from '../disks/disk_errors.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { DiskContext, OwnDisks } from '../disks/own_disks.ts';
 import { DatabaseStatus } from './database_status.ts';
-import { dial } from './dial.ts';
+import { dial } from '../process/dial.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { reloadListener } from '../process/reload_listener.ts';
 import { hasSeeds } from '../config/discovery.ts';
 import { hostOf, type DbConfig } from '../config/roles.ts';
 import { addressOf, endpointOptions, isOutdated, openDiscovery, type DatabaseAccess } from './discovery.ts';
-import { databaseDriver } from './transport_driver.ts';
-import { trustedAuthority, type TrustedAuthority } from './trusted_authority.ts';
+import { databaseDriver } from '../process/transport_driver.ts';
+import { trustedAuthority, type TrustedAuthority } from '../process/trusted_authority.ts';
 
 /** Maximum time to wait for a leader at the start. A replica of a new cluster waits for all others. */
 const readyMs = 120_000;

@@ -1,4 +1,4 @@
-import type { ProcessContext } from '../process/context.ts';
+import type { ProcessContext } from './context.ts';
 import { hostOf } from '../config/roles.ts';
 
 /** CA certificates by which this process verifies others. `ca` changes when they are read again. */

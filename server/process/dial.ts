@@ -2,7 +2,7 @@ import type { Driver } from '../../transport/driver.ts';
 import type { DriverName } from '../../transport/drivers/select.ts';
 import { dialPeer, type DialedPeer } from '../../transport/peer.ts';
 import type { PeerState } from '../../transport/transport.ts';
-import type { ProcessContext } from '../process/context.ts';
+import type { ProcessContext } from './context.ts';
 import type { TrustedAuthority } from './trusted_authority.ts';
 
 /** Process to connect to, and how. */
