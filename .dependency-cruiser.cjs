@@ -32,6 +32,7 @@ const floors = {
     ...['operations', 'watch'],
   ],
   's3/operations': ['bucket_settings', 'buckets', 'objects', 'uploads'],
+  cmd: ['cli', 'commands'],
   admin: ['diagnostics', 'openapi', 'users', 'console'],
   server: [
     'config',

@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { runS3d } from '../tests/cluster/run_s3d.ts';
 import { ServerProcess } from '../tests/cluster/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../tests/cluster/test_config.ts';
-import { makeCertificates } from './commands/certs.ts';
+import { makeCertificates } from './commands/setup/certs.ts';
 import { parseFlags } from '../server/config/flags.ts';
 
 const binary = fileURLToPath(new URL('../bin/s3d', import.meta.url));

@@ -30,7 +30,7 @@ async function command(argv: readonly string[]): Promise<number> {
     // The reader, such as `head`, has had enough. Node ignores SIGPIPE, so this is the exit code that it would cause.
     process.exit(141);
   });
-  return import('./cli/run.ts').then(({ runCommand }) => runCommand(argv, process));
+  return import('./commands/run.ts').then(({ runCommand }) => runCommand(argv, process));
 }
 
 try {

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { columns } from './columns.ts';
-import { runInProcess } from './testing/run_in_process.ts';
+import { runInProcess } from '../commands/testing/run_in_process.ts';
 
 const text = "a\nforged \u001b[2J 's3d admin info'";
 const shown = "a\\u000aforged \\u001b[2J 's3d admin info'";

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { runInProcess } from '../cli/testing/run_in_process.ts';
+import { runInProcess } from './testing/run_in_process.ts';
 
 test('names that somebody else chose send no commands to the terminal', async () => {
   const users = [{ name: 'ann', account_id: '\u001b[2J\u202e1', admin: false, policy: [], keys: [] }];

@@ -15,7 +15,7 @@ import { refuseExampleKeys } from '../../server/process/credentials.ts';
 import { OwnDisks } from '../../server/disks/own_disks.ts';
 import { withEmbeddedDatabase } from '../../server/config/embedded_database.ts';
 import { exitCodes, UsageError } from '../../server/errors.ts';
-import { clientEnvironment } from './env.ts';
+import { clientEnvironment } from './setup/env.ts';
 import { requireUsedTables } from './first_start.ts';
 import { startLines } from './start_lines.ts';
 import type { Flags } from '../../server/config/flags.ts';

@@ -15,7 +15,7 @@ import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { writeTestConfig } from '../../tests/cluster/test_config.ts';
 import { ensureClusterSecret } from '../certificates/cluster_secret.ts';
-import { runInProcess } from '../../cmd/cli/testing/run_in_process.ts';
+import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { loadConfig } from '../config/load.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { Shutdown } from '../process/shutdown.ts';

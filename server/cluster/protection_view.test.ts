@@ -10,7 +10,7 @@ import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { given } from '../../base/given.ts';
 import type { Operation } from '../../s3db/database.ts';
 import { isHealed } from '../../cmd/commands/maintenance/heal.ts';
-import { nodeStatus, type StatusAnswer } from '../../cmd/commands/node_status.ts';
+import { nodeStatus, type StatusAnswer } from '../../cmd/commands/nodes/node_status.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
 import { createRegistry } from '../metrics/registry.ts';
 import { distributedView } from './distributed_view.ts';

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateBucketCommand, type S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { DatabaseAdmin } from '../../cmd/commands/database/client.ts';
-import { runInProcess } from '../../cmd/cli/testing/run_in_process.ts';
+import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { loadConfig } from '../../server/config/load.ts';
 import { ServerProcess } from '../cluster/server_process.ts';
 import { testRegion, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';

@@ -13,7 +13,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { runInProcess } from '../../cmd/cli/testing/run_in_process.ts';
+import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { ServerProcess } from '../cluster/server_process.ts';
 import { otherKeys, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';

@@ -9,7 +9,7 @@ import {
 import { afterEach, expect, test } from 'vitest';
 import { openStore } from '../../cmd/commands/database/archive/target.ts';
 import { DatabaseAdmin } from '../../cmd/commands/database/client.ts';
-import { runInProcess } from '../../cmd/cli/testing/run_in_process.ts';
+import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { quietMoment } from '../../s3db/testing/quiet_moment.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { ServerProcess } from '../cluster/server_process.ts';

@@ -10,7 +10,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { Client } from 'minio';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { runInProcess } from '../../cmd/cli/testing/run_in_process.ts';
+import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { ServerProcess } from '../cluster/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
 

@@ -9,7 +9,7 @@ export default defineConfig({
       // `make test` skips the parts of these that need nats-server or aws-cli, if they aren't installed.
       'backend/notifications/destinations/nats.test.ts',
       'server/certificates/acceptance.test.ts',
-      'cmd/commands/init.test.ts',
+      'cmd/commands/setup/init.test.ts',
     ],
     reporters: ['default', new SkippedTests([])],
     globalSetup: ['tests/e2e/install_clients.ts'],

@@ -2,7 +2,7 @@ import { readFile, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { makeCertificates } from '../../cmd/commands/certs.ts';
+import { makeCertificates } from '../../cmd/commands/setup/certs.ts';
 import { parseFlags } from '../../server/config/flags.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { testKeys, writeTestConfig } from '../cluster/test_config.ts';

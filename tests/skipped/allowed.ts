@@ -14,7 +14,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
     why: 'make e2e installs aws-cli and runs it',
   },
   {
-    test: 'cmd/commands/init.test.ts > a first start in an empty folder > the printed commands',
+    test: 'cmd/commands/setup/init.test.ts > a first start in an empty folder > the printed commands',
     why: 'make e2e installs aws-cli and runs it',
   },
   {

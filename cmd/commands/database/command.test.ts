@@ -12,7 +12,7 @@ import { testRegion, writeTestConfig, type TestConfig } from '../../../tests/clu
 import { certificateName } from '../../../transport/peer_name.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { loadConfig } from '../../../server/config/load.ts';
-import { runInProcess } from '../../cli/testing/run_in_process.ts';
+import { runInProcess } from '../testing/run_in_process.ts';
 
 const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 

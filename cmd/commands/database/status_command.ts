@@ -2,8 +2,8 @@ import type { DatabaseView } from '../../../admin/cluster_view.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { exitCodes } from '../../../server/errors.ts';
-import { AdminClient } from '../admin_client.ts';
-import { accessConfig } from '../store_access.ts';
+import { AdminClient } from '../client/admin_client.ts';
+import { accessConfig } from '../client/store_access.ts';
 import type { EngineStatus } from './engine.ts';
 import { withEngine } from './open.ts';
 

@@ -23,7 +23,7 @@ import {
   type TestConfig,
 } from '../../../tests/cluster/test_config.ts';
 import { awsSdk } from '../../../tests/e2e/clients/aws_sdk.ts';
-import { runInProcess } from '../../cli/testing/run_in_process.ts';
+import { runInProcess } from '../testing/run_in_process.ts';
 import { OtlpReceiver, type ReceivedSpan } from '../../../server/process/tracing/testing/otlp_receiver.ts';
 import type { SharedFinding } from './health.ts';
 import { jsonLines, listening } from './testing/running_command.ts';

@@ -24,7 +24,7 @@ import {
   writeTestConfig,
   type TestConfig,
 } from '../../../tests/cluster/test_config.ts';
-import { runInProcess } from '../../cli/testing/run_in_process.ts';
+import { runInProcess } from '../testing/run_in_process.ts';
 import { OtlpReceiver } from '../../../server/process/tracing/testing/otlp_receiver.ts';
 import { jsonLines, listening } from './testing/running_command.ts';
 

@@ -5,7 +5,7 @@ import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import { inText, shellQuote } from '../../../server/config/command_line.ts';
 import { isLoopback } from '../../../server/config/network.ts';
-import { roomText, type StatusAnswer } from '../node_status.ts';
+import { roomText, type StatusAnswer } from '../nodes/node_status.ts';
 
 /** Answer to `GET /health`. Only administrators get the fields after `warnings`. */
 export interface HealthAnswer extends Partial<StatusAnswer> {

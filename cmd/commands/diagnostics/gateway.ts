@@ -6,10 +6,10 @@ import { formatAddress, portOfUrl } from '../../../base/address.ts';
 import { given } from '../../../base/given.ts';
 import type { Call } from '../../cli/call.ts';
 import { kindOfStatus, UsageError } from '../../../server/errors.ts';
-import { unreachable } from '../https_call.ts';
-import { AdminClient } from '../admin_client.ts';
-import type { StatusAnswer } from '../node_status.ts';
-import { readStoreAccess, type StoreAccess } from '../store_access.ts';
+import { unreachable } from '../client/https_call.ts';
+import { AdminClient } from '../client/admin_client.ts';
+import type { StatusAnswer } from '../nodes/node_status.ts';
+import { readStoreAccess, type StoreAccess } from '../client/store_access.ts';
 
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 

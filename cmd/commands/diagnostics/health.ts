@@ -2,7 +2,7 @@ import { protectionLines } from '../../../admin/protection.ts';
 import type { Call } from '../../cli/call.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
-import type { StatusAnswer } from '../node_status.ts';
+import type { StatusAnswer } from '../nodes/node_status.ts';
 import { findingsOf, type Finding, type HealthAnswer } from './findings.ts';
 import { askEach, Gateway } from './gateway.ts';
 

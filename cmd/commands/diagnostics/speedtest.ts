@@ -6,7 +6,7 @@ import { columns } from '../../cli/columns.ts';
 import { exitCodes, UsageError, type FailureKind } from '../../../server/errors.ts';
 import { BucketClient } from '../export/bucket_client.ts';
 import { RequestError, TransferError } from '../export/errors.ts';
-import { readStoreAccess } from '../store_access.ts';
+import { readStoreAccess } from '../client/store_access.ts';
 import { milliseconds, wholeNumber } from './arguments.ts';
 import { readableMs } from './format.ts';
 import { keyOf, SpeedLoad, type LoadLimits, type PhaseResult } from './speed_load.ts';

@@ -7,7 +7,7 @@ import { sleep } from '../../../base/clock.ts';
 import { given } from '../../../base/given.ts';
 import { encodeForListing } from '../../../s3/http/percent.ts';
 import { readXml, type XmlElement } from '../../../s3/xml/read.ts';
-import type { StoreAccess } from '../store_access.ts';
+import type { StoreAccess } from '../client/store_access.ts';
 import { RequestError } from './errors.ts';
 
 export interface BucketCall {

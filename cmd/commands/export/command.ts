@@ -2,7 +2,7 @@ import { open } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes } from '../../../server/errors.ts';
-import { readStoreAccess } from '../store_access.ts';
+import { readStoreAccess } from '../client/store_access.ts';
 import { ArchiveReader } from './archive_reader.ts';
 import { BucketClient } from './bucket_client.ts';
 import { exportBucket } from './export_bucket.ts';

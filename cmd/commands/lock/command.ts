@@ -5,7 +5,7 @@ import { statusToJson } from '../../../s3db/locks/lock_json.ts';
 import { RestLocks } from '../../../s3db/locks/rest_locks.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes } from '../../../server/errors.ts';
-import { readStoreAccess } from '../store_access.ts';
+import { readStoreAccess } from '../client/store_access.ts';
 import { lockExitCodes, runLocked } from './run.ts';
 
 export async function run(call: Call): Promise<number> {

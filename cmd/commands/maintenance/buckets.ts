@@ -2,7 +2,7 @@ import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
-import { AdminClient } from '../admin_client.ts';
+import { AdminClient } from '../client/admin_client.ts';
 import { bucketPath } from './bucket_path.ts';
 
 interface ListedBucket {

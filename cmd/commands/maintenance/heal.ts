@@ -2,8 +2,8 @@ import { protectionLines } from '../../../admin/protection.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import type { WorkState } from '../../cli/follow.ts';
-import { AdminClient } from '../admin_client.ts';
-import { misplacement, shortness, type RepairStatus, type StatusAnswer } from '../node_status.ts';
+import { AdminClient } from '../client/admin_client.ts';
+import { misplacement, shortness, type RepairStatus, type StatusAnswer } from '../nodes/node_status.ts';
 import { watch } from './watch.ts';
 
 interface Heal extends Pick<StatusAnswer, 'protection'> {

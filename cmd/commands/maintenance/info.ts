@@ -3,8 +3,8 @@ import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
-import { AdminClient } from '../admin_client.ts';
-import { moves, shortness, type StatusAnswer } from '../node_status.ts';
+import { AdminClient } from '../client/admin_client.ts';
+import { moves, shortness, type StatusAnswer } from '../nodes/node_status.ts';
 import { readableSeconds } from './readable_seconds.ts';
 
 interface Info extends StatusAnswer {

@@ -2,7 +2,7 @@ import { mayFailText, type MayFailAnswer } from '../../../admin/protection.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
-import { AdminClient } from '../admin_client.ts';
+import { AdminClient } from '../client/admin_client.ts';
 import { bucketPath } from './bucket_path.ts';
 
 interface Layout {

@@ -1,8 +1,8 @@
 import type { Call } from '../../cli/call.ts';
 import type { WorkState } from '../../cli/follow.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { AdminClient } from '../admin_client.ts';
-import { moves, stoppedText, type RepairStatus } from '../node_status.ts';
+import { AdminClient } from '../client/admin_client.ts';
+import { moves, stoppedText, type RepairStatus } from '../nodes/node_status.ts';
 import { watch } from './watch.ts';
 
 type Rebalance = RepairStatus['rebalance'];

@@ -5,7 +5,7 @@ import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import type { WorkState } from '../../cli/follow.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { AdminClient } from '../admin_client.ts';
+import { AdminClient } from '../client/admin_client.ts';
 import { watch } from './watch.ts';
 import { readableSeconds } from './readable_seconds.ts';
 

@@ -2,7 +2,7 @@ import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { AdminClient } from '../admin_client.ts';
+import { AdminClient } from '../client/admin_client.ts';
 import { allBuckets } from './buckets.ts';
 import { bucketPath } from './bucket_path.ts';
 import { readableSeconds } from './readable_seconds.ts';

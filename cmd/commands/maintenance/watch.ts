@@ -1,6 +1,6 @@
 import type { Call } from '../../cli/call.ts';
 import { follow, type WorkState } from '../../cli/follow.ts';
-import type { AdminClient } from '../admin_client.ts';
+import type { AdminClient } from '../client/admin_client.ts';
 
 /** Background work of the store, as one route shows it. */
 export interface Work<Answer> {

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { writeTestConfig, type TestConfig } from '../../../../tests/cluster/test_config.ts';
 import { loadConfig } from '../../../../server/config/load.ts';
 import { configWarnings } from '../../../../server/process/config_warnings.ts';
-import { runInProcess } from '../../../cli/testing/run_in_process.ts';
+import { runInProcess } from '../../testing/run_in_process.ts';
 
 async function configWith(keys: string): Promise<TestConfig> {
   const config = await writeTestConfig({ nodes: 0, databases: 1, extra: `[archive]\n${keys}` });

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import type { Environment } from '../../../cli/call.ts';
-import { runCommand } from '../../../cli/run.ts';
+import { runCommand } from '../../run.ts';
 
 export function jsonLines<T = Record<string, unknown>>(text: string): T[] {
   return text

@@ -1,7 +1,0 @@
-import { expect, test } from 'vitest';
-import { commandReference } from './manual.ts';
-import { commands } from './table.ts';
-
-test('the command reference is up to date', async () => {
-  await expect(commandReference(commands)).toMatchFileSnapshot('../../docs/COMMANDS.md');
-});

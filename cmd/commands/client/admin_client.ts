@@ -1,0 +1,53 @@
+import { adminService } from '../../../admin/authenticate.ts';
+import type { Call } from '../../cli/call.ts';
+import { UsageError } from '../../../server/errors.ts';
+import { callAdmin } from './https_call.ts';
+import { readStoreAccess, type StoreAccess } from './store_access.ts';
+
+/** Client for an admin listener. Requests are signed with the key of an administrator. */
+export class AdminClient {
+  readonly access: StoreAccess;
+  readonly #url: URL;
+
+  /** Uses the last URL of `access`, so that a repeated `-url` replaces the one before. */
+  constructor(access: StoreAccess) {
+    this.access = access;
+    this.#url = new URL(access.urls.at(-1) ?? '');
+  }
+
+  /** @throws UsageError if the command's flags and environment don't lead to an address and a key */
+  static async open(call: Call): Promise<AdminClient> {
+    return new AdminClient(await readStoreAccess(call, 'admin'));
+  }
+
+  async get<T = object>(path: string): Promise<T> {
+    return (await this.send('GET', path)) as T;
+  }
+
+  /**
+   * Sends a request and returns the parsed answer.
+   * @throws UsageError with the listener's error, or if the listener can't be reached
+   */
+  async send(method: string, path: string, body?: object): Promise<object> {
+    const call = { ...this.access, url: this.#url, method, path, body };
+    const answer = callAdmin({ ...call, service: adminService }).catch((error: unknown) => {
+      // During an upgrade of the cluster, this program may reach gateways that know only the service name of S3.
+      const isOlder = error instanceof UsageError && error.message.includes('expecting "s3"');
+      if (!isOlder) throw error;
+      return callAdmin({ ...call, service: 's3' });
+    });
+    return answer.catch((error: unknown) => {
+      if (!(error instanceof UsageError) || error.kind !== 'denied') throw error;
+      throw new UsageError(`${error.message}; the key is from ${this.access.source}`, { kind: 'denied' });
+    });
+  }
+}
+
+/** Runs a command that makes one change: sends the request, and prints its answer or, for people, `done`. */
+export async function change(
+  call: Call,
+  request: { readonly method: string; readonly path: string; readonly body?: object; readonly done: string },
+): Promise<void> {
+  const client = await AdminClient.open(call);
+  call.output.result(await client.send(request.method, request.path, request.body), request.done);
+}

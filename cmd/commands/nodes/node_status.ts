@@ -1,0 +1,189 @@
+import { auditWarnings } from '../../../admin/audit_view.ts';
+import type { FailedDiskView } from '../../../admin/cluster_view.ts';
+import { failedDiskText } from '../../../admin/failed_disks.ts';
+import { protectionLines, type ProtectionAnswer } from '../../../admin/protection.ts';
+import { setWarnings, type SetView } from '../../../admin/ring_view.ts';
+import { readableBytes } from '../../../base/byte_sizes.ts';
+import { counted } from '../../../base/counted.ts';
+import { columns } from '../../cli/columns.ts';
+import { formatAddress } from '../../../base/address.ts';
+
+/** Answer to `GET /nodes`, with the fields that are printed. */
+export interface StatusAnswer {
+  readonly nodes: readonly {
+    readonly id: number;
+    readonly state: string;
+    readonly membership: string;
+    readonly host: string;
+    readonly port: number;
+    readonly weight: number;
+    readonly shards: number | null;
+    readonly used_bytes: number | null;
+    readonly free_bytes: number | null;
+    readonly zone?: string;
+    readonly rack?: string;
+  }[];
+  /** Absent on the free ring. */
+  readonly sets?: readonly Omit<SetView, 'virtualNodes'>[];
+  /** Null if the metadata database doesn't answer. */
+  readonly repair: RepairStatus | null;
+  /** Absent for the filesystem backend and in earlier versions, like the following fields. */
+  readonly failed_disks?: readonly FailedDiskView[];
+  readonly protection?: ProtectionAnswer | null;
+  readonly notes?: readonly string[];
+}
+
+export interface RepairStatus {
+  readonly objects: number;
+  readonly bytes: number;
+  readonly eta_s: number;
+  readonly by_spare: readonly number[];
+  readonly reasons: readonly string[];
+  /** Reasons why more objects may have missing shards than are known yet. Undefined if all objects were checked. */
+  readonly comparing?: readonly string[];
+  readonly rebalance: {
+    readonly active: boolean;
+    /** True while the number of objects to move isn't known yet. */
+    readonly counting?: boolean;
+    readonly stopped?: boolean;
+    readonly objects_left: number;
+    readonly bytes_left: number;
+    readonly eta_s: number;
+    readonly objects_moved: number;
+    readonly waiting: number;
+    readonly crowded?: number;
+    readonly unchecked?: boolean;
+    readonly full_nodes?: readonly number[];
+  };
+  readonly audit: {
+    readonly halted: boolean;
+    readonly reason?: string;
+    readonly finished: string | null;
+    readonly orphans: number;
+    readonly deleted: number;
+    readonly asking: readonly {
+      readonly node: number;
+      readonly orphans: number;
+      readonly shards: number;
+    }[];
+  };
+}
+
+/** Returns a table of the nodes, and lines about missing or misplaced data with reasons and the estimated time. */
+export function nodeStatus(answer: StatusAnswer): string[] {
+  const { nodes, sets, repair, failed_disks: failedDisks = [], notes = [] } = answer;
+  const domains = (['zone', 'rack'] as const).filter((level) =>
+    nodes.some((node) => node[level] !== undefined),
+  );
+  const rows = [
+    ['node', 'address', 'state', 'membership', 'weight', 'shards', 'used', 'free', ...domains],
+    ...nodes.map((node) => [
+      String(node.id),
+      formatAddress(node),
+      node.membership === 'removed' ? '-' : node.state,
+      node.membership,
+      String(node.weight),
+      node.shards === null ? '-' : String(node.shards),
+      sizeOf(node.used_bytes),
+      sizeOf(node.free_bytes),
+      ...domains.map((level) => node[level] ?? '-'),
+    ]),
+  ];
+  const table = [...columns(rows), ...setLines(sets), '', ...failedDisks.map(failedDiskText)];
+  if (repair === null) {
+    return [...table, 'the metadata database does not answer: what the nodes lack is unknown'];
+  }
+  const audit = { ...repair.audit, awaitingApproval: repair.audit.asking };
+  return [
+    ...table,
+    ...shortness(repair, nodes),
+    ...moves(repair),
+    ...protectionLines(answer.protection),
+    ...notes,
+    ...auditWarnings(audit, { hasNodes: nodes.length > 0 }),
+  ];
+}
+
+function setLines(sets: StatusAnswer['sets']): string[] {
+  if (sets === undefined) return [];
+  const rows = sets.map((set) => [
+    `set ${set.id}`,
+    set.nodes.join(','),
+    `${set.up}/${set.nodes.length}`,
+    set.health,
+    set.membership,
+    String(set.weight),
+  ]);
+  const head = ['erasure set', 'nodes', 'up', 'health', 'membership', 'weight'];
+  return ['', ...columns([head, ...rows]), ...setWarnings(sets)];
+}
+
+export function shortness(repair: RepairStatus, nodes: StatusAnswer['nodes']): string[] {
+  const { comparing = [] } = repair;
+  const away = nodes.filter((node) => node.membership !== 'removed' && node.state !== 'up');
+  const missing = away.map(
+    (node) => `node ${node.id} is ${node.state}: what has shards there lacks them until it is back`,
+  );
+  const open = comparing.map((line) => `  ${line}`);
+  if (repair.objects === 0) {
+    if (open.length > 0) return [...missing, 'objects may be short of shards:', ...open];
+    return missing.length > 0 ? missing : ['every object is whole, as far as anyone noticed'];
+  }
+  const spares = repair.by_spare.flatMap((objects, spare) =>
+    objects === 0 ? [] : [`${objects} may lose ${spare === 0 ? 'no more shard' : `${spare} more`}`],
+  );
+  return [
+    ...missing,
+    `${repair.objects} objects are short of shards: ${spares.join(', ')}; ${readableBytes(repair.bytes)} to rebuild, about ${repair.eta_s} s`,
+    ...repair.reasons.map((reason) => `  ${reason}`),
+    ...(open.length === 0 ? [] : ['more objects may be short:', ...open]),
+  ];
+}
+
+export const stoppedText =
+  "rebalancing is stopped: new nodes aren't filled, and drains and removals wait, until 's3d admin rebalance start'; repair goes on";
+
+/** Returns what keeps objects from being where they belong, apart from a running rebalancing. */
+export function misplacement(rebalance: RepairStatus['rebalance']): string[] {
+  const { crowded = 0, unchecked, full_nodes: full = [] } = rebalance;
+  return [
+    ...(crowded === 0
+      ? []
+      : [`${counted(crowded, 'object has', 'objects have')} too many shards in one host, rack or zone`]),
+    ...(unchecked === true ? ['the places of the shards are being checked'] : []),
+    ...(full.length === 0 ? [] : [`${roomText(full)}; add a node or space, or delete objects`]),
+  ];
+}
+
+export function roomText(fullNodes: readonly number[]): string {
+  return `shards wait for room: ${fullNodes.map((id) => `node ${id}`).join(', ')} ${fullNodes.length === 1 ? 'is' : 'are'} full`;
+}
+
+export function moves(repair: Pick<RepairStatus, 'rebalance' | 'reasons' | 'objects'>): string[] {
+  const lines = [...rebalancing(repair), ...misplacement(repair.rebalance)];
+  if (lines.length > 0) return lines;
+  return [repair.objects > 0 ? 'no object is being moved' : 'every object is where it belongs'];
+}
+
+function rebalancing({
+  rebalance,
+  reasons,
+  objects,
+}: Pick<RepairStatus, 'rebalance' | 'reasons' | 'objects'>): string[] {
+  if (rebalance.stopped === true) return [stoppedText];
+  if (!rebalance.active) return [];
+  const waiting = rebalance.waiting === 0 ? '' : `, ${rebalance.waiting} wait for a node`;
+  if (rebalance.counting === true) {
+    return [`objects are moved: ${rebalance.objects_moved} done, the others are being counted`];
+  }
+  const ending =
+    rebalance.objects_left === 0 && rebalance.waiting === 0 ? '; waiting for uploads under way to end' : '';
+  return [
+    `objects are moved: ${rebalance.objects_moved} done, about ${rebalance.objects_left} left (${readableBytes(rebalance.bytes_left)}, ${rebalance.eta_s} s)${waiting}${ending}`,
+    ...(objects > 0 ? [] : reasons.map((reason) => `  ${reason}`)),
+  ];
+}
+
+function sizeOf(bytes: number | null): string {
+  return bytes === null ? '-' : readableBytes(bytes);
+}

@@ -1,0 +1,114 @@
+import { parseAddress } from '../../../base/address.ts';
+import { given } from '../../../base/given.ts';
+import type { Call } from '../../cli/call.ts';
+import { follow, type WorkState } from '../../cli/follow.ts';
+import { UsageError } from '../../../server/errors.ts';
+import { AdminClient, change } from '../client/admin_client.ts';
+import { warnIfStopped } from '../maintenance/rebalance.ts';
+import { nodeStatus, stoppedText, type StatusAnswer } from './node_status.ts';
+
+export async function status(call: Call): Promise<void> {
+  const answer = await (await AdminClient.open(call)).get<StatusAnswer>('/nodes');
+  call.output.result(answer, nodeStatus(answer));
+}
+
+export function add(call: Call): Promise<void> {
+  const id = idOf(call);
+  const body = {
+    id,
+    ...addressOf(call),
+    ...given({ weight: call.number('weight'), set: call.number('set') }),
+    ...placeOf(call),
+  };
+  return change(call, {
+    method: 'POST',
+    path: '/nodes',
+    body,
+    done: `node ${id} is a member; shards are moved to it`,
+  });
+}
+
+export async function drain(call: Call): Promise<void> {
+  const id = idOf(call);
+  await change(call, { method: 'POST', path: `/nodes/${id}/drain`, done: `node ${id} is being drained` });
+  await warnIfStopped(call);
+}
+
+export function activate(call: Call): Promise<void> {
+  const id = idOf(call);
+  return change(call, { method: 'POST', path: `/nodes/${id}/activate`, done: `node ${id} is active` });
+}
+
+export function replace(call: Call): Promise<void> {
+  const id = idOf(call);
+  const done = `node ${id} is looked for at ${call.text('address') ?? ''}; what it lacks is rebuilt there`;
+  return change(call, { method: 'POST', path: `/nodes/${id}/replace`, body: addressOf(call), done });
+}
+
+export function weigh(call: Call): Promise<void> {
+  const id = idOf(call);
+  const body = { weight: call.toNumber(call.arg(1), 'the weight') };
+  const done = `node ${id} has another weight; shards are moved`;
+  return change(call, { method: 'POST', path: `/nodes/${id}/weight`, body, done });
+}
+
+export function locate(call: Call): Promise<void> {
+  const id = idOf(call);
+  const body = placeOf(call);
+  if (Object.keys(body).length === 0) throw call.mistake('-zone or -rack expected');
+  const done = `the host of node ${id} has its new place; zones and racks count once every node has one`;
+  return change(call, { method: 'POST', path: `/nodes/${id}/locate`, body, done });
+}
+
+export async function balance(call: Call): Promise<void> {
+  const done = 'placement is balanced, and nodes of weight 1 weigh by capacity; shards are moved';
+  await change(call, { method: 'POST', path: '/nodes/balance', done });
+  await warnIfStopped(call);
+}
+
+export async function remove(call: Call): Promise<number | undefined> {
+  const id = idOf(call);
+  const done = `node ${id} is being emptied, and removed once every object is whole elsewhere`;
+  await change(call, { method: 'DELETE', path: `/nodes/${id}`, done });
+  await warnIfStopped(call);
+  if (!call.has('wait')) return undefined;
+  const client = await AdminClient.open(call);
+  const left = await follow(call.output, {
+    read: async () => removalState(id, await client.get<StatusAnswer>('/nodes')),
+    again: `s3d admin node remove ${id} -wait`,
+  });
+  if (left === undefined)
+    call.output.result({ status: 'removed' }, `node ${id} is removed; it may be switched off`);
+  return left;
+}
+
+function removalState(id: number, { nodes, repair }: StatusAnswer): WorkState {
+  const { membership = 'removed' } = nodes.find((node) => node.id === id) ?? {};
+  if (membership === 'removed') return { isDone: true, text: '' };
+  if (membership !== 'removing')
+    throw new UsageError(`node ${id} is ${membership} again`, { kind: 'refused' });
+  if (repair === null) return { isDone: false, text: 'the metadata database does not answer' };
+  if (repair.rebalance.stopped === true) return { isDone: false, text: stoppedText };
+  const { counting, objects_left: left, objects_moved: moved, eta_s: seconds } = repair.rebalance;
+  if (counting === true) return { isDone: false, text: 'counting the objects that must be moved' };
+  return {
+    isDone: false,
+    text: `${left} objects left, ${seconds} s`,
+    share: left === 0 ? 1 : moved / (moved + left),
+  };
+}
+
+function idOf(call: Call): number {
+  return call.toNumber(call.arg(0), 'the id of a node');
+}
+
+function placeOf(call: Call): { readonly zone?: string; readonly rack?: string } {
+  return given({ zone: call.text('zone'), rack: call.text('rack') });
+}
+
+function addressOf(call: Call): { host: string; port: number } {
+  const text = call.text('address') ?? '';
+  const address = parseAddress(text);
+  if (address === undefined) throw call.mistake(`-address HOST:PORT expected, got '${text}'`);
+  return address;
+}

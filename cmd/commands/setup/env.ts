@@ -1,0 +1,44 @@
+import { existsSync } from 'node:fs';
+import { formatAddress, loopbackOf } from '../../../base/address.ts';
+import { authorityFileFor } from '../../../server/certificates/client_trust.ts';
+import { exportLine } from '../../../server/config/command_line.ts';
+import type { Config } from '../../../server/config/config.ts';
+import { readEnvironment } from '../../../server/config/environment.ts';
+import { loadConfig } from '../../../server/config/load.ts';
+import { UsageError } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { serverFlagsOf } from '../server_flags.ts';
+
+/**
+ * Runs `s3d env`, which prints shell commands that set the variables.
+ * @throws UsageError if the config has no access key
+ */
+export async function env(call: Call): Promise<void> {
+  const flags = serverFlagsOf(call);
+  const isNamed = call.has('config') || readEnvironment(call.env, 'CONFIG') !== undefined;
+  const usesCluster = !isNamed && !existsSync(flags.configFile) && existsSync('cluster.toml');
+  const config = await loadConfig(usesCluster ? 'cluster.toml' : flags.configFile, flags);
+  const scheme = config.tls ? 'https' : 'http';
+  const url = `${scheme}://${formatAddress({ host: loopbackOf(config.host), port: config.port })}`;
+  const groups = await clientVariables(config, url);
+  const variables = Object.fromEntries(groups.flatMap((group) => Object.entries(group)));
+  call.output.verbatim(variables, groups.map(exportLine).join('\n'));
+}
+
+/** Returns the shell commands that set the environment of an S3 client for the server at `url`. */
+export async function clientEnvironment(config: Config, url: string): Promise<string[]> {
+  return (await clientVariables(config, url)).map(exportLine);
+}
+
+/** Returns the variables in groups, one for each line. */
+async function clientVariables(config: Config, url: string): Promise<Record<string, string>[]> {
+  const [auth] = config.auth;
+  if (auth === undefined)
+    throw new UsageError(`${config.file}: auth: there is no access key; add an [[auth]]`);
+  const authority = config.tls ? await authorityFileFor(config, loopbackOf(config.host)) : undefined;
+  return [
+    { AWS_ACCESS_KEY_ID: auth.access_key_id, AWS_SECRET_ACCESS_KEY: auth.secret_access_key },
+    { AWS_DEFAULT_REGION: config.region, AWS_ENDPOINT_URL: url },
+    ...(authority === undefined ? [] : [{ AWS_CA_BUNDLE: authority }]),
+  ];
+}

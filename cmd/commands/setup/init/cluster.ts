@@ -1,0 +1,213 @@
+import { randomBytes } from 'node:crypto';
+import { join, relative, resolve } from 'node:path';
+import type { DomainLevel } from '../../../../backend/distributed/members/failure_domains.ts';
+import { counted } from '../../../../base/counted.ts';
+import { certificateDirectory, makeIdentity } from '../../../../server/certificates/cluster_identity.ts';
+import type { Call } from '../../../cli/call.ts';
+import { s3dCommand, shellQuote } from '../../../../server/config/command_line.ts';
+import type { Flags } from '../../../../server/config/flags.ts';
+import { loadConfig } from '../../../../server/config/load.ts';
+import { copyBundle } from '../certs_bundle.ts';
+import { clusterTexts, metricsTokenFile } from './config_text.ts';
+import { allOrNothing, requireAbsent } from './created_paths.ts';
+import { databasePlaces, parseDomains, placesOf } from './places.ts';
+import {
+  checkListen,
+  checkPort,
+  clusterPorts,
+  codeText,
+  nodesPerHost,
+  parseDisks,
+  parseVoters,
+  usablePercent,
+  type Plan,
+} from './plan.ts';
+import {
+  databaseTolerance,
+  defaultCode,
+  defaultVoters,
+  levelsOf,
+  parseCode,
+  toleranceOf,
+  unevenLevel,
+} from './protection.ts';
+import { askPort, type Questions } from './questions.ts';
+import { startScript } from './start_script.ts';
+
+/** Absolute paths of what is made on this machine. */
+interface Places {
+  readonly file: string;
+  readonly basePath: string;
+  /** Folder that has a folder for each host. */
+  readonly out: string;
+}
+
+interface Given {
+  readonly hosts: readonly string[];
+  /** Absolute path of the config. */
+  readonly file: string;
+  readonly flags: Flags;
+  readonly questions: Questions;
+}
+
+/** Name of a host's folder in the printed commands. It isn't `s3d`, which may be a checkout in the same home folder. */
+const folderOnHost = 's3d-host';
+
+/** Runs `s3d init -hosts`, which makes all files for a cluster of several hosts. */
+export async function initCluster(call: Call, given: Given): Promise<void> {
+  const places = {
+    file: given.file,
+    basePath: resolve(given.flags.basePath ?? 'data'),
+    out: resolve(call.text('out') ?? 'hosts'),
+  };
+  // People copy the folders of the hosts around and then remove them, so the CA's key must not be among them.
+  if ([places.basePath, places.file].some((path) => `${path}/`.startsWith(`${places.out}/`)))
+    throw call.mistake(`-out: ${places.out} must contain neither the config nor the base path`);
+  requireAbsent(places.basePath, '-base-path');
+  requireAbsent(places.out, '-out');
+  const plan = await choosePlan(call, given);
+  await writeCluster(plan, places);
+  report(call, { plan, places });
+}
+
+async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promise<Plan> {
+  const listen = checkListen(flags.host);
+  const zones = parseDomains(call.list('zone'), { level: 'zone', hosts });
+  const racks = parseDomains(call.list('rack'), { level: 'rack', hosts });
+  const disks = await questions.ask({
+    given: call.text('disks'),
+    text: "Mount points of each host's disks, separated by commas (empty: shards stay in the host's folder)",
+    default: '',
+    parse: (text) => (text === '' && !call.has('disks') ? [] : parseDisks(text, hosts)),
+  });
+  const hardware = { hosts, disks, zones, racks };
+  const code = await questions.ask({
+    given: call.text('code'),
+    text: 'Erasure code, as data + parity shards',
+    default: codeText(defaultCode(hardware)),
+    parse: (text) => parseCode(text, hardware),
+  });
+  const voters = await questions.ask({
+    // Five need five hosts, and no majority in one zone or rack.
+    given: call.text('databases') ?? (defaultVoters(hardware) === 3 ? '3' : undefined),
+    text: 'Databases: 3 survive the loss of one host, 5 that of two',
+    default: String(defaultVoters(hardware)),
+    parse: (text) => parseVoters(text, hardware),
+  });
+  const port = await askPort(questions, { flags, check: (value) => checkPort(value, hardware) });
+  return { ...hardware, code, voters, port, listen };
+}
+
+async function writeCluster(plan: Plan, { file, basePath, out }: Places): Promise<void> {
+  const texts = clusterTexts(plan);
+  await allOrNothing(async (create) => {
+    await create.folder(basePath);
+    await create.folder(out);
+    await create.file(file, { text: texts.forAdministrator(basePath), mode: 0o600 });
+    await create.file(join(basePath, metricsTokenFile), {
+      text: randomBytes(32).toString('hex'),
+      mode: 0o600,
+    });
+    const config = await loadConfig(file);
+    await makeIdentity(config);
+    for (const host of plan.hosts) {
+      const folder = join(out, host);
+      await create.folder(folder);
+      await copyBundle(config, { host, folder });
+      await create.file(join(folder, 'cluster.toml'), { text: texts.forHost(host), mode: 0o600 });
+      await create.file(join(folder, 'start'), { text: startScript(host), mode: 0o700 });
+    }
+  });
+}
+
+function report(call: Call, { plan, places }: { readonly plan: Plan; readonly places: Places }): void {
+  const { hosts, code, voters, port } = plan;
+  const { file, basePath, out } = places;
+  const levels = levelsOf(plan).toReversed();
+  const dbHosts = databasePlaces(plan, voters).map(({ host }) => host);
+  const uneven = unevenLevel(plan);
+  const commands = nextCommands(plan, places);
+  const perHost = nodesPerHost(plan);
+  const { db, raft, node } = clusterPorts;
+  const text = [
+    `${hosts.length} hosts with ${counted(perHost, 'disk')} each, and databases on ${voters === hosts.length ? 'all of them' : dbHosts.join(', ')}.`,
+    `Erasure code ${codeText(code)}: ${uneven === undefined ? '' : 'less than '}${usablePercent(code)}% of the space is usable, and objects survive the loss of any ${counted(code.parity, 'disk')}.`,
+    ...(uneven === undefined
+      ? []
+      : [
+          `The ${uneven}s differ in size, and each may have only a part of an object, so the larger ones can't be filled.`,
+        ]),
+    ...levels.map((level) => toleranceLine(plan, level)),
+    ...(plan.disks.length === 0
+      ? []
+      : [
+          "After the first start, enable require_mark in each host's cluster.toml, so that nothing is written where a disk isn't mounted.",
+        ]),
+    '',
+    `made ${file}: the config for s3d env and s3d admin, with the secret access key`,
+    `made ${basePath}: the CA's key and the cluster's secret; back it up and keep it private`,
+    `made ${out}: a folder for each host; remove it once they are copied`,
+    '',
+    `Each host needs s3d on its PATH, and these ports open: TCP ${port} for clients, TCP ${port + 1000} and ${db} for`,
+    `administrators and the other hosts, TCP and UDP ${raft} and ${perHost === 1 ? node : `${node}-${node + perHost - 1}`} for the other hosts. Then:`,
+    '',
+    ...Object.values(commands).map((command) => `  ${command}`),
+  ].join('\n');
+  const json = {
+    config: file,
+    base_path: basePath,
+    ca: join(certificateDirectory({ base_path: basePath }), 'ca.pem'),
+    hosts: placesOf(plan).map(({ host, zone, rack }) => ({
+      host,
+      folder: join(out, host),
+      database: dbHosts.includes(host) ? dbHosts.indexOf(host) + 1 : null,
+      zone,
+      rack,
+    })),
+    rs: code,
+    survives: {
+      ...Object.fromEntries(
+        levels.flatMap((level) =>
+          Object.entries(toleranceOf(plan, level)).map(
+            ([use, count]) => [`${level}s_for_${use}`, count] as const,
+          ),
+        ),
+      ),
+      disks: code.parity,
+    },
+    ...commands,
+  };
+  call.output.verbatim(json, text);
+}
+
+/** Returns the sentence that says how many hosts, racks or zones may fail. */
+function toleranceLine(plan: Plan, level: DomainLevel): string {
+  const { reads, writes } = toleranceOf(plan, level);
+  if (reads === 0) {
+    return databaseTolerance(plan, { voters: plan.voters, level }) === 0
+      ? `Reads and writes may stop with one ${level} down, because one ${level} has a majority of the databases.`
+      : `The loss of one ${level} may lose objects.`;
+  }
+  const stop =
+    level === 'host'
+      ? 'stop while any host is down, also during an upgrade'
+      : `may stop while a ${level} is down`;
+  return `Reads go on with any ${counted(reads, level)} down, ${writes === 0 ? `but writes ${stop}` : `writes with any ${counted(writes, level)} down`}.`;
+}
+
+/** Returns the shell commands that lead from here to a first object. They work in the working directory. */
+function nextCommands(
+  { hosts }: Plan,
+  { file, out }: Places,
+): Record<'copy' | 'start' | 'env' | 'try', string> {
+  const each = `for h in ${hosts.join(' ')}; do`;
+  const target = hosts.some((host) => host.includes(':')) ? `"[$h]:${folderOnHost}"` : `$h:${folderOnHost}`;
+  // scp would read other relative paths as a flag or as HOST:PATH.
+  const folder = /^\w[\w/.-]*$/.test(relative('.', out)) ? relative('.', out) : out;
+  return {
+    copy: `${each} scp -r ${shellQuote(folder)}/$h ${target}; done`,
+    start: `${each} ssh -n $h ${folderOnHost}/start -detach & done; wait`,
+    env: `eval "$(${s3dCommand('env', '-config', file === resolve('cluster.toml') ? 'cluster.toml' : file)})"`,
+    try: 'aws s3 mb s3://first && echo hello | aws s3 cp - s3://first/hello.txt',
+  };
+}

@@ -1,0 +1,135 @@
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { counted } from '../../../../base/counted.ts';
+import { certificateDirectory, makeIdentity } from '../../../../server/certificates/cluster_identity.ts';
+import type { Call } from '../../../cli/call.ts';
+import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../../server/config/command_line.ts';
+import { defaultConfigFile, type Flags } from '../../../../server/config/flags.ts';
+import { loadConfig } from '../../../../server/config/load.ts';
+import { markNode, markReplica } from '../../../../server/disks/marks.ts';
+import { machineText } from './config_text.ts';
+import { allOrNothing, requireEmpty } from './created_paths.ts';
+import { deviceWarnings, requireOffDisks, type LocalDisk } from './local_disks.ts';
+import {
+  allDisks,
+  defaultDbDisks,
+  failureLines,
+  machineCode,
+  machineTolerance,
+  parseDbDisks,
+  parseMachineCode,
+  type MachinePlan,
+} from './machine_plan.ts';
+import { codeText, usablePercent } from './plan.ts';
+import { askAddress, askBasePath, askPort, type Questions } from './questions.ts';
+
+interface Given {
+  readonly disks: readonly LocalDisk[];
+  /** Absolute path of the config. */
+  readonly file: string;
+  readonly flags: Flags;
+  readonly questions: Questions;
+}
+
+interface Machine extends MachinePlan {
+  readonly file: string;
+  readonly basePath: string;
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Runs `s3d init -disks` without `-hosts`, which makes a store on the disks of this machine. */
+export async function initMachine(call: Call, given: Given): Promise<void> {
+  const machine = await chooseMachine(call, given);
+  await writeMachine(machine);
+  report(call, machine);
+}
+
+async function chooseMachine(call: Call, { disks, file, flags, questions }: Given): Promise<Machine> {
+  if (call.has('db-disks') && call.has('databases'))
+    throw call.mistake('give either -db-disks or -databases');
+  const named = call.text('db-disks');
+  const dbDisks =
+    named === undefined ? defaultDbDisks(disks, call.text('databases')) : parseDbDisks(named, disks);
+  const all = allDisks({ disks, dbDisks });
+  // A single disk can't be lost anyway, so it may hold everything.
+  const expendable = all.length === 1 ? [] : all;
+  requireOffDisks(file, { disks: expendable, flag: '-config' });
+  const code = await questions.ask({
+    given: call.text('code'),
+    text: 'Erasure code, as data + parity shards',
+    default: codeText(machineCode(disks)),
+    parse: (text) => parseMachineCode(text, disks),
+  });
+  const host = await askAddress(questions, flags);
+  const port = await askPort(questions, { flags });
+  const basePath = await askBasePath(questions, {
+    flags,
+    text: 'Folder for certificates and secrets',
+    check: (path) => {
+      requireOffDisks(path, { disks: expendable, flag: '-base-path' });
+      requireEmpty(path, '-base-path');
+    },
+  });
+  return { disks, dbDisks, code, file, basePath, host, port };
+}
+
+async function writeMachine(machine: Machine): Promise<void> {
+  await allOrNothing(async (create) => {
+    await create.file(machine.file, { text: machineText(machine), mode: 0o600 });
+    const config = await loadConfig(machine.file);
+    await create.folder(certificateDirectory(config));
+    create.adopt(config.cluster.secret_file);
+    const { clusterId } = await makeIdentity(config);
+    for (const node of config.nodes) {
+      await create.folder(node.path);
+      await markNode(node, { config, clusterId });
+    }
+    for (const db of config.db) {
+      await create.folder(db.path);
+      await markReplica(db, { mayFound: true });
+    }
+  });
+}
+
+function report(call: Call, machine: Machine): void {
+  const { disks, dbDisks, code, file, basePath } = machine;
+  const tolerance = machineTolerance(machine);
+  const isDefault = file === resolve(defaultConfigFile);
+  const warnings = deviceWarnings(allDisks(machine), [file, basePath]);
+  if (isDefault && existsSync('cluster.toml'))
+    warnings.push(
+      `in this folder, s3d admin reads cluster.toml unless it is given -config ${defaultConfigFile}`,
+    );
+  const start = s3dCommandAnywhere(...configFlag(file));
+  const paths = (list: readonly LocalDisk[]): string[] => list.map(({ path }) => path);
+  const text = [
+    `Shards on ${counted(disks.length, 'disk')}, and ${dbDisks.length === 1 ? 'the database' : 'databases'} on ${paths(dbDisks).join(', ')}.`,
+    `Erasure code ${codeText(code)}: ${usablePercent(code)}% of the space is usable.`,
+    ...failureLines(machine),
+    ...warnings.map((warning) => `warning: ${warning}`),
+    '',
+    `made ${file}: the config, with the secret access key`,
+    `made ${basePath}: the store's secret and its certificates`,
+    "Keep both private, and keep a copy of both on another machine: the disks can't be used without them.",
+    `Start s3d ${isDefault ? 'in this folder ' : ''}with:`,
+    '',
+    `  ${isDefault ? s3dCommand() : start}`,
+  ].join('\n');
+  const json = {
+    config: file,
+    base_path: basePath,
+    ca: join(certificateDirectory({ base_path: basePath }), 'ca.pem'),
+    disks: paths(disks),
+    db_disks: paths(dbDisks),
+    rs: code,
+    survives: {
+      disks_for_reads: tolerance.disksForReads,
+      disks_for_writes: tolerance.disksForWrites,
+      disks: tolerance.disks,
+    },
+    warnings,
+    start,
+  };
+  call.output.verbatim(json, text);
+}

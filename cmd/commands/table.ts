@@ -1,0 +1,29 @@
+import type { Command } from '../cli/command.ts';
+import { databaseCommands } from './database/table.ts';
+import { exportCommands } from './export/table.ts';
+import { diagnosticCommands } from './diagnostics/table.ts';
+import { diskCommands } from './disks/table.ts';
+import { lockCommands } from './lock/table.ts';
+import { maintenanceCommands } from './maintenance/table.ts';
+import { nodeCommands } from './nodes/table.ts';
+import { programCommands } from './program/table.ts';
+import { settingCommands } from './settings/table.ts';
+import { setupCommands } from './setup/table.ts';
+import { userCommands } from './users/table.ts';
+import { walCommands } from './wal/table.ts';
+
+/** All commands, in the order in which help lists them. */
+export const commands: readonly Command[] = [
+  ...setupCommands,
+  ...diagnosticCommands,
+  ...nodeCommands,
+  ...diskCommands,
+  ...maintenanceCommands,
+  ...settingCommands,
+  ...userCommands,
+  ...databaseCommands,
+  ...lockCommands,
+  ...exportCommands,
+  ...walCommands,
+  ...programCommands,
+];

@@ -1,0 +1,123 @@
+import type { Command } from '../../cli/command.ts';
+import type { Flag } from '../../cli/syntax.ts';
+import { accessFlags, olderAdminCommand } from '../shared_flags.ts';
+
+const policy: Flag = {
+  value: 'JSON',
+  help: 'what the user may do, such as [{"bucket":"logs-*","actions":["s3:GetObject"]}]',
+};
+
+/** Commands for users and their access keys. */
+export const userCommands: readonly Command[] = [
+  {
+    ...olderAdminCommand,
+    name: 'admin user list',
+    summary: 'list the users with their policies and keys',
+    load: () => import('./users.ts').then(({ listUsers }) => listUsers),
+  },
+  {
+    ...olderAdminCommand,
+    name: 'admin user add',
+    args: 'NAME',
+    summary: 'make a user and print its first key; the secret is shown once',
+    details: 'Without -policy, the user may do everything in its account.',
+    flags: {
+      account: {
+        value: 'ID',
+        required: true,
+        help: 'the account, which owns the buckets that the user makes',
+      },
+      email: { value: 'E', help: 'the address by which ACLs can name the account' },
+      admin: { help: 'let the user use the admin listener' },
+      policy,
+    },
+    load: () => import('./users.ts').then(({ addUser }) => addUser),
+  },
+  {
+    ...olderAdminCommand,
+    name: 'admin user remove',
+    args: 'NAME',
+    summary: 'remove a user with all its keys',
+    load: () => import('./users.ts').then(({ removeUser }) => removeUser),
+  },
+  {
+    ...olderAdminCommand,
+    name: 'admin user policy',
+    args: 'NAME',
+    summary: "replace a user's policy",
+    flags: { policy: { ...policy, required: true } },
+    load: () => import('./users.ts').then(({ setPolicy }) => setPolicy),
+  },
+  {
+    shared: accessFlags,
+    name: 'admin user export',
+    args: 'FILE',
+    summary: 'write the users, their policies and their keys to a new file',
+    details: 'Only its owner can read the file. Keys of the config file are not in it.',
+    flags: { secrets: { help: 'include the secrets, so that clients keep working after an import' } },
+    load: () => import('./user_file.ts').then(({ exportUsers }) => exportUsers),
+  },
+  {
+    shared: accessFlags,
+    name: 'admin user import',
+    args: 'FILE',
+    summary: 'make the users and keys of a file: all of them, or none',
+    details: 'It can be repeated, and removes no user and no key. Limits of keys that the file omits stay.',
+    flags: {
+      overwrite: { help: 'change users that exist and differ from the file' },
+      'dry-run': { help: 'check the file and say what would change' },
+    },
+    load: () => import('./user_file.ts').then(({ importUsers }) => importUsers),
+  },
+  {
+    shared: accessFlags,
+    name: 'admin key list',
+    args: '[NAME]',
+    summary: 'list the keys that were made at run time, of all users or of one',
+    load: () => import('./users.ts').then(({ listKeys }) => listKeys),
+  },
+  {
+    ...olderAdminCommand,
+    name: 'admin key add',
+    args: 'NAME',
+    summary: 'make another key for a user',
+    details: 'With any of the flags below it is a service-account key. Rotation keeps what they say.',
+    flags: {
+      expires: { value: 'WHEN', help: 'a duration such as 30d, or a time such as 2030-01-31T12:00:00Z' },
+      description: { value: 'TEXT', help: 'what the key is for' },
+      policy: {
+        value: 'JSON',
+        help: "allow only these of the user's rights; the key is then no administrator",
+      },
+    },
+    load: () => import('./users.ts').then(({ addKey }) => addKey),
+  },
+  {
+    ...olderAdminCommand,
+    name: 'admin key rotate',
+    args: 'ID',
+    summary: 'make a new key in place of this one, which is disabled',
+    load: () => import('./users.ts').then(({ rotateKey }) => rotateKey),
+  },
+  {
+    ...olderAdminCommand,
+    name: 'admin key disable',
+    args: 'ID',
+    summary: 'refuse requests with this key',
+    load: () => import('./users.ts').then(({ switchKey }) => switchKey),
+  },
+  {
+    ...olderAdminCommand,
+    name: 'admin key enable',
+    args: 'ID',
+    summary: 'accept a disabled key again',
+    load: () => import('./users.ts').then(({ switchKey }) => switchKey),
+  },
+  {
+    ...olderAdminCommand,
+    name: 'admin key remove',
+    args: 'ID',
+    summary: 'remove a key',
+    load: () => import('./users.ts').then(({ removeKey }) => removeKey),
+  },
+];

@@ -1,0 +1,112 @@
+import { open, rm, stat } from 'node:fs/promises';
+import { counted } from '../../../base/counted.ts';
+import { hasCode } from '../../../base/files/system_errors.ts';
+import { readTextFile, TextEncodingError } from '../../../base/files/text_file.ts';
+import { pastedInLine } from '../../../base/pasted_characters.ts';
+import { repeatedName } from '../../../base/repeated_name.ts';
+import type { Call } from '../../cli/call.ts';
+import { UsageError } from '../../../server/errors.ts';
+import { AdminClient } from '../client/admin_client.ts';
+import { printWarnings } from './users.ts';
+
+/** A file has blanks that the request lacks, so it may be larger than the 4 MiB that the store accepts. */
+const maxFileBytes = 16 * 1024 * 1024;
+
+type ImportAnswer = Readonly<
+  Record<'created' | 'replaced' | 'unchanged' | 'skipped_keys', readonly string[]> &
+    Partial<Record<'widened' | 'warnings', readonly string[]>>
+>;
+
+export async function exportUsers(call: Call): Promise<void> {
+  const file = call.arg(0);
+  const secrets = call.has('secrets');
+  const answer = await (await AdminClient.open(call)).send('POST', '/users/export', { secrets });
+  await writeNewFile(file, `${JSON.stringify(answer, undefined, 2)}\n`);
+  const { users } = answer as { readonly users: readonly { readonly keys: readonly object[] }[] };
+  const keys = users.flatMap((user) => user.keys).length;
+  const note = secrets
+    ? 'with their secrets'
+    : 'without their secrets: another store needs an export with -secrets';
+  call.output.result(
+    { file, users: users.length, keys, secrets },
+    `${file} has ${counted(users.length, 'user')} and ${counted(keys, 'key')}, ${note}`,
+  );
+}
+
+export async function importUsers(call: Call): Promise<void> {
+  const isDryRun = call.has('dry-run');
+  const body = { ...(await readUserFile(call.arg(0))), overwrite: call.has('overwrite'), dry_run: isDryRun };
+  const answer = (await (await AdminClient.open(call)).send('POST', '/users/import', body)) as ImportAnswer;
+  const { created, replaced, unchanged, widened, skipped_keys: skipped } = answer;
+  const would = isDryRun ? 'would be ' : '';
+  call.output.result(answer, [
+    ...created.map((name) => `user ${name} ${would}created`),
+    ...replaced.map((name) => `user ${name} ${would}replaced`),
+    `${created.length} ${would}created, ${replaced.length} ${would}replaced, ${unchanged.length} unchanged`,
+  ]);
+  for (const id of skipped) call.output.warn(`key ${id} is left out: the file doesn't have its secret`);
+  for (const line of widened ?? []) call.output.warn(`${isDryRun ? 'would give ' : ''}more access: ${line}`);
+  if (widened === undefined && replaced.length > 0) {
+    call.output.warn(
+      'this gateway has an earlier version, which removes the policy, expires and disabled of each key that the ' +
+        "file names without them; check them with 's3d admin key list'",
+    );
+  }
+  printWarnings(call, answer);
+}
+
+/** Never writes into a file that exists, because others may be able to read that one. */
+async function writeNewFile(file: string, text: string): Promise<void> {
+  const handle = await open(file, 'wx', 0o600).catch((error: unknown) => {
+    throw fileError(file, error);
+  });
+  try {
+    await handle.writeFile(text);
+    await handle.sync();
+  } catch (error) {
+    await rm(file);
+    throw fileError(file, error);
+  } finally {
+    await handle.close();
+  }
+}
+
+async function readUserFile(file: string): Promise<object> {
+  const refusal = (problem: string): UsageError => new UsageError(`${file}: ${problem}`, { kind: 'refused' });
+  const failed = (error: unknown): never => {
+    throw fileError(file, error);
+  };
+  if ((await stat(file).catch(failed)).size > maxFileBytes)
+    throw refusal('larger than 16 MiB; split the users');
+  const text = await readTextFile(file).catch(failed);
+  let content: unknown;
+  try {
+    content = JSON.parse(text);
+  } catch (error) {
+    // The parser's message can quote the text, which has secrets.
+    const place = /\(line \d+ column \d+\)$/.exec(String(error instanceof Error ? error.message : error));
+    // The parser names no place for an unexpected character, so all lines are searched.
+    const pastedLine = text.split('\n').findIndex((line) => pastedInLine(line, 1) !== '') + 1;
+    throw refusal(['not valid JSON', ...(place ?? [])].join(' ') + pastedInLine(text, pastedLine));
+  }
+  if (
+    typeof content !== 'object' ||
+    content === null ||
+    Object.keys(content).sort().join() !== 'users,version'
+  ) {
+    throw refusal('expected {"version": 1, "users": [...]}');
+  }
+  const repeated = repeatedName(text);
+  if (repeated !== undefined) throw refusal(`the field '${repeated}' is there twice in one object`);
+  return content;
+}
+
+function fileError(file: string, error: unknown): UsageError {
+  if (error instanceof TextEncodingError) return new UsageError(error.message, { kind: 'refused' });
+  if (hasCode(error, 'EEXIST')) return new UsageError(`${file} exists; name a new file`, { kind: 'refused' });
+  const { code = String(error) } = error as NodeJS.ErrnoException;
+  return new UsageError(`${file} can't be used (${code})`, {
+    kind: code === 'ENOENT' ? 'not_found' : 'failure',
+    cause: error,
+  });
+}
