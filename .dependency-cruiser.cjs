@@ -33,7 +33,7 @@ const floors = {
   ],
   's3/operations': ['bucket_settings', 'buckets', 'objects', 'uploads'],
   cmd: ['cli', 'commands'],
-  admin: ['diagnostics', 'openapi', 'users', 'console'],
+  admin: ['diagnostics', 'openapi', 'console'],
   server: [
     'config',
     'certificates',
@@ -58,8 +58,9 @@ const allowed = {
   s3db: ['base', 'auth', 'transport', 'wal'],
   backend: ['base', 's3db', 'shards'],
   s3: ['base', 'auth', 'backend'],
-  admin: ['base', 'auth', 'backend', 's3db', 's3'],
-  server: ['base', 'auth', 'transport', 'wal', 'shards', 's3db', 'backend', 's3', 'admin'],
+  iam: ['base', 'auth', 'backend', 's3db'],
+  admin: ['base', 'auth', 'backend', 's3db', 's3', 'iam'],
+  server: ['base', 'auth', 'transport', 'wal', 'shards', 's3db', 'backend', 's3', 'iam', 'admin'],
 };
 
 const code = [...Object.keys(allowed), 'cmd'];

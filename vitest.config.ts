@@ -6,7 +6,7 @@ import { SkippedTests } from './tests/skipped/reporter.ts';
 export default defineConfig({
   test: {
     include: [
-      '{cmd,server,admin,console,s3,auth,backend,s3db,shards,transport,wal,base,packaging,sdk,tests}/**/*.test.ts',
+      '{cmd,server,admin,iam,console,s3,auth,backend,s3db,shards,transport,wal,base,packaging,sdk,tests}/**/*.test.ts',
     ],
     exclude: ['tests/e2e/**', 'tests/e2e-large/**', 'node_modules/**', 'dist/**'],
     reporters: ['default', new SkippedTests(allowedSkips)],

@@ -7,7 +7,7 @@ import { claimedKey } from './authenticate.ts';
 import { claimsSession, sessionAdministrator } from './console/session_proof.ts';
 import { LoginThrottle } from './login_throttle.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
-import { isPossibleKeyId } from './users/key_pair.ts';
+import { isPossibleKeyId } from '../iam/key_pair.ts';
 
 /** Stands in the log for an access key ID that may be a secret which was typed into the wrong field. */
 const unknownKey = '[unknown]';

@@ -8,7 +8,7 @@ import type { Usage } from '../backend/quotas/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
 import type { S3App } from '../s3/app.ts';
 import type { LockApi } from '../s3db/locks/lock_api.ts';
-import type { UserStore } from './users/user_store.ts';
+import type { UserStore } from '../iam/user_store.ts';
 import type { AuditControl, ClusterControl } from './cluster_control.ts';
 import type { ClusterView } from './cluster_view.ts';
 import type { ConfigControl } from './config_control.ts';

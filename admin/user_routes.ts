@@ -5,10 +5,10 @@ import { pastedCharacter } from '../base/pasted_characters.ts';
 import { ControlRefusedError } from './cluster_control.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { readJson } from './request_body.ts';
-import type { NewKey } from './users/key_pair.ts';
-import { fromPathParameter } from './users/path_names.ts';
-import { SealedSecretError } from './users/sealed_secret.ts';
-import { listProblems, type ImportedUser } from './users/user_import.ts';
+import type { NewKey } from '../iam/key_pair.ts';
+import { fromPathParameter } from '../iam/path_names.ts';
+import { SealedSecretError } from '../iam/sealed_secret.ts';
+import { listProblems, type ImportedUser } from '../iam/user_import.ts';
 import {
   describeIssue,
   describeKey,
@@ -19,10 +19,10 @@ import {
   newUser,
   policyChange,
   repetitions,
-} from './users/user_json.ts';
-import { UserRefusedError } from './users/user_refusals.ts';
-import type { UserStore } from './users/user_store.ts';
-import { grantWarnings, userWarnings, type AccountMember } from './users/user_warnings.ts';
+} from '../iam/user_json.ts';
+import { UserRefusedError } from '../iam/user_refusals.ts';
+import type { UserStore } from '../iam/user_store.ts';
+import { grantWarnings, userWarnings, type AccountMember } from '../iam/user_warnings.ts';
 
 const maxImportBytes = 4 * 1024 * 1024;
 /** Limit for the warnings of an answer, and for the lines in an entry of the audit log. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import { readEndedSessions } from '../users/ended_sessions.ts';
+import { readEndedSessions } from '../../iam/ended_sessions.ts';
 import { sessionLifetimeMs, Sessions } from './sessions.ts';
 
 const key = {

@@ -1,4 +1,4 @@
-import { knownActions, knownObjectActions } from './actions.ts';
+import { knownActions, knownObjectActions } from '../../auth/actions.ts';
 import { splitCopySource } from './copy_source_path.ts';
 import { Policies } from '../../auth/bucket_policy/policies.ts';
 import type { ConditionValues } from '../../auth/bucket_policy/conditions.ts';

@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Credential } from '../../auth/credentials.ts';
 import type { Bucket, BucketSetting, ExistingObject } from '../../backend/backend.ts';
-import { knownActions, knownObjectActions } from './actions.ts';
+import { knownActions, knownObjectActions } from '../../auth/actions.ts';
 import { encodeAcl, type Acl, type Group, type Permission } from './acl.ts';
 import { isAllowed } from './decide.ts';
 import { Policies } from '../../auth/bucket_policy/policies.ts';

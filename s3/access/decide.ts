@@ -6,7 +6,7 @@ import type { Credential } from '../../auth/credentials.ts';
 import { isBeyondKey, isGranted } from '../../auth/policy.ts';
 import type { Bucket, ExistingObject } from '../../backend/backend.ts';
 import { decodeAcl, grantsPermission, isPublicGrant, type Acl, type Permission } from './acl.ts';
-import { belongsToObjectOwner, policyActions } from './actions.ts';
+import { belongsToObjectOwner, policyActions } from '../../auth/actions.ts';
 import { bucketAcl, hasAcls, isBlocked } from './bucket_access.ts';
 import { isRoot, principalOf } from './identity.ts';
 import type { Policies } from '../../auth/bucket_policy/policies.ts';

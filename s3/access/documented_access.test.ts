@@ -15,7 +15,7 @@ import {
   type Prepared,
 } from '../testing/documented_access.ts';
 import { alice, createHarness, region, textOf } from '../testing/harness.ts';
-import { knownActions } from './actions.ts';
+import { knownActions } from '../../auth/actions.ts';
 
 const silent = {
   debug: () => undefined,

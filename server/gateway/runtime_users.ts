@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto';
 import type { GlobalState } from '../../backend/global_state.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openCredentials } from '../process/credentials.ts';
-import { SecretSealer } from '../../admin/users/sealed_secret.ts';
-import { UserCredentials } from '../../admin/users/user_credentials.ts';
-import { UserStore } from '../../admin/users/user_store.ts';
+import { SecretSealer } from '../../iam/sealed_secret.ts';
+import { UserCredentials } from '../../iam/user_credentials.ts';
+import { UserStore } from '../../iam/user_store.ts';
 
 /** Opens the users and access keys of the config, and those in the database, which can be changed at run time. */
 export function openUsers(

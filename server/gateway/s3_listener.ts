@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Backend } from '../../backend/backend.ts';
-import type { UserCredentials } from '../../admin/users/user_credentials.ts';
+import type { UserCredentials } from '../../iam/user_credentials.ts';
 import type { CertificateFor } from '../../base/server_names.ts';
 import { AccessLog } from '../../s3/access_log/access_log.ts';
 import { createS3App, type S3App } from '../../s3/app.ts';

@@ -5,7 +5,7 @@
  */
 import type { Credential } from '../../auth/credentials.ts';
 import type { Bucket } from '../../backend/backend.ts';
-import { knownActions, knownObjectActions } from '../../s3/access/actions.ts';
+import { knownActions, knownObjectActions } from '../../auth/actions.ts';
 import { isAllowed } from '../../s3/access/decide.ts';
 import { Policies } from '../../auth/bucket_policy/policies.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { toPathSegment } from '../../../admin/users/path_names.ts';
+import { toPathSegment } from '../../../iam/path_names.ts';
 import { given } from '../../../base/given.ts';
 import { pastedInLine } from '../../../base/pasted_characters.ts';
 import { repeatedName } from '../../../base/repeated_name.ts';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { stringify } from 'smol-toml';
-import { makeKeyPair } from '../../../../admin/users/key_pair.ts';
+import { makeKeyPair } from '../../../../iam/key_pair.ts';
 import { given } from '../../../../base/given.ts';
 import type { BackendType } from '../../../../server/config/backend.ts';
 import { movePort, movePorts } from '../../../../server/config/load.ts';

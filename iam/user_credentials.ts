@@ -1,8 +1,8 @@
-import { given } from '../../base/given.ts';
-import { makeRoom } from '../../base/make_room.ts';
-import type { Account, AccountDirectory, Credential, CredentialStore } from '../../auth/credentials.ts';
-import { BackendError } from '../../backend/errors.ts';
-import { UnavailableError } from '../../s3db/errors.ts';
+import { given } from '../base/given.ts';
+import { makeRoom } from '../base/make_room.ts';
+import type { Account, AccountDirectory, Credential, CredentialStore } from '../auth/credentials.ts';
+import { BackendError } from '../backend/errors.ts';
+import { UnavailableError } from '../s3db/errors.ts';
 import { importableKeyId, isPossibleKeyId } from './key_pair.ts';
 import type { SecretSealer } from './sealed_secret.ts';
 import type { KeyHolder, UserStore } from './user_store.ts';

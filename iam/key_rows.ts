@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
-import type { Operation } from '../../s3db/database.ts';
+import { CorruptRecordError, decodeRecord, encodeRecord } from '../base/cbor_record.ts';
+import type { Operation } from '../s3db/database.ts';
 import { accessKeyKey } from './user_rows.ts';
 
 const version = 1;

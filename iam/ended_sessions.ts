@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
-import { essential, type Operation, type ReadOptions } from '../../s3db/database.ts';
-import { ConditionFailedError } from '../../s3db/errors.ts';
+import type { GlobalState } from '../backend/global_state.ts';
+import { decodeRecord, encodeRecord } from '../base/cbor_record.ts';
+import { essential, type Operation, type ReadOptions } from '../s3db/database.ts';
+import { ConditionFailedError } from '../s3db/errors.ts';
 
 const version = 1;
 const maxLogouts = 256;

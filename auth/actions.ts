@@ -1,5 +1,5 @@
-import { wildcardMatcher } from '../../auth/policy.ts';
-import { nearest } from '../../base/nearest.ts';
+import { wildcardMatcher } from './policy.ts';
+import { nearest } from '../base/nearest.ts';
 
 /** Actions that the owner of the object controls. The owner of the bucket controls all others. */
 const objectOwnerActions: ReadonlySet<string> = new Set([

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { given } from '../../base/given.ts';
-import type { Batch, Condition, Operation } from '../../s3db/database.ts';
+import { given } from '../base/given.ts';
+import type { Batch, Condition, Operation } from '../s3db/database.ts';
 import { endAllSessions } from './ended_sessions.ts';
 import { isPossibleKeyId } from './key_pair.ts';
 import { foreignKeysKey, putKey, type KeyTerms } from './key_rows.ts';

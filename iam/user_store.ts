@@ -1,9 +1,9 @@
-import { given } from '../../base/given.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { scanPages, type Row } from '../../backend/state_rows.ts';
-import { essential, type Batch, type Operation } from '../../s3db/database.ts';
-import { ConditionFailedError } from '../../s3db/errors.ts';
-import type { CredentialStore, PolicyGrant } from '../../auth/credentials.ts';
+import { given } from '../base/given.ts';
+import type { GlobalState } from '../backend/global_state.ts';
+import { scanPages, type Row } from '../backend/state_rows.ts';
+import { essential, type Batch, type Operation } from '../s3db/database.ts';
+import { ConditionFailedError } from '../s3db/errors.ts';
+import type { CredentialStore, PolicyGrant } from '../auth/credentials.ts';
 import { endAllSessions } from './ended_sessions.ts';
 import { makeKeyPair, type NewKey } from './key_pair.ts';
 import {

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import { CorruptRecordError, decodeRecord, encodeRecord } from '../base/cbor_record.ts';
 
 const version = 1;
 

@@ -1,8 +1,8 @@
 /** Users and keys as the admin listener reads and writes them. docs/ACCESS.md describes the form of an export. */
 import { z } from 'zod';
-import { isExampleKey } from '../../auth/example_keys.ts';
-import { given } from '../../base/given.ts';
-import { isKeyAction, unknownAction } from '../../s3/access/actions.ts';
+import { isExampleKey } from '../auth/example_keys.ts';
+import { given } from '../base/given.ts';
+import { isKeyAction, unknownAction } from '../auth/actions.ts';
 import { importableKeyId } from './key_pair.ts';
 import type { KeyTerms } from './key_rows.ts';
 import type { ImportedKey, ImportedUser, PortableKey, PortableUser } from './user_import.ts';
