@@ -14,11 +14,12 @@ import { createRegistry } from '../server/metrics/registry.ts';
 import { s3Metrics } from '../server/metrics/requests.ts';
 import { createHarness } from '../s3/testing/harness.ts';
 import { createAdminApp } from './app.ts';
-import { administrators } from './authenticate.ts';
-import { bearerToken } from './bearer_token.ts';
-import { ControlRefusedError, type ClusterControl } from './cluster_control.ts';
-import { nothingToRepair, type FailedDiskView } from './cluster_view.ts';
-import { LoginThrottle } from './login_throttle.ts';
+import { administrators } from './http/authenticate.ts';
+import { bearerToken } from './http/bearer_token.ts';
+import type { ClusterControl } from './cluster/cluster_control.ts';
+import { ControlRefusedError } from './http/refused_error.ts';
+import { nothingToRepair, type FailedDiskView } from './cluster/cluster_view.ts';
+import { LoginThrottle } from './http/login_throttle.ts';
 import type { AdminOptions } from './options.ts';
 import { serveAdmin, type AdminServer } from './server.ts';
 

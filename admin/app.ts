@@ -1,27 +1,27 @@
 import { Hono } from 'hono';
-import { bucketRoutes } from './bucket_routes.ts';
-import type { ClusterView } from './cluster_view.ts';
-import { configRoutes } from './config_routes.ts';
+import { bucketRoutes } from './buckets/bucket_routes.ts';
+import type { ClusterView } from './cluster/cluster_view.ts';
+import { configRoutes } from './settings/routes.ts';
 import { consoleApplication } from './console/application.ts';
 import { consoleRoutes } from './console/routes.ts';
 import { diagnosticsRoutes } from './diagnostics/routes.ts';
-import { healthRoutes } from './health_routes.ts';
-import { describeNode, describePlacement, describeRepair, describeRisks } from './descriptions.ts';
-import { knownRepair } from './known_repair.ts';
-import { joinRoutes } from './join_routes.ts';
-import { adminLockRoutes } from './lock_routes.ts';
-import { adminLogin, loggedPath } from './login.ts';
-import { LoginThrottle } from './login_throttle.ts';
+import { healthRoutes } from './cluster/health_routes.ts';
+import { describeNode, describePlacement, describeRepair, describeRisks } from './cluster/descriptions.ts';
+import { knownRepair } from './cluster/known_repair.ts';
+import { joinRoutes } from './cluster/join_routes.ts';
+import { adminLockRoutes } from './locks/routes.ts';
+import { adminLogin, loggedPath } from './http/login.ts';
+import { LoginThrottle } from './http/login_throttle.ts';
 import { maintenanceRoutes } from './maintenance/routes.ts';
-import { metricsRoutes, reportFailedLogins } from './metrics_routes.ts';
-import { nodeRoutes } from './node_routes.ts';
-import { fromOwnPages } from './csrf_guard.ts';
-import { objectRoutes } from './object_routes.ts';
-import { quotaRoutes } from './quota_routes.ts';
+import { metricsRoutes, reportFailedLogins } from './cluster/metrics_routes.ts';
+import { nodeRoutes } from './cluster/node_routes.ts';
+import { fromOwnPages } from './http/csrf_guard.ts';
+import { objectRoutes } from './buckets/object_routes.ts';
+import { quotaRoutes } from './buckets/quota_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
-import { answerUnavailable } from './rest_errors.ts';
-import { routePath } from './route_path.ts';
-import { userRoutes } from './user_routes.ts';
+import { answerUnavailable } from './http/rest_errors.ts';
+import { routePath } from './http/route_path.ts';
+import { userRoutes } from './users/routes.ts';
 
 /**
  * Creates the app of the admin listener. Health checks are open to everybody; all other routes need an administrator.

@@ -9,12 +9,12 @@ import type { Logger } from '../base/logger.ts';
 import type { S3App } from '../s3/app.ts';
 import type { LockApi } from '../s3db/locks/lock_api.ts';
 import type { UserStore } from '../iam/user_store.ts';
-import type { AuditControl, ClusterControl } from './cluster_control.ts';
-import type { ClusterView } from './cluster_view.ts';
-import type { ConfigControl } from './config_control.ts';
+import type { AuditControl, ClusterControl } from './cluster/cluster_control.ts';
+import type { ClusterView } from './cluster/cluster_view.ts';
+import type { ConfigControl } from './settings/config_control.ts';
 import type { ConsoleOptions } from './console/options.ts';
 import type { DiagnosticsSource } from './diagnostics/source.ts';
-import type { LoginThrottle } from './login_throttle.ts';
+import type { LoginThrottle } from './http/login_throttle.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 
 export interface AdminOptions {

@@ -10,7 +10,7 @@ import type { GlobalState } from '../backend/global_state.ts';
 import { LocalState } from '../backend/filesystem/local_state.ts';
 import { UnavailableError } from '../s3db/errors.ts';
 import { createAdminApp } from '../admin/app.ts';
-import { administrators } from '../admin/authenticate.ts';
+import { administrators } from '../admin/http/authenticate.ts';
 import type { AdminOptions } from '../admin/options.ts';
 import { SealedSecretError, SecretSealer } from './sealed_secret.ts';
 import { UserCredentials } from './user_credentials.ts';

@@ -1,6 +1,6 @@
 import { Hono } from 'hono';
 import { AuthError } from '../../auth/errors.ts';
-import type { LoginThrottle } from '../login_throttle.ts';
+import type { LoginThrottle } from '../http/login_throttle.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { assetRoutes } from './asset_routes.ts';
 import { eventRoutes } from './event_routes.ts';

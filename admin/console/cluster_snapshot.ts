@@ -1,9 +1,9 @@
 import type { Registry } from 'prom-client';
-import { describeNode, describeRepair } from '../descriptions.ts';
-import { failedDiskText } from '../failed_disks.ts';
-import { knownProtection, knownRepair } from '../known_repair.ts';
+import { describeNode, describeRepair } from '../cluster/descriptions.ts';
+import { failedDiskText } from '../cluster/failed_disks.ts';
+import { knownProtection, knownRepair } from '../cluster/known_repair.ts';
 import type { AdminOptions } from '../options.ts';
-import { protectionLines } from '../protection.ts';
+import { protectionLines } from '../cluster/protection.ts';
 
 type Sources = Pick<AdminOptions, 'view' | 'registry'>;
 

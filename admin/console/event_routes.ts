@@ -5,7 +5,7 @@ import { Hono } from 'hono';
 import type { AdminEnv } from '../options.ts';
 import { sharedSnapshots } from './cluster_snapshot.ts';
 import { ConsoleError, required, type RouteOptions } from './requests.ts';
-import { proofOf } from './session_proof.ts';
+import { proofOf } from '../http/session_proof.ts';
 
 const intervalMs = 2000;
 const maxStreams = 64;

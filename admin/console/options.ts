@@ -1,6 +1,6 @@
 import type { CredentialStore } from '../../auth/credentials.ts';
 import type { S3App } from '../../s3/app.ts';
-import type { Sessions } from './sessions.ts';
+import type { Sessions } from '../http/sessions.ts';
 
 /** Parts of a gateway that the routes under `/console` need. */
 export interface ConsoleOptions {

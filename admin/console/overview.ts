@@ -2,11 +2,11 @@ import { html } from 'hono/html';
 import type { HtmlEscapedString } from 'hono/utils/html';
 import { counted } from '../../base/counted.ts';
 import type { BucketInfo } from '../../backend/backend.ts';
-import type { ClusterView, DatabaseView, NodeView, RepairView } from '../cluster_view.ts';
+import type { ClusterView, DatabaseView, NodeView, RepairView } from '../cluster/cluster_view.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
-import { failedDiskText } from '../failed_disks.ts';
-import { knownProtection, knownRepair } from '../known_repair.ts';
-import { protectionLines } from '../protection.ts';
+import { failedDiskText } from '../cluster/failed_disks.ts';
+import { knownProtection, knownRepair } from '../cluster/known_repair.ts';
+import { protectionLines } from '../cluster/protection.ts';
 import { page } from './page.ts';
 
 /** Renders the overview: health, nodes, missing shards, database replicas and the administrator's buckets. */

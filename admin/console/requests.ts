@@ -3,8 +3,8 @@ import { bodyLimit } from 'hono/body-limit';
 import { z } from 'zod';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import type { ConsoleOptions } from './options.ts';
-import { noSession } from './session_proof.ts';
-import type { Session } from './sessions.ts';
+import { noSession } from '../http/session_proof.ts';
+import type { Session } from '../http/sessions.ts';
 
 export type RouteOptions = ConsoleOptions & Pick<AdminOptions, 'region' | 'logger' | 'view' | 'registry'>;
 

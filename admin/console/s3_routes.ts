@@ -3,10 +3,10 @@ import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import { BackendError } from '../../backend/errors.ts';
 import type { AdminEnv } from '../options.ts';
-import { forwardedHeaders } from '../s3_entrance.ts';
+import { forwardedHeaders } from '../http/s3_entrance.ts';
 import { objectFields, required, validated, type RouteOptions } from './requests.ts';
-import { proofOf } from './session_proof.ts';
-import type { Session } from './sessions.ts';
+import { proofOf } from '../http/session_proof.ts';
+import type { Session } from '../http/sessions.ts';
 import { signedHeaders } from './signing.ts';
 
 /** Host of forwarded requests. The browser's own might be mistaken for the name of a bucket or a website. */

@@ -2,12 +2,12 @@ import { Hono } from 'hono';
 import { z } from 'zod';
 import { currentCredentials } from '../../auth/credentials.ts';
 import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
-import { askToWait, auditAction, auditRefusal, clientOf, loggedKeyId } from '../login.ts';
-import type { LoginThrottle } from '../login_throttle.ts';
+import { askToWait, auditAction, auditRefusal, clientOf, loggedKeyId } from '../http/login.ts';
+import type { LoginThrottle } from '../http/login_throttle.ts';
 import type { AdminEnv } from '../options.ts';
 import { ConsoleError, jsonBody, required, smallBody, type RouteOptions } from './requests.ts';
-import { proofOf, sessionCookie } from './session_proof.ts';
-import { sessionLifetimeMs, type Session } from './sessions.ts';
+import { proofOf, sessionCookie } from '../http/session_proof.ts';
+import { sessionLifetimeMs, type Session } from '../http/sessions.ts';
 
 const loginBody = z.strictObject({
   access_key_id: z.string().min(1).max(256),

@@ -1,9 +1,9 @@
 import { Hono } from 'hono';
 import { z } from 'zod';
-import { auditAction, clientOf } from '../login.ts';
+import { auditAction, clientOf } from '../http/login.ts';
 import type { AdminEnv } from '../options.ts';
 import { ConsoleError, jsonBody, objectFields, required, smallBody, type RouteOptions } from './requests.ts';
-import { proofOf } from './session_proof.ts';
+import { proofOf } from '../http/session_proof.ts';
 import { presignedUrl } from './signing.ts';
 
 const expiryRule = 'expected 1 to 604800 seconds (7 days)';

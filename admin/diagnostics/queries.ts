@@ -3,7 +3,7 @@ import { preflight } from '../../s3/cors/preflight.ts';
 import { routes } from '../../s3/routes.ts';
 import type { RequestFilter } from '../../s3/watch/request_record.ts';
 import { serveWebsite } from '../../s3/website/serve.ts';
-import { invalidParameter } from '../rest_query.ts';
+import { invalidParameter } from '../http/rest_query.ts';
 
 /** Parameters that `readFilter` reads. */
 export const filterParameters = [

@@ -1,8 +1,8 @@
 import { withTimeout } from '../../base/waiting.ts';
-import { describeNode, describeRepair } from '../descriptions.ts';
-import { knownProtection } from '../known_repair.ts';
+import { describeNode, describeRepair } from '../cluster/descriptions.ts';
+import { knownProtection } from '../cluster/known_repair.ts';
 import type { AdminOptions } from '../options.ts';
-import { describeSets } from '../ring_view.ts';
+import { describeSets } from '../cluster/ring_view.ts';
 import type { DiagnosticsSource, LogEntry } from './source.ts';
 
 /** Everything that `s3d admin diagnose` saves of one gateway. */

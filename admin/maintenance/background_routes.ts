@@ -1,10 +1,10 @@
 import { Hono, type Context } from 'hono';
 import { BackendError } from '../../backend/errors.ts';
-import { ControlRefusedError } from '../cluster_control.ts';
-import type { ClusterView } from '../cluster_view.ts';
-import { describeRebalance, describeRepair } from '../descriptions.ts';
-import { knownProtection } from '../known_repair.ts';
-import { readJson } from '../request_body.ts';
+import { ControlRefusedError } from '../http/refused_error.ts';
+import type { ClusterView } from '../cluster/cluster_view.ts';
+import { describeRebalance, describeRepair } from '../cluster/descriptions.ts';
+import { knownProtection } from '../cluster/known_repair.ts';
+import { readJson } from '../http/request_body.ts';
 import type { AdminEnv } from '../options.ts';
 import type { ClusterMaintenance, Maintenance, ScrubState } from './ports.ts';
 

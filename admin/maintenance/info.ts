@@ -1,8 +1,8 @@
 import { withTimeout } from '../../base/waiting.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import { describeNode, describeRepair, describeRisks } from '../descriptions.ts';
-import { failedDiskText } from '../failed_disks.ts';
-import { knownRepair } from '../known_repair.ts';
+import { describeNode, describeRepair, describeRisks } from '../cluster/descriptions.ts';
+import { failedDiskText } from '../cluster/failed_disks.ts';
+import { knownRepair } from '../cluster/known_repair.ts';
 import type { AdminOptions } from '../options.ts';
 import type { Maintenance } from './ports.ts';
 

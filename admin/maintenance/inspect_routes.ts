@@ -6,10 +6,10 @@ import { decodeLocator } from '../../backend/distributed/locator.ts';
 import type { InspectedObject } from '../../backend/engine/inspector.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
-import type { ClusterView } from '../cluster_view.ts';
+import type { ClusterView } from '../cluster/cluster_view.ts';
 import type { AdminEnv } from '../options.ts';
-import { describeMayFail } from '../protection.ts';
-import { checkQuery, invalidParameter, pageLimit } from '../rest_query.ts';
+import { describeMayFail } from '../cluster/protection.ts';
+import { checkQuery, invalidParameter, pageLimit } from '../http/rest_query.ts';
 import type { Maintenance } from './ports.ts';
 
 const maxParts = 100;

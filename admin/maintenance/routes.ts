@@ -1,7 +1,7 @@
 import { Hono } from 'hono';
-import { needsGrant } from '../key_rights.ts';
+import { needsGrant } from '../http/key_rights.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { answerRestError } from '../rest_errors.ts';
+import { answerRestError } from '../http/rest_errors.ts';
 import { backgroundRoutes } from './background_routes.ts';
 import { describeStore } from './info.ts';
 import { inspectRoutes } from './inspect_routes.ts';

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import type { InspectedUpload } from '../../backend/engine/inspector.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
-import { readJson } from '../request_body.ts';
+import { readJson } from '../http/request_body.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { checkQuery } from '../rest_query.ts';
+import { checkQuery } from '../http/rest_query.ts';
 import { readMarker, writeMarker } from './markers.ts';
 import type { Maintenance } from './ports.ts';
 

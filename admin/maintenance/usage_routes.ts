@@ -2,9 +2,9 @@ import { Hono } from 'hono';
 import type { Bucket, VersionSummary } from '../../backend/backend.ts';
 import { quotaOf } from '../../backend/quotas/quota.ts';
 import { given } from '../../base/given.ts';
-import { describeBucket } from '../bucket_routes.ts';
+import { describeBucket } from '../buckets/bucket_routes.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { checkQuery, pageLimit } from '../rest_query.ts';
+import { checkQuery, pageLimit } from '../http/rest_query.ts';
 import { readMarker, writeMarker } from './markers.ts';
 import type { Maintenance } from './ports.ts';
 

@@ -1,13 +1,13 @@
 import { given } from '../../base/given.ts';
-import { cluster } from './cluster.ts';
-import { diagnostics } from './diagnostics.ts';
-import { locks } from './locks.ts';
-import { maintenance } from './maintenance.ts';
-import type { OpenApiDocument, Operation, Parameter, Schemas } from './model.ts';
-import { answer, described, fieldsOf, object, oneOf, text, type Route } from './notation.ts';
-import { objects } from './objects.ts';
+import { cluster } from '../cluster/api.ts';
+import { diagnostics } from '../diagnostics/api.ts';
+import { locks } from '../locks/api.ts';
+import { maintenance } from '../maintenance/api.ts';
+import type { OpenApiDocument, Operation, Parameter, Schemas } from '../http/model.ts';
+import { answer, described, fieldsOf, object, oneOf, text, type Route } from '../http/notation.ts';
+import { objects } from '../buckets/api.ts';
 import { service } from './service.ts';
-import { users } from './users.ts';
+import { users } from '../users/api.ts';
 
 const subjects = { objects, locks, users, cluster, maintenance, service, diagnostics };
 

@@ -1,4 +1,4 @@
-import { risks } from './cluster.ts';
+import { risks } from '../cluster/api.ts';
 import {
   answer,
   anything,
@@ -14,7 +14,7 @@ import {
   ref,
   text,
   type Subject,
-} from './notation.ts';
+} from '../http/notation.ts';
 
 const readiness = { status: oneOf('ok', 'unavailable'), 'obstacles?': list(text), 'warnings?': list(text) };
 const probe = { security: [], answers: { 200: answer('Readiness'), 503: answer('Readiness', 'Not ready.') } };

@@ -1,4 +1,4 @@
-import type { Content, OpenApiDocument, Operation, Schema } from '../../admin/openapi/model.ts';
+import type { Content, OpenApiDocument, Operation, Schema } from '../../admin/http/model.ts';
 
 /** Returns the reference of the REST API as a page of the guide. */
 export function markdownReference(document: OpenApiDocument): string {

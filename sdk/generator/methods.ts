@@ -1,4 +1,4 @@
-import type { Answer, OpenApiDocument, Operation, Schema } from '../../admin/openapi/model.ts';
+import type { Answer, OpenApiDocument, Operation, Schema } from '../../admin/http/model.ts';
 
 /** An operation as both SDKs offer it. */
 export interface Method {

@@ -1,4 +1,4 @@
-import type { OpenApiDocument, Schema } from '../../admin/openapi/model.ts';
+import type { OpenApiDocument, Schema } from '../../admin/http/model.ts';
 import {
   methodsOf,
   notice,

@@ -18,8 +18,9 @@ import { NodeLineage } from '../../backend/distributed/repair/node_lineage.ts';
 import { defaultTiming, type Membership } from '../../backend/distributed/ports.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { Lineage } from '../../backend/lineage.ts';
-import { refuseWhileHalted } from '../../admin/audit_view.ts';
-import { ControlRefusedError, type ClusterControl } from '../../admin/cluster_control.ts';
+import { refuseWhileHalted } from '../../admin/cluster/audit_view.ts';
+import type { ClusterControl } from '../../admin/cluster/cluster_control.ts';
+import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 
 interface ControlParts {
   readonly registry: MemberRegistry;

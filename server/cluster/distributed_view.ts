@@ -11,7 +11,7 @@ import {
 import { isRebalanceStopped } from '../../backend/distributed/repair/operator_rows.ts';
 import { fullNodesInTheWay } from '../../backend/distributed/repair/room.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
-import { readWarnings, viewAudit } from '../../admin/audit_view.ts';
+import { readWarnings, viewAudit } from '../../admin/cluster/audit_view.ts';
 import {
   nothingToMove,
   type ClusterView,
@@ -19,10 +19,10 @@ import {
   type NodeView,
   type RebalanceView,
   type RepairView,
-} from '../../admin/cluster_view.ts';
+} from '../../admin/cluster/cluster_view.ts';
 import { clusterDisks, clusterWriteObstacles } from './write_readiness.ts';
 import { ringViewer, viewMoving } from './placement_view.ts';
-import { setWarnings } from '../../admin/ring_view.ts';
+import { setWarnings } from '../../admin/cluster/ring_view.ts';
 import { setReadObstacles, viewSets } from './set_health.ts';
 import { layoutNotes } from './layout_notes.ts';
 import { seenSituation, viewContent, viewProtection, type LayoutSources } from './protection_view.ts';

@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { describePlacement } from '../../admin/descriptions.ts';
+import { describePlacement } from '../../admin/cluster/descriptions.ts';
 import {
   emptyMember,
   encodeMembers,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { DatabaseView } from '../../admin/cluster_view.ts';
+import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
 import { isDatabaseFull, isShardSpaceScarce } from './garbage_options.ts';

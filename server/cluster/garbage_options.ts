@@ -1,4 +1,4 @@
-import type { DatabaseView } from '../../admin/cluster_view.ts';
+import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import type { EngineOptions } from '../../backend/engine/engine.ts';
 import { given } from '../../base/given.ts';

@@ -12,7 +12,7 @@ import { authenticate } from '../../auth/authenticate.ts';
 import { AuthError } from '../../auth/errors.ts';
 import { staticCredentials } from '../../auth/static_credentials.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
-import { signedRequest } from '../../admin/authenticate.ts';
+import { signedRequest } from '../../admin/http/authenticate.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { adminUsesTls } from '../config/roles.ts';

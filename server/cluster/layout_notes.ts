@@ -1,4 +1,4 @@
-import type { NodeView } from '../../admin/cluster_view.ts';
+import type { NodeView } from '../../admin/cluster/cluster_view.ts';
 import { usableCapacity } from '../../backend/distributed/members/usable_capacity.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted } from '../../base/counted.ts';

@@ -1,4 +1,4 @@
-import type { FailedDiskView } from '../../admin/cluster_view.ts';
+import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
 import { DamageWatch } from '../../backend/distributed/repair/damage_watch.ts';
 import type { GlobalState } from '../../backend/global_state.ts';

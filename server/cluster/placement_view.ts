@@ -1,4 +1,4 @@
-import type { MovingView, RingView } from '../../admin/ring_view.ts';
+import type { MovingView, RingView } from '../../admin/cluster/ring_view.ts';
 import { isEmptying, takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
 import { BalancedRing } from '../../backend/distributed/members/balanced_ring.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';

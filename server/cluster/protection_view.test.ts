@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { describeNodes } from '../../admin/descriptions.ts';
+import { describeNodes } from '../../admin/cluster/descriptions.ts';
 import { encodeLocator } from '../../backend/distributed/locator.ts';
 import { crowdedOperation, repairOperation } from '../../backend/distributed/repair/repair_rows.ts';
 import { scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';

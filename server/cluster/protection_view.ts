@@ -1,5 +1,5 @@
-import type { ContentProtection, DatabaseView, NodeView } from '../../admin/cluster_view.ts';
-import type { ProtectionView } from '../../admin/protection.ts';
+import type { ContentProtection, DatabaseView, NodeView } from '../../admin/cluster/cluster_view.ts';
+import type { ProtectionView } from '../../admin/cluster/protection.ts';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import type { ContentLayout } from '../../backend/distributed/locator.ts';
 import { domainsFor } from '../../backend/distributed/members/failure_domains.ts';

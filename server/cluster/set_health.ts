@@ -1,4 +1,4 @@
-import type { SetView } from '../../admin/ring_view.ts';
+import type { SetView } from '../../admin/cluster/ring_view.ts';
 import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets, groupBySet } from '../../backend/distributed/members/erasure_sets.ts';
 import {

@@ -1,5 +1,5 @@
 /** Calculates what may fail. All figures are lower bounds: they hold whichever nodes, hosts, racks or zones fail. */
-import type { MayFail } from '../../admin/protection.ts';
+import type { MayFail } from '../../admin/cluster/protection.ts';
 import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import {

@@ -1,5 +1,5 @@
-import type { FailedDiskView } from '../../admin/cluster_view.ts';
-import { describeMayFail, mayFailText, type MayFail } from '../../admin/protection.ts';
+import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
+import { describeMayFail, mayFailText, type MayFail } from '../../admin/cluster/protection.ts';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { takesShards } from '../../backend/distributed/members/members.ts';
 import type { Membership } from '../../backend/distributed/ports.ts';

@@ -1,4 +1,4 @@
-import type { DatabaseView, DiskView, NodeView } from '../../admin/cluster_view.ts';
+import type { DatabaseView, DiskView, NodeView } from '../../admin/cluster/cluster_view.ts';
 import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';

@@ -2,7 +2,7 @@ import { ClientEndpoint, type EndpointOptions } from '../../s3db/client/client_e
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import { formatAddress } from '../../base/address.ts';
-import type { DatabaseView } from '../../admin/cluster_view.ts';
+import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 
 /** A replica that doesn't answer within this time is reported as down. */
 const deadlineMs = 1000;

@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import type { DatabaseView } from '../../admin/cluster_view.ts';
+import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 import { reusedFor } from '../../base/reused_for.ts';
 import { isPassing, PostgresSetupError } from '../../s3db/postgres/failures.ts';
 import { PostgresDatabase } from '../../s3db/postgres/postgres_database.ts';

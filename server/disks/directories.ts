@@ -1,4 +1,4 @@
-import type { FailedDiskView } from '../../admin/cluster_view.ts';
+import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import type { DbConfig, NodeConfig } from '../config/roles.ts';
 
 /** Directory of a shard node or of a database replica. */

@@ -1,4 +1,4 @@
-import type { FailedDiskView } from '../../admin/cluster_view.ts';
+import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
 import { WorkLoop } from '../../base/work_loop.ts';

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import type { FailedDiskView } from '../../admin/cluster_view.ts';
+import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { isolateDisks } from '../../base/level/threads/disk_threads.ts';
 import { withTimeout } from '../../base/waiting.ts';
 import type { Config } from '../config/config.ts';

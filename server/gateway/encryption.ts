@@ -2,7 +2,7 @@ import { MissingCodecError } from '../../backend/compression/codecs.ts';
 import { KeyringError } from '../../backend/encryption/errors.ts';
 import { readKeyring, type KeySource } from '../../backend/encryption/key_source.ts';
 import type { Engine, EngineOptions } from '../../backend/engine/engine.ts';
-import type { ClusterView } from '../../admin/cluster_view.ts';
+import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import type { Config } from '../config/config.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { UsageError } from '../errors.ts';

@@ -1,4 +1,4 @@
-import type { ClusterView, DiskView } from '../../admin/cluster_view.ts';
+import type { ClusterView, DiskView } from '../../admin/cluster/cluster_view.ts';
 import { reserveOf } from '../../backend/filesystem/disk_space.ts';
 import { diskOf, type Disk } from '../../base/files/free_space.ts';
 import { withTimeout } from '../../base/waiting.ts';

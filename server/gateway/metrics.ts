@@ -5,8 +5,8 @@ import type {
   FailedDiskView,
   NodeView,
   RepairView,
-} from '../../admin/cluster_view.ts';
-import type { ProtectionView } from '../../admin/protection.ts';
+} from '../../admin/cluster/cluster_view.ts';
+import type { ProtectionView } from '../../admin/cluster/protection.ts';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
 import { readCounter, readGauge, type Sample } from '../metrics/instruments.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';

@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { readTextFile, TextEncodingError } from '../../base/files/text_file.ts';
-import { bearerToken } from '../../admin/bearer_token.ts';
+import { bearerToken } from '../../admin/http/bearer_token.ts';
 import { CertificateError } from '../certificates/errors.ts';
 import { requirePrivate } from '../certificates/files.ts';
 import { shellQuote } from '../config/command_line.ts';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { ControlRefusedError } from '../../admin/cluster_control.ts';
-import type { ConfigControl, ConfigValues, ShownConfig } from '../../admin/config_control.ts';
+import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import type { ConfigControl, ConfigValues, ShownConfig } from '../../admin/settings/config_control.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/work_loop.ts';

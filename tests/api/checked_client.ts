@@ -2,7 +2,7 @@ import { Agent, request } from 'undici';
 import { expect } from 'vitest';
 import { z } from 'zod';
 import { openApiDocument } from '../../admin/openapi/document.ts';
-import type { Operation, Schema } from '../../admin/openapi/model.ts';
+import type { Operation, Schema } from '../../admin/http/model.ts';
 import { referencedName } from '../../sdk/generator/methods.ts';
 import { testKeys } from '../cluster/test_config.ts';
 import type { AdminStore } from './store.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { openApiDocument } from '../../admin/openapi/document.ts';
-import { ref } from '../../admin/openapi/notation.ts';
+import { ref } from '../../admin/http/notation.ts';
 import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import { joinCredential, joinService } from '../../server/certificates/join_credential.ts';
 import { otherKeys, testRegion } from '../cluster/test_config.ts';

@@ -1,4 +1,4 @@
-import { adminService } from '../../../admin/authenticate.ts';
+import { adminService } from '../../../admin/http/authenticate.ts';
 import type { Call } from '../../cli/call.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { callAdmin } from './https_call.ts';

@@ -1,4 +1,4 @@
-import type { DatabaseView } from '../../../admin/cluster_view.ts';
+import type { DatabaseView } from '../../../admin/cluster/cluster_view.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { exitCodes } from '../../../server/errors.ts';

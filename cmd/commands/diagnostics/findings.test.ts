@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { describeRepair } from '../../../admin/descriptions.ts';
-import { nothingToMove, nothingToRepair, type RepairView } from '../../../admin/cluster_view.ts';
+import { describeRepair } from '../../../admin/cluster/descriptions.ts';
+import { nothingToMove, nothingToRepair, type RepairView } from '../../../admin/cluster/cluster_view.ts';
 import { findingsOf, type HealthAnswer } from './findings.ts';
 
 const repair = (view: Partial<RepairView>): object => ({

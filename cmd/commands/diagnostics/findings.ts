@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path';
-import type { FailedDiskView } from '../../../admin/cluster_view.ts';
-import { failedDiskText } from '../../../admin/failed_disks.ts';
+import type { FailedDiskView } from '../../../admin/cluster/cluster_view.ts';
+import { failedDiskText } from '../../../admin/cluster/failed_disks.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import { inText, shellQuote } from '../../../server/config/command_line.ts';

@@ -1,7 +1,7 @@
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import aws4 from 'aws4';
-import { adminService } from '../../../admin/authenticate.ts';
+import { adminService } from '../../../admin/http/authenticate.ts';
 import { formatAddress, portOfUrl } from '../../../base/address.ts';
 import { given } from '../../../base/given.ts';
 import type { Call } from '../../cli/call.ts';

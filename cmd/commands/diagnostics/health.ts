@@ -1,4 +1,4 @@
-import { protectionLines } from '../../../admin/protection.ts';
+import { protectionLines } from '../../../admin/cluster/protection.ts';
 import type { Call } from '../../cli/call.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';

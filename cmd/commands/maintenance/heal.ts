@@ -1,4 +1,4 @@
-import { protectionLines } from '../../../admin/protection.ts';
+import { protectionLines } from '../../../admin/cluster/protection.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import type { WorkState } from '../../cli/follow.ts';

@@ -1,4 +1,4 @@
-import { mayFailText, type MayFailAnswer } from '../../../admin/protection.ts';
+import { mayFailText, type MayFailAnswer } from '../../../admin/cluster/protection.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';

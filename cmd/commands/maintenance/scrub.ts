@@ -1,5 +1,5 @@
 import { counted } from '../../../base/counted.ts';
-import type { ShownConfig } from '../../../admin/config_control.ts';
+import type { ShownConfig } from '../../../admin/settings/config_control.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { describeRepair } from '../../../admin/descriptions.ts';
-import { nothingToRepair, type RepairView } from '../../../admin/cluster_view.ts';
+import { describeRepair } from '../../../admin/cluster/descriptions.ts';
+import { nothingToRepair, type RepairView } from '../../../admin/cluster/cluster_view.ts';
 import { nodeStatus, type StatusAnswer } from './node_status.ts';
 
 /** The lines below the table of nodes, for what a gateway answers. */

@@ -1,8 +1,8 @@
-import { auditWarnings } from '../../../admin/audit_view.ts';
-import type { FailedDiskView } from '../../../admin/cluster_view.ts';
-import { failedDiskText } from '../../../admin/failed_disks.ts';
-import { protectionLines, type ProtectionAnswer } from '../../../admin/protection.ts';
-import { setWarnings, type SetView } from '../../../admin/ring_view.ts';
+import { auditWarnings } from '../../../admin/cluster/audit_view.ts';
+import type { FailedDiskView } from '../../../admin/cluster/cluster_view.ts';
+import { failedDiskText } from '../../../admin/cluster/failed_disks.ts';
+import { protectionLines, type ProtectionAnswer } from '../../../admin/cluster/protection.ts';
+import { setWarnings, type SetView } from '../../../admin/cluster/ring_view.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import { columns } from '../../cli/columns.ts';

@@ -1,5 +1,5 @@
 import { parse, TomlError } from 'smol-toml';
-import type { ConfigValues, ShownConfig } from '../../../admin/config_control.ts';
+import type { ConfigValues, ShownConfig } from '../../../admin/settings/config_control.ts';
 import { requireRuntimeKey } from '../../../server/config/settings.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';

@@ -1,0 +1,41 @@
+/** Decisions about orphans, for both backends. A refused change throws ControlRefusedError. */
+export interface AuditControl {
+  /**
+   * Resumes the deletion of orphans, even if metadata is still missing. It halts after a restore, or when metadata is
+   * missing, because content without metadata may then still be needed.
+   */
+  resumeAudit(): Promise<void>;
+  /** Lets the next audit delete all orphans that it finds, however many there are. */
+  approveAudit(): Promise<void>;
+}
+
+/** Changes that an administrator can make to the cluster's shard nodes. A refused change throws ControlRefusedError. */
+export interface ClusterControl extends AuditControl {
+  add(
+    node: NodeAddress &
+      HostPlace & { readonly weight?: number | undefined; readonly set?: number | undefined },
+  ): Promise<void>;
+  /** Makes a node active again after it was drained, or while it is being drained or removed. */
+  activate(id: number): Promise<void>;
+  drain(id: number): Promise<void>;
+  remove(id: number): Promise<void>;
+  replace(node: NodeAddress): Promise<void>;
+  weigh(id: number, weight: number): Promise<void>;
+  /** Sets the zone and rack of a node's host. What is undefined stays, and an empty name removes. */
+  locate(node: HostPlace & { readonly id: number }): Promise<void>;
+  /** Switches to balanced placement, and lets the nodes of weight 1 weigh by capacity. */
+  balance(): Promise<void>;
+  /** Changes all nodes of an erasure set at once. */
+  changeSet(id: number, change: 'drain' | 'activate' | 'remove'): Promise<void>;
+}
+
+interface HostPlace {
+  readonly zone?: string | undefined;
+  readonly rack?: string | undefined;
+}
+
+export interface NodeAddress {
+  readonly id: number;
+  readonly host: string;
+  readonly port: number;
+}

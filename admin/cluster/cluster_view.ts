@@ -1,0 +1,180 @@
+import type { ContentLayout } from '../../backend/distributed/locator.ts';
+import type { MayFail, ProtectionView } from './protection.ts';
+import type { MovingView, RingView, SetView } from './ring_view.ts';
+
+/** State of the cluster for the admin listener. `server/` collects it from the parts of the system. */
+export interface ClusterView {
+  readonly clusterId: string;
+  /** Replicas of the metadata database. Empty for the filesystem backend. */
+  databases(): Promise<readonly DatabaseView[]>;
+  nodes(): Promise<readonly NodeView[]>;
+  /** Division of the hash ring. Absent for the filesystem backend. */
+  ring?(): RingView;
+  /** Erasure sets. Absent or empty if the cluster has none. */
+  sets?(): readonly SetView[];
+  repair(): Promise<RepairView>;
+  /** Reasons why requests can't be served now, one line each. Empty if they can. */
+  obstacles(): Promise<readonly string[]>;
+  /** Further reasons why new objects can't be stored now, one line each. Everybody may read them. */
+  writeObstacles(): Promise<readonly string[]>;
+  disks(): Promise<readonly DiskView[]>;
+  /** Directories of all hosts that are out of service while their processes run. Absent for the filesystem backend. */
+  failedDisks?(): Promise<readonly FailedDiskView[]>;
+  /** Problems that don't stop requests but need the operator, one line each. */
+  warnings?(): Promise<readonly string[]>;
+  /** Weaknesses of the layout that the operator may have chosen, one line each. Only for administrators. */
+  notes?(): Promise<readonly string[]>;
+  /** What may fail now. Absent for the filesystem backend, like `protectionOf`. */
+  protection?(): Promise<ProtectionView>;
+  /** What may fail for some content, of whose shards those with the indexes `usable` were found. */
+  protectionOf?(content: ContentLayout, usable: readonly number[]): Promise<ContentProtection>;
+}
+
+export interface ContentProtection {
+  readonly mayFail: MayFail;
+  /** Whether a failure domain has more of the shards than the members require. */
+  readonly isCrowded: boolean;
+}
+
+export interface DatabaseView {
+  readonly id: number;
+  readonly role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
+  readonly up: boolean;
+  /** True for a learner that is never promoted; absent otherwise. */
+  readonly read_replica?: boolean;
+  /** Reason why the database takes no writes although it answers. Only a leader has it. */
+  readonly write_obstacle?: string;
+  /** Position in the replicated log. Absent if the replica doesn't answer, like `disk`. */
+  readonly progress?: { readonly commitIndex: number; readonly appliedIndex: number };
+  readonly disk?: Omit<DiskView, 'name'>;
+}
+
+export interface DiskView {
+  /** User of the disk, such as `node 2` or `metadata`. */
+  readonly name: string;
+  /** Undefined if the disk or its host doesn't answer. */
+  readonly freeBytes: number | undefined;
+  /** Whether only the reserve is left, so that new data is refused. */
+  readonly isFull: boolean;
+}
+
+/** Directory of a shard node or database replica that is out of service because of its disk. */
+export interface FailedDiskView {
+  readonly role: 'node' | 'db';
+  /** ID of the node or replica. */
+  readonly id: number;
+  readonly host: string;
+  readonly path: string;
+  /** `opening`: the disk works, but its directory is still being read, for example to rebuild an index. */
+  readonly state: 'missing' | 'read-only' | 'hanging' | 'failing' | 'opening';
+  /** Error message, or the result of the failed probe. */
+  readonly reason: string;
+}
+
+export interface NodeView {
+  readonly id: number;
+  /** Whether the node answers. A node that was removed for good is not expected to. */
+  readonly state: 'up' | 'suspect' | 'down' | 'removed';
+  readonly host: string;
+  readonly port: number;
+  readonly weight: number;
+  readonly zone?: string | undefined;
+  readonly rack?: string | undefined;
+  /** Erasure set of the node. Absent on the free ring. */
+  readonly set?: number | undefined;
+  /**
+   * Role of the node in the placement of shards. Only an `active` node gets new shards. The shards of a `draining` or
+   * `removing` node are being moved to other nodes.
+   */
+  readonly membership: 'active' | 'draining' | 'drained' | 'removing' | 'removed';
+  /** Bytes on disk that the node's shards use. Absent if the node doesn't answer, like `freeBytes` and `shards`. */
+  readonly usedBytes?: number;
+  readonly freeBytes?: number;
+  readonly shards?: number;
+}
+
+/** State of the repair of missing shards, of rebalancing and of the orphan audit. */
+export interface RepairView {
+  /** Number of objects known to have missing shards. */
+  readonly objects: number;
+  /** Bytes of the shards to rebuild. */
+  readonly bytes: number;
+  /** Estimated seconds until all objects are repaired, at the configured repair rate. */
+  readonly etaSeconds: number;
+  /**
+   * Numbers of objects with missing shards. Entry `i` counts the objects that can lose `i` more shards and still be
+   * read.
+   */
+  readonly bySpare: readonly number[];
+  /** Reasons why shards are missing or must be moved, one line each. */
+  readonly reasons: readonly string[];
+  /**
+   * Reasons why more objects may have missing shards than are known yet, one line each. Absent or empty if all objects
+   * were checked.
+   */
+  readonly comparing?: readonly string[];
+  readonly rebalance: RebalanceView;
+  readonly audit: AuditView;
+}
+
+export interface RebalanceView {
+  readonly active: boolean;
+  /** Whether `objectsLeft` isn't known yet, because the search for objects to move has only begun. */
+  readonly counting?: boolean;
+  /** Whether an administrator has stopped rebalancing. */
+  readonly stopped?: boolean;
+  readonly objectsLeft: number;
+  readonly bytesLeft: number;
+  readonly etaSeconds: number;
+  readonly movedObjects: number;
+  readonly movedBytes: number;
+  /** Number of objects that the current rebalancing run couldn't move. The next run tries again. */
+  readonly waiting: number;
+  /** Number of objects that must move because a failure domain has too many of their shards. */
+  readonly crowded?: number;
+  /** Whether more objects may be crowded, because not all placements have been checked yet. */
+  readonly unchecked?: boolean;
+  /** Full nodes for which repairs or moves wait, because no other node can take the shards. */
+  readonly fullNodes?: readonly number[];
+  /** What is being moved. Only meaningful while rebalancing is active. */
+  readonly moving?: MovingView;
+}
+
+export interface AuditView {
+  /** Whether deletions are halted, because the metadata may not list everything that was stored. */
+  readonly halted: boolean;
+  /** Reason for the halt. */
+  readonly reason?: string | undefined;
+  /** End of the last audit in milliseconds since 1970; undefined before the first one. */
+  readonly finishedMs?: number | undefined;
+  readonly orphans: number;
+  readonly deleted: number;
+  /**
+   * Nodes with so many orphans that the operator must approve their deletion. For the filesystem backend, `node` is 0.
+   */
+  readonly awaitingApproval: readonly {
+    readonly node: number;
+    readonly orphans: number;
+    readonly shards: number;
+  }[];
+}
+
+export const nothingToMove: RebalanceView = {
+  active: false,
+  objectsLeft: 0,
+  bytesLeft: 0,
+  etaSeconds: 0,
+  movedObjects: 0,
+  movedBytes: 0,
+  waiting: 0,
+};
+
+export const nothingToRepair: RepairView = {
+  objects: 0,
+  bytes: 0,
+  etaSeconds: 0,
+  bySpare: [],
+  reasons: [],
+  rebalance: nothingToMove,
+  audit: { halted: false, orphans: 0, deleted: 0, awaitingApproval: [] },
+};

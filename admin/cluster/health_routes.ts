@@ -1,0 +1,103 @@
+import { Hono, type Context, type MiddlewareHandler } from 'hono';
+import { BackendError } from '../../backend/errors.ts';
+import type { ClusterView } from './cluster_view.ts';
+import { describeNode, describeRepair, describeRisks } from './descriptions.ts';
+import { knownRepair } from './known_repair.ts';
+import type { AdminEnv } from '../options.ts';
+
+interface Readiness {
+  readonly status: 'ok' | 'unavailable';
+  readonly obstacles?: readonly string[];
+  readonly warnings?: readonly string[];
+}
+
+/**
+ * Health checks, which need no credentials. `/health/live` only shows that the process answers. `/health/ready` shows
+ * whether it can serve reads, and `/health/write` whether it can also store new objects. `/health` has the status of
+ * `/health/ready`, and details if `login` lets the caller pass.
+ */
+export function healthRoutes(view: ClusterView, login: MiddlewareHandler<AdminEnv>): Hono<AdminEnv> {
+  const app = new Hono<AdminEnv>();
+  app.get('/health/live', (c) => c.json({ status: 'ok' }));
+  app.get('/health/ready', async (c) => answer(c, await readiness(view, view.obstacles())));
+  app.get('/health/write', async (c) => answer(c, await readiness(view, writeObstacles(view))));
+  app.get('/health', async (c) => {
+    const [ready, details] = await Promise.all([
+      readiness(view, view.obstacles()),
+      isAdministrator(c, login).then((isAllowed) => (isAllowed ? describeHealth(view) : {})),
+    ]);
+    return answer(c, { ...ready, ...details });
+  });
+  return app;
+}
+
+/** Returns a function that tells whether `/health/ready` or `/health/write` would answer 200. */
+export function healthOf(view: ClusterView): (check: 'ready' | 'write') => Promise<boolean> {
+  return async (check) => (await (check === 'ready' ? view.obstacles() : writeObstacles(view))).length === 0;
+}
+
+function answer(c: Context, body: Readiness): Response {
+  return c.json(body, body.status === 'ok' ? 200 : 503);
+}
+
+async function readiness(view: ClusterView, found: Promise<readonly string[]>): Promise<Readiness> {
+  const obstacles = await found;
+  if (obstacles.length > 0) return { status: 'unavailable', obstacles };
+  const warnings = (await view.warnings?.()) ?? [];
+  return { status: 'ok', ...(warnings.length === 0 ? {} : { warnings }) };
+}
+
+async function writeObstacles(view: ClusterView): Promise<readonly string[]> {
+  return (await Promise.all([view.obstacles(), view.writeObstacles()])).flat();
+}
+
+/** Wrong credentials are logged and slowed down as elsewhere, but must not make a load balancer drop the gateway. */
+async function isAdministrator(
+  c: Context<AdminEnv, string>,
+  login: MiddlewareHandler<AdminEnv>,
+): Promise<boolean> {
+  if (c.req.header('authorization') === undefined) return false;
+  let hasPassed = false;
+  try {
+    await login(c, async () => {
+      hasPassed = true;
+    });
+  } catch (error) {
+    // The obstacles in the answer say why keys can't be looked up.
+    if (!(error instanceof BackendError && error.code === 'ServiceUnavailable')) throw error;
+  }
+  return hasPassed;
+}
+
+async function describeHealth(view: ClusterView): Promise<object> {
+  const [obstacles, disks, databases, nodes, repair, risks] = await Promise.all([
+    writeObstacles(view),
+    view.disks(),
+    view.databases(),
+    view.nodes(),
+    knownRepair(view),
+    describeRisks(view),
+  ]);
+  const leader = databases.find(({ role }) => role === 'leader')?.progress;
+  return {
+    writable: obstacles.length === 0,
+    write_obstacles: obstacles,
+    disks: disks.map(({ name, freeBytes, isFull }) => ({
+      name,
+      free_bytes: freeBytes ?? null,
+      full: isFull,
+    })),
+    replication: databases.map(({ id, role, up, progress }) => ({
+      id,
+      role,
+      up,
+      lag_entries:
+        leader === undefined || progress === undefined
+          ? null
+          : Math.max(0, leader.commitIndex - progress.appliedIndex),
+    })),
+    nodes: nodes.map(describeNode),
+    repair: repair === undefined ? null : describeRepair(repair),
+    ...risks,
+  };
+}

@@ -1,0 +1,140 @@
+/** Every route of the OpenAPI document answers the same faults in the same way. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { staticCredentials } from '../../auth/static_credentials.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { freePortBlock } from '../../base/testing/free_ports.ts';
+import { createRegistry } from '../../server/metrics/registry.ts';
+import { createHarness } from '../../s3/testing/harness.ts';
+import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { administrators } from './authenticate.ts';
+import { openApiDocument } from '../openapi/document.ts';
+import type { AdminOptions } from '../options.ts';
+import { serveAdmin, type AdminServer } from '../server.ts';
+
+const region = 'us-east-1';
+const grants = [{ bucket: '*', actions: ['s3:*'] }];
+const admin = {
+  accessKeyId: 'AK',
+  secretAccessKey: 'secret',
+  accountId: '1',
+  displayName: 'main',
+  admin: true,
+  policy: grants,
+};
+const ignore = (): void => undefined;
+const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
+
+/** What a route needs to get as far as the database. */
+const requests: Readonly<Record<string, { readonly query?: string; readonly json?: object }>> = {
+  'POST /buckets': { query: '?name=mine' },
+  'PUT /buckets/{bucket}/quota': { json: { max_bytes: 1 } },
+  'GET /buckets/{bucket}/inspect': { query: '?key=k' },
+  'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
+  'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
+  'POST /nodes': { json: { id: 1, host: 'h', port: 1 } },
+  'POST /nodes/{id}/replace': { json: { host: 'h', port: 1 } },
+  'POST /nodes/{id}/weight': { json: { weight: 1 } },
+  'POST /nodes/{id}/locate': { json: { zone: 'z' } },
+  'POST /users': { json: { name: 'ann', account_id: '111111111111' } },
+  'POST /users/import': { json: { version: 1, users: [] } },
+  'POST /users/{name}/policy': { json: { policy: grants } },
+  'POST /users/{name}/service-keys': { json: { description: 'd' } },
+  'POST /v1/lock/{name}/renew': { json: { token: 1 } },
+  'DELETE /v1/lock/{name}': { query: '?token=1' },
+};
+
+const routes = Object.entries(openApiDocument().paths).flatMap(([path, operations]) =>
+  Object.entries(operations).map(([method, operation]) => ({
+    line: `${method.toUpperCase()} ${path}`,
+    takesJson: operation.requestBody?.content['application/json'] !== undefined,
+  })),
+);
+
+let server: AdminServer;
+let failure: Error;
+const unavailable = new BackendError('ServiceUnavailable', 'no leader');
+
+/** Returns a stand-in for any part of the store. All its methods fail, and so do those of its own parts. */
+function failing(error?: Error): never {
+  const fail = (): Promise<never> => Promise.reject(error ?? failure);
+  const get = (_: unknown, name: PropertyKey): unknown => (name === 'then' ? undefined : failing(error));
+  return new Proxy(fail, { get, has: () => true }) as never;
+}
+
+beforeAll(async () => {
+  const credentials = staticCredentials([admin]);
+  const options: AdminOptions = {
+    view: failing(),
+    control: failing(),
+    usages: failing(),
+    backend: failing(),
+    // S3 reaches the database only through the backend, which converts its errors.
+    s3: createHarness({ backend: failing(unavailable) }).app,
+    config: failing(),
+    users: failing(),
+    locks: failing(),
+    maintenance: Object.create(failing(), { servedBuckets: { value: [] } }) as never,
+    resetTagIndex: failing(),
+    registry: createRegistry(),
+    region,
+    logger,
+    authenticate: administrators({ credentials, region, clock: Date.now, hosts: [], logger }),
+    hosts: [],
+    mayReadMetrics: () => false,
+  };
+  server = await serveAdmin({
+    ...options,
+    host: '127.0.0.1',
+    port: await freePortBlock(),
+    identity: undefined,
+  });
+});
+afterAll(() => server.close());
+
+async function send(line: string, body?: string | Buffer): Promise<{ status: number; text: string }> {
+  const [method = '', path = ''] = line.split(' ');
+  const { query = '', json } = requests[line] ?? {};
+  const target = path.replace('{id}', '1').replace(/\{\w+\}/g, 'mine') + query;
+  const response = await fetch(`http://127.0.0.1:${server.port}${target}`, {
+    method,
+    headers: { authorization: `Basic ${btoa('AK:secret')}`, connection: 'close' },
+    body: body ?? (json === undefined ? null : JSON.stringify(json)),
+  });
+  return { status: response.status, text: await response.text() };
+}
+
+describe.each(routes.filter(({ takesJson }) => takesJson))('$line', ({ line }) => {
+  test.each([
+    ['malformed JSON', '{"a":', 'the request body is not valid JSON'],
+    ['Windows-1252', Buffer.from('{"a":"ä"}', 'latin1'), 'line 1 is not UTF-8'],
+    ['UTF-16 with a repeated field', Buffer.from('\uFEFF{"a":1,"a":2}', 'utf16le'), "the field 'a' twice"],
+  ])('answers %s with 400', async (_, body, cause) => {
+    expect(await send(line, body)).toEqual({ status: 400, text: expect.stringContaining(cause) as string });
+  });
+
+  test('names its limit for a body that is too long', async () => {
+    const [limit, bytes] = line === 'POST /users/import' ? ['4 MiB', 4 * 1024 ** 2] : ['64 KiB', 64 * 1024];
+    expect(await send(line, ' '.repeat(bytes + 1))).toEqual({
+      status: 400,
+      text: expect.stringContaining(`the limit is ${limit} (${bytes} bytes)`) as string,
+    });
+  });
+});
+
+/** The others tell about this process, also while the database is down. */
+const withDatabase = routes.filter(
+  ({ line }) => !/ \/(?:health|metrics|diagnostics|openapi|join)/.test(line),
+);
+
+test.each([unavailable, new UnavailableError('no leader'), new UnknownOutcomeError('no answer')])(
+  'every route that needs the database answers $name with 503',
+  async (error) => {
+    failure = error;
+    const answers: Record<string, number> = {};
+    for (const { line } of withDatabase) answers[line] = (await send(line)).status;
+    // Clients of locks must know that a change may have been made.
+    const wanted = (line: string): number =>
+      error instanceof UnknownOutcomeError && line.includes('/v1/lock') ? 504 : 503;
+    expect(Object.entries(answers).filter(([line, status]) => status !== wanted(line))).toEqual([]);
+  },
+);
