@@ -119,6 +119,13 @@ module.exports = {
         path: `^(${[...code, 'packaging', 'tests'].filter((other) => other !== folder && !may.includes(other)).join('|')})/`,
       },
     })),
+    ...Object.entries(floors).map(([folder, inner]) => ({
+      name: `${folder}-order`,
+      comment: `each folder in ${folder}/ needs a place in \`floors\``,
+      severity: 'error',
+      from: {},
+      to: { path: `^${folder}/[^/]+/`, pathNot: `^${folder}/(${inner.join('|')}|testing)/` },
+    })),
     ...Object.entries(floors).flatMap(([folder, inner]) =>
       inner.slice(0, -1).map((floor, at) => ({
         name: `${folder}/${floor}-imports`,
