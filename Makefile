@@ -46,7 +46,7 @@ run: $(WASM) ## one process: five shard nodes, a database, S3 on https://127.0.0
 	bin/s3d -config config/dev.toml
 
 cluster: $(WASM) ## eight processes on this machine from cluster.toml (or CLUSTER_CONFIG)
-	node tests/cluster/run.ts $(CLUSTER_CONFIG)
+	node tests/harness/run.ts $(CLUSTER_CONFIG)
 
 test: $(WASM) ## unit, contract and simulator tests; SEED=n gives the property tests other inputs
 	$(addprefix S3D_TEST_SEED=,$(SEED)) vitest run

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import aws4 from 'aws4';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
-import { runS3d } from '../tests/cluster/run_s3d.ts';
-import { Cluster } from '../tests/cluster/cluster.ts';
-import { ServerProcess } from '../tests/cluster/server_process.ts';
-import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../tests/cluster/test_config.ts';
+import { runS3d } from '../tests/harness/run_s3d.ts';
+import { Cluster } from '../tests/harness/cluster.ts';
+import { ServerProcess } from '../tests/harness/server_process.ts';
+import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../tests/harness/test_config.ts';
 import { urlHost } from '../base/address.ts';
 
 async function s3d(...args: readonly string[]): Promise<{ code: number; output: string }> {

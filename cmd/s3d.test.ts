@@ -9,9 +9,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { runS3d } from '../tests/cluster/run_s3d.ts';
-import { ServerProcess } from '../tests/cluster/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../tests/cluster/test_config.ts';
+import { runS3d } from '../tests/harness/run_s3d.ts';
+import { ServerProcess } from '../tests/harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../tests/harness/test_config.ts';
 import { makeCertificates } from './commands/setup/certs.ts';
 import { parseFlags } from '../server/config/flags.ts';
 

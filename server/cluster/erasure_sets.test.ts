@@ -13,7 +13,7 @@ import { chunks } from '../../backend/distributed/testing/cluster.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
-import { writeTestConfig } from '../../tests/cluster/test_config.ts';
+import { writeTestConfig } from '../../tests/harness/test_config.ts';
 import { ensureClusterSecret } from '../certificates/cluster_secret.ts';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { loadConfig } from '../config/load.ts';

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
-import { writeTestConfig } from '../../tests/cluster/test_config.ts';
+import { writeTestConfig } from '../../tests/harness/test_config.ts';
 import { openFilesystemBackend } from '../embed.ts';
 import { loadConfig } from './load.ts';
 

@@ -3,8 +3,8 @@ import { get as request } from 'node:http';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Backend } from '../../backend/backend.ts';
-import { ServerProcess } from '../../tests/cluster/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../../tests/cluster/test_config.ts';
+import { ServerProcess } from '../../tests/harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../../tests/harness/test_config.ts';
 import { openDistributedBackend, type EmbeddedBackend } from '../embed.ts';
 
 const known = 'a sentence that must not be found on any disk, ';

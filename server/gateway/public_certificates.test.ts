@@ -5,11 +5,11 @@ import { link, mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/p
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { logLines } from '../../tests/cluster/log_lines.ts';
-import { rawRequest } from '../../tests/cluster/raw_request.ts';
-import { runS3d } from '../../tests/cluster/run_s3d.ts';
-import { ServerProcess } from '../../tests/cluster/server_process.ts';
-import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../../tests/cluster/test_config.ts';
+import { logLines } from '../../tests/harness/log_lines.ts';
+import { rawRequest } from '../../tests/harness/raw_request.ts';
+import { runS3d } from '../../tests/harness/run_s3d.ts';
+import { ServerProcess } from '../../tests/harness/server_process.ts';
+import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../../tests/harness/test_config.ts';
 import { createAuthority, dayMs, issueCertificate, type KeyPair } from '../certificates/authority.ts';
 
 /** So many connections that each of the two threads gets some. */

@@ -1,6 +1,6 @@
 import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { testKeys, writeTestConfig } from '../../tests/cluster/test_config.ts';
+import { testKeys, writeTestConfig } from '../../tests/harness/test_config.ts';
 import { loadConfig } from '../config/load.ts';
 import { configWarnings } from './config_warnings.ts';
 

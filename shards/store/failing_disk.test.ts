@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { observedFileSystem, type DiskOperation } from '../../base/files/disk_observer.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
-import { canMountDisks, Disk } from '../../tests/cluster/disks.ts';
+import { canMountDisks, Disk } from '../../tests/harness/disks.ts';
 import { LevelIndex } from './level_index.ts';
 import { ShardStore, type ShardStoreOptions } from './shard_store.ts';
 import { bodyOf, numberedShard } from './testing/simulated_files.ts';

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { openApiDocument } from '../../admin/openapi/document.ts';
 import type { Operation, Schema } from '../../admin/http/model.ts';
 import { referencedName } from '../../sdk/generator/methods.ts';
-import { testKeys } from '../cluster/test_config.ts';
+import { testKeys } from '../harness/test_config.ts';
 import type { AdminStore } from './store.ts';
 
 const document = openApiDocument();

@@ -1,8 +1,8 @@
 /** Every way to an object or a listing gives S3's answer, reads S3's headers and is in the bucket's access log. */
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { rawRequest, type RawAnswer, type RawRequest } from '../cluster/raw_request.ts';
-import { testKeys } from '../cluster/test_config.ts';
+import { rawRequest, type RawAnswer, type RawRequest } from '../harness/raw_request.ts';
+import { testKeys } from '../harness/test_config.ts';
 import { Entrances, type Action, type Attempt, type Keys } from './entrances.ts';
 import { startAdminStore, type AdminStore } from './store.ts';
 

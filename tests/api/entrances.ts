@@ -1,8 +1,8 @@
 import { createHmac } from 'node:crypto';
 import { signedHeaders } from '../../admin/console/signing.ts';
 import { formatBasicIso } from '../../auth/timestamp.ts';
-import { rawRequest, type RawAnswer } from '../cluster/raw_request.ts';
-import { testKeys, testRegion } from '../cluster/test_config.ts';
+import { rawRequest, type RawAnswer } from '../harness/raw_request.ts';
+import { testKeys, testRegion } from '../harness/test_config.ts';
 import type { AdminStore } from './store.ts';
 
 export type Keys = typeof testKeys;

@@ -6,7 +6,7 @@ import { openApiDocument } from '../../admin/openapi/document.ts';
 import { ref } from '../../admin/http/notation.ts';
 import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import { joinCredential, joinService } from '../../server/certificates/join_credential.ts';
-import { otherKeys, testRegion } from '../cluster/test_config.ts';
+import { otherKeys, testRegion } from '../harness/test_config.ts';
 import { CheckedClient, violations } from './checked_client.ts';
 import { startAdminStore, type AdminStore } from './store.ts';
 

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 
 export interface AdminStore {
   /** URL of the admin listener. */

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { ApiError, Client, TransportError } from '../../sdk/typescript/src/index.ts';
-import { otherKeys, testKeys } from '../cluster/test_config.ts';
+import { otherKeys, testKeys } from '../harness/test_config.ts';
 import { oddKeys, startAdminStore, type AdminStore } from './store.ts';
 
 const bucket = 'sdk';

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { ServerProcess } from '../cluster/server_process.ts';
+import { ServerProcess } from '../harness/server_process.ts';
 
 const program = fileURLToPath(new URL('bare_server.ts', import.meta.url));
 

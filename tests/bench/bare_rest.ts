@@ -1,4 +1,4 @@
-import type { ServerProcess } from '../cluster/server_process.ts';
+import type { ServerProcess } from '../harness/server_process.ts';
 import { type BareFiles, startBareServer } from './bare_process.ts';
 import type { LoadGenerator, Operation } from './load_generator.ts';
 import type { Measured } from './measured.ts';

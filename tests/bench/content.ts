@@ -7,9 +7,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Checksums } from '../../backend/checksums/checksums.ts';
 import { cpuMsOf } from '../../base/testing/cpu_time.ts';
-import { runS3d } from '../cluster/run_s3d.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { writeTestConfig } from '../cluster/test_config.ts';
+import { runS3d } from '../harness/run_s3d.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { writeTestConfig } from '../harness/test_config.ts';
 import { drive, type Load } from './load.ts';
 import { cpuSeconds } from './process_cpu.ts';
 

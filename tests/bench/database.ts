@@ -22,7 +22,7 @@ import { PostgresDatabase } from '../../s3db/postgres/postgres_database.ts';
 import { parsePostgresUrl } from '../../s3db/postgres/url.ts';
 import { ReplicaSet } from '../campaign/database/replica_set.ts';
 import { loopbackNetwork } from '../campaign/network.ts';
-import { postgresPrograms, PostgresServer } from '../cluster/postgres_server.ts';
+import { postgresPrograms, PostgresServer } from '../harness/postgres_server.ts';
 import { BareRest } from './bare_rest.ts';
 import { EtcdCluster } from './etcd.ts';
 import { measureLimits } from './limits.ts';

@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { postgresPrograms } from '../cluster/postgres_server.ts';
+import { postgresPrograms } from '../harness/postgres_server.ts';
 import { LoadGenerator } from './load_generator.ts';
 import { median, type Measured } from './measured.ts';
 import { S3Loads, small } from './peers/loads.ts';

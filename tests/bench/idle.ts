@@ -4,8 +4,8 @@
  * driver for all connections, BENCH_SECONDS the time that is measured.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Cluster } from '../cluster/cluster.ts';
-import { writeTestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { writeTestConfig } from '../harness/test_config.ts';
 import { cpuSeconds } from './process_cpu.ts';
 import { processMemory } from './process_memory.ts';
 

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { request } from 'node:https';
 import { Agent } from 'node:https';
 import aws4 from 'aws4';
-import { testKeys, testRegion } from '../cluster/test_config.ts';
+import { testKeys, testRegion } from '../harness/test_config.ts';
 
 export interface Target {
   readonly urls: readonly string[];

@@ -4,9 +4,9 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Cluster } from '../cluster/cluster.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { writeTestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { writeTestConfig } from '../harness/test_config.ts';
 import { drive, type Result, type Target } from './load.ts';
 import { peakMemoryMiB } from './process_memory.ts';
 import { type BareFiles, startBareServer } from './bare_process.ts';

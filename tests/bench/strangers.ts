@@ -18,8 +18,8 @@ import {
   PutBucketPolicyCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
-import { Cluster } from '../cluster/cluster.ts';
-import { writeTestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { writeTestConfig } from '../harness/test_config.ts';
 import { awsSdk } from '../e2e/clients/aws_sdk.ts';
 import { Draw, knownRequests, strangersRequest, type Listener } from './strangers/requests.ts';
 

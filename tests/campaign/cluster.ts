@@ -20,7 +20,7 @@ import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { z } from 'zod';
-import { canMountDisks } from '../cluster/disks.ts';
+import { canMountDisks } from '../harness/disks.ts';
 import { Random } from '../sim/random.ts';
 import type { Fleet } from './cluster/fleet.ts';
 import { HostFleet } from './cluster/host_fleet.ts';

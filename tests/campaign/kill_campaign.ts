@@ -18,8 +18,8 @@ import { ShardClient } from '../../shards/shard_client.ts';
 import { verifyStore } from '../../shards/store/inspect.ts';
 import type { ShardKey, ShardStorage } from '../../shards/shard_storage.ts';
 import { Random } from '../../base/files/testing/simulated_disk.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { keyOf, recognise, ShardLedger } from './shard_ledger.ts';
 import { loadShards, readShard, type LoadCounts } from './shard_load.ts';
 

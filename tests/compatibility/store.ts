@@ -3,7 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
 import { S3Caller, type S3Answer } from '../campaign/cluster/s3_caller.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
+import { ServerProcess } from '../harness/server_process.ts';
 
 export type Backend = 'filesystem' | 'distributed';
 

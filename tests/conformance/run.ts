@@ -15,9 +15,9 @@ import { randomBytes } from 'node:crypto';
 import { access, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
-import { Cluster } from '../cluster/cluster.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { otherKeys, testKeys, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { otherKeys, testKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { outcomesOf, type CaseOutcome } from './outcomes.ts';
 
 const directory = resolve('artifacts/conformance');

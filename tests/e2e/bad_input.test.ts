@@ -5,7 +5,7 @@ import { connect } from 'node:tls';
 import { CreateBucketCommand, ListMultipartUploadsCommand, ListObjectsV2Command } from '@aws-sdk/client-s3';
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { testKeys, testRegion } from '../cluster/test_config.ts';
+import { testKeys, testRegion } from '../harness/test_config.ts';
 import { awsSdk } from './clients/aws_sdk.ts';
 import { startDistributed, startFilesystem, type Store } from './servers.ts';
 

@@ -5,10 +5,10 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { logLines } from '../cluster/log_lines.ts';
-import { runS3d } from '../cluster/run_s3d.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { testKeys, testRegion, writeTestConfig } from '../cluster/test_config.ts';
+import { logLines } from '../harness/log_lines.ts';
+import { runS3d } from '../harness/run_s3d.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { testKeys, testRegion, writeTestConfig } from '../harness/test_config.ts';
 import { installDebian } from './programs.ts';
 
 const patience = { timeout: 60_000, interval: 200 };

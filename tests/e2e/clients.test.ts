@@ -12,7 +12,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { otherKeys } from '../cluster/test_config.ts';
+import { otherKeys } from '../harness/test_config.ts';
 import { aws, s3api } from './clients/aws_cli.ts';
 import { awsSdk } from './clients/aws_sdk.ts';
 import { boto3 } from './clients/boto3.ts';

@@ -10,10 +10,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
 import type { HealthAnswer } from '../../cmd/commands/diagnostics/findings.ts';
 import { isOnSystemDisk } from '../../server/disks/marks.ts';
-import { canMountDisks, Disk } from '../cluster/disks.ts';
-import { rawRequest } from '../cluster/raw_request.ts';
-import { runS3d } from '../cluster/run_s3d.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
+import { canMountDisks, Disk } from '../harness/disks.ts';
+import { rawRequest } from '../harness/raw_request.ts';
+import { runS3d } from '../harness/run_s3d.ts';
+import { ServerProcess } from '../harness/server_process.ts';
 
 describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)', () => {
   const objects = new Map<string, Buffer>();

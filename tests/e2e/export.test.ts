@@ -14,9 +14,9 @@ import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { BucketClient } from '../../cmd/commands/export/bucket_client.ts';
 import { headerValue } from '../../s3/request/header_text.ts';
-import { runS3d } from '../cluster/run_s3d.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { runS3d } from '../harness/run_s3d.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 
 const run = promisify(execFile);
 const binary = resolve(import.meta.dirname, '../../bin/s3d');

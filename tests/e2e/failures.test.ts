@@ -5,8 +5,8 @@ import { CreateBucketCommand, DeleteObjectsCommand, PutObjectCommand } from '@aw
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { makeCertificates } from '../../cmd/commands/setup/certs.ts';
 import { parseFlags } from '../../server/config/flags.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { testKeys } from '../cluster/test_config.ts';
+import type { Cluster } from '../harness/cluster.ts';
+import { testKeys } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import type { Endpoint } from './clients/endpoint.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';

@@ -10,8 +10,8 @@ import {
 } from '@aws-sdk/client-s3';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { writeTestConfig } from '../cluster/test_config.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { writeTestConfig } from '../harness/test_config.ts';
 import { awsSdk } from './clients/aws_sdk.ts';
 
 const Bucket = 'full';

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { postgresPrograms } from '../cluster/postgres_server.ts';
+import { postgresPrograms } from '../harness/postgres_server.ts';
 import { installDebian, isOnPath } from './programs.ts';
 
 const run = promisify(execFile);

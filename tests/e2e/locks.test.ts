@@ -5,9 +5,9 @@ import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../base/testing/free_ports.ts';
 import { holdLock, openFilesystemBackend, RestLocks, type RestLocksOptions } from '../../index.ts';
-import { runS3d } from '../cluster/run_s3d.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { otherKeys, testKeys, testRegion, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { runS3d } from '../harness/run_s3d.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { otherKeys, testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 
 let config: TestConfig;
 let server: ServerProcess;

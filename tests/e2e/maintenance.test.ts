@@ -14,9 +14,9 @@ import {
 import { Upload } from '@aws-sdk/lib-storage';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
-import { Cluster } from '../cluster/cluster.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { otherKeys, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { otherKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 
 const Bucket = 'kept';

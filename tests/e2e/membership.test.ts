@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster } from '../cluster/cluster.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 

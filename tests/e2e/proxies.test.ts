@@ -7,10 +7,10 @@ import { basename, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { createAuthority, issueCertificate } from '../../server/certificates/authority.ts';
-import { logLines } from '../cluster/log_lines.ts';
-import { rawRequest, readPolicy, type RawAnswer, type RawRequest } from '../cluster/raw_request.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { logLines } from '../harness/log_lines.ts';
+import { rawRequest, readPolicy, type RawAnswer, type RawRequest } from '../harness/raw_request.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { installConda, installDebian } from './programs.ts';
 
 const page = await readFile(new URL('../../docs/NETWORK.md', import.meta.url), 'utf8');

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { oddKeys, startAdminStore } from '../api/store.ts';
-import { testKeys } from '../cluster/test_config.ts';
+import { testKeys } from '../harness/test_config.ts';
 import { runCommand } from './clients/command.ts';
 
 test('the Python SDK, installed by pip, works with a running store', async () => {

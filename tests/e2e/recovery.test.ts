@@ -11,14 +11,14 @@ import { openStore } from '../../cmd/commands/database/archive/target.ts';
 import { DatabaseAdmin } from '../../cmd/commands/database/client.ts';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { quietMoment } from '../../s3db/testing/quiet_moment.ts';
-import { Cluster } from '../cluster/cluster.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { ServerProcess } from '../harness/server_process.ts';
 import {
   testKeys,
   writeTestConfig,
   type TestConfig,
   type TestConfigOptions,
-} from '../cluster/test_config.ts';
+} from '../harness/test_config.ts';
 import { Random } from '../sim/random.ts';
 import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';

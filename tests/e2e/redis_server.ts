@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { freePorts } from '../../base/testing/free_ports.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
+import { ServerProcess } from '../harness/server_process.ts';
 
 /** Prepares a Redis with a password on a free port. Each process that `start` runs ends with the test. */
 export async function prepareRedis(): Promise<{

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Cluster } from '../cluster/cluster.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { writeTestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { writeTestConfig } from '../harness/test_config.ts';
 import type { Endpoint } from './clients/endpoint.ts';
 
 /** Running store. */

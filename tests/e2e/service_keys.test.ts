@@ -11,8 +11,8 @@ import {
 import { Client } from 'minio';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 
 type Keys = typeof testKeys;
 const Bucket = 'shared';

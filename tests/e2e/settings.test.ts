@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
 import { expect, onTestFinished, test } from 'vitest';
-import { Cluster } from '../cluster/cluster.ts';
-import { runS3d } from '../cluster/run_s3d.ts';
-import { ServerProcess } from '../cluster/server_process.ts';
-import { otherKeys, writeTestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { runS3d } from '../harness/run_s3d.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { otherKeys, writeTestConfig } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { askAdmin } from './cluster_status.ts';
 

@@ -3,7 +3,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { testRegion } from '../cluster/test_config.ts';
+import { testRegion } from '../harness/test_config.ts';
 import { aws } from './clients/aws_cli.ts';
 import type { Endpoint } from './clients/endpoint.ts';
 import { randomFile, sha256OfFile } from './clients/files.ts';

@@ -4,8 +4,8 @@ import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { makeCertificates } from '../../cmd/commands/setup/certs.ts';
 import { parseFlags } from '../../server/config/flags.ts';
-import { Cluster } from '../cluster/cluster.ts';
-import { testKeys, writeTestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { testKeys, writeTestConfig } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 

@@ -1,14 +1,14 @@
 import { fileURLToPath } from 'node:url';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Cluster } from '../cluster/cluster.ts';
-import { testKeys, writeTestConfig, type TestConfig } from '../cluster/test_config.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { testKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
 
 const hourMs = 3_600_000;
 /** Within what certificates last: a clock that is further off can't talk to anybody. */
 const offsetsMs = [240 * hourMs, 0, -0.5 * hourMs];
-const preload = fileURLToPath(new URL('../cluster/shifted_clock_preload.ts', import.meta.url));
+const preload = fileURLToPath(new URL('../harness/shifted_clock_preload.ts', import.meta.url));
 
 let config: TestConfig;
 let cluster: Cluster;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
-import { postgresPrograms } from '../cluster/postgres_server.ts';
+import { postgresPrograms } from '../harness/postgres_server.ts';
 import { pythonVersion } from './clients.ts';
 import type { Recipe } from './recipe.ts';
 

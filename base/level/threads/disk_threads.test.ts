@@ -3,7 +3,7 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { canMountDisks, Disk } from '../../../tests/cluster/disks.ts';
+import { canMountDisks, Disk } from '../../../tests/harness/disks.ts';
 import { holdLevelLock, LevelStore, type LevelOperation } from '../level_store.ts';
 import { DirectoryLockedError } from '../lock_holder.ts';
 import { isolateDisks } from './disk_threads.ts';

@@ -14,14 +14,14 @@ import {
 } from '@aws-sdk/client-s3';
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster } from '../../../tests/cluster/cluster.ts';
+import { Cluster } from '../../../tests/harness/cluster.ts';
 import {
   otherKeys,
   testKeys,
   testRegion,
   writeTestConfig,
   type TestConfig,
-} from '../../../tests/cluster/test_config.ts';
+} from '../../../tests/harness/test_config.ts';
 import { awsSdk } from '../../../tests/e2e/clients/aws_sdk.ts';
 import { runInProcess } from '../testing/run_in_process.ts';
 import { OtlpReceiver, type ReceivedSpan } from '../../../server/process/tracing/testing/otlp_receiver.ts';

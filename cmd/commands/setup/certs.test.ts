@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { appendFile, cp, mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { writeTestConfig, type TestConfig } from '../../../tests/cluster/test_config.ts';
+import { writeTestConfig, type TestConfig } from '../../../tests/harness/test_config.ts';
 import { loadIdentity } from '../../../server/certificates/identity.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { parseFlags } from '../../../server/config/flags.ts';

@@ -6,9 +6,9 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Cluster } from '../../cluster/cluster.ts';
-import { ServerProcess } from '../../cluster/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../../cluster/test_config.ts';
+import { Cluster } from '../../harness/cluster.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 import { drive, type Load } from '../load.ts';
 import { besideOptions } from './options.ts';
 import { compareInTurns, type Contender } from './turns.ts';

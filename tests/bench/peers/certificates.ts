@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { runS3d } from '../../cluster/run_s3d.ts';
-import { type TestConfig, writeTestConfig } from '../../cluster/test_config.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
+import { type TestConfig, writeTestConfig } from '../../harness/test_config.ts';
 
 /** A directory, five free ports, and the paths of the PEM files for 127.0.0.1. */
 export interface ServerFiles {

@@ -1,4 +1,4 @@
-import { testKeys, testRegion } from '../../cluster/test_config.ts';
+import { testKeys, testRegion } from '../../harness/test_config.ts';
 import type { LoadGenerator, S3Operation } from '../load_generator.ts';
 import type { Measured } from '../measured.ts';
 import type { RunningStore } from './store.ts';

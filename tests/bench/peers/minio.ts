@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Agent, fetch } from 'undici';
-import { ServerProcess } from '../../cluster/server_process.ts';
-import { testKeys, testRegion } from '../../cluster/test_config.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { testKeys, testRegion } from '../../harness/test_config.ts';
 import { configWithCertificates, type ServerFiles } from './certificates.ts';
 import type { Peer, RunningStore } from './store.ts';
 

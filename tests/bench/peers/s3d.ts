@@ -1,7 +1,7 @@
 import { join } from 'node:path';
-import { Cluster } from '../../cluster/cluster.ts';
-import { ServerProcess } from '../../cluster/server_process.ts';
-import { writeTestConfig } from '../../cluster/test_config.ts';
+import { Cluster } from '../../harness/cluster.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig } from '../../harness/test_config.ts';
 import type { Mode } from './comparison.ts';
 import type { RunningStore } from './store.ts';
 

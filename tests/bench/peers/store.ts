@@ -1,6 +1,6 @@
 import type { Targets } from './comparison.ts';
 
-/** A store that runs on this machine, with the accounts and the region of `tests/cluster/test_config.ts`. */
+/** A store that runs on this machine, with the accounts and the region of `tests/harness/test_config.ts`. */
 export interface RunningStore {
   /** One URL for each gateway. */
   readonly urls: readonly string[];

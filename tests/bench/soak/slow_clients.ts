@@ -4,7 +4,7 @@ import type { ClientRequest, IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
-import { otherKeys, testRegion } from '../../cluster/test_config.ts';
+import { otherKeys, testRegion } from '../../harness/test_config.ts';
 import type { RunningStore } from '../peers/store.ts';
 
 const bytesPerSecond = 16 * 1024;

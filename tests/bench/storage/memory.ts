@@ -9,8 +9,8 @@ import { parseFlags } from '../../../server/config/flags.ts';
 import { openIdentity } from '../../../server/certificates/cluster_identity.ts';
 import { dialPeer } from '../../../transport/peer.ts';
 import { ShardClient } from '../../../shards/shard_client.ts';
-import { ServerProcess } from '../../cluster/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../../cluster/test_config.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 import { peakMemoryMiB } from '../process_memory.ts';
 import type { Measured } from './target.ts';
 

@@ -7,7 +7,7 @@ import { loadClusterSecret } from '../../../server/certificates/cluster_secret.t
 import { DatabaseClient } from '../../../s3db/client/client.ts';
 import type { Database } from '../../../s3db/database.ts';
 import { certificateName } from '../../../transport/peer_name.ts';
-import { ServerProcess } from '../../cluster/server_process.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
 import type { TestNetwork } from '../network/test_network.ts';
 import { SlowDisk } from '../slow_disk.ts';
 import { withSmallMemory } from '../small_memory.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { parseFlags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { markNode, markReplica } from '../../../server/disks/marks.ts';
-import { canMountDisks, Disk } from '../../cluster/disks.ts';
+import { canMountDisks, Disk } from '../../harness/disks.ts';
 import { Fleet, type Address, type FleetOptions, type Replica } from './fleet.ts';
 import type { Layout } from './layouts.ts';
 import type { Place, Tolerance } from './protection.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
-import { postgresPassword, postgresPrograms } from '../../cluster/postgres_server.ts';
+import { postgresPassword, postgresPrograms } from '../../harness/postgres_server.ts';
 import { findBlocks } from '../../docs/markdown.ts';
 import { installDebian } from '../../e2e/programs.ts';
 import { wholeMs } from './faults/scene.ts';

@@ -5,7 +5,7 @@ import { chown, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import pg from 'pg';
 import { hasCode } from '../../../base/files/system_errors.ts';
-import { postgresPassword, postgresPrograms } from '../../cluster/postgres_server.ts';
+import { postgresPassword, postgresPrograms } from '../../harness/postgres_server.ts';
 import type { TestNetwork } from '../network/test_network.ts';
 
 /** PostgreSQL refuses to run as root. */

@@ -1,4 +1,4 @@
-import { PostgresServer } from '../../cluster/postgres_server.ts';
+import { PostgresServer } from '../../harness/postgres_server.ts';
 import type { TestNetwork } from '../network/test_network.ts';
 
 /** The PostgreSQL servers that have the metadata of a campaign. */

@@ -12,8 +12,8 @@ import { once } from 'node:events';
 import { mkdir, open, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { ServerProcess } from '../../cluster/server_process.ts';
-import { testKeys, writeTestConfig, type TestConfig } from '../../cluster/test_config.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { testKeys, writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 import type { CaseOutcome } from '../outcomes.ts';
 import { suiteOf, type Suite } from './suites.ts';
 

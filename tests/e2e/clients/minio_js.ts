@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { Client } from 'minio';
-import { testKeys } from '../../cluster/test_config.ts';
+import { testKeys } from '../../harness/test_config.ts';
 import type { Endpoint } from './endpoint.ts';
 
 /** Returns a minio-js client with default settings, but without retries. It requests the bucket's region itself. */

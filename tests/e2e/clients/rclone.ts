@@ -1,4 +1,4 @@
-import { testKeys, testRegion } from '../../cluster/test_config.ts';
+import { testKeys, testRegion } from '../../harness/test_config.ts';
 import { runCommand } from './command.ts';
 import type { Endpoint } from './endpoint.ts';
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
-import { testKeys, testRegion } from '../../cluster/test_config.ts';
+import { testKeys, testRegion } from '../../harness/test_config.ts';
 import type { Endpoint } from './endpoint.ts';
 
 const startMs = 20_000;

@@ -1,4 +1,4 @@
-import { testKeys } from '../../cluster/test_config.ts';
+import { testKeys } from '../../harness/test_config.ts';
 import { runCommand } from './command.ts';
 import type { Endpoint } from './endpoint.ts';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ListMultipartUploadsCommand, ListObjectsV2Command, PutObjectCommand } from '@aws-sdk/client-s3';
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { otherKeys, testKeys } from '../../cluster/test_config.ts';
+import { otherKeys, testKeys } from '../../harness/test_config.ts';
 import { randomFile, sha256OfFile } from '../clients/files.ts';
 import {
   button,

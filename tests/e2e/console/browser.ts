@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { chromium, type Locator, type Page } from 'playwright-core';
-import type { Cluster } from '../../cluster/cluster.ts';
-import { testKeys } from '../../cluster/test_config.ts';
+import type { Cluster } from '../../harness/cluster.ts';
+import { testKeys } from '../../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from '../clients/aws_sdk.ts';
 import { startDistributed } from '../servers.ts';
 

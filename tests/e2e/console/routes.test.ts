@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Agent, fetch, type Response } from 'undici';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { otherKeys, testKeys } from '../../cluster/test_config.ts';
+import { otherKeys, testKeys } from '../../harness/test_config.ts';
 import { startFilesystem } from '../servers.ts';
 
 interface Caller {

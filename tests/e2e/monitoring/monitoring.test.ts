@@ -14,7 +14,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
 import { dayMs, issueCertificate } from '../../../server/certificates/authority.ts';
 import { seriesOf } from '../../../server/metrics/testing/series.ts';
-import { otherKeys, testKeys } from '../../cluster/test_config.ts';
+import { otherKeys, testKeys } from '../../harness/test_config.ts';
 import { awsSdk } from '../clients/aws_sdk.ts';
 import { putRandom, sha256OfObject } from '../clients/objects.ts';
 import { installPrometheus, Prometheus, shipped } from './prometheus.ts';

@@ -1,7 +1,7 @@
 import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ServerProcess } from '../../cluster/server_process.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
 import { installDebian, isOnPath } from '../programs.ts';
 
 /** Folder with the files that operators get. */

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Cluster } from '../../cluster/cluster.ts';
-import { ServerProcess } from '../../cluster/server_process.ts';
-import { writeTestConfig, type TestConfig, type TestConfigOptions } from '../../cluster/test_config.ts';
+import { Cluster } from '../../harness/cluster.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig, type TestConfig, type TestConfigOptions } from '../../harness/test_config.ts';
 import type { Job } from './prometheus.ts';
 
 export const token = 'a-token-for-the-metrics';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { ServerProcess } from '../../cluster/server_process.ts';
+import type { ServerProcess } from '../../harness/server_process.ts';
 import type { Image } from './dockerfile.ts';
 import { below, mountSystem, openNamespaces, run, type Environment, type Namespaces } from './namespaces.ts';
 import { startServer } from './store.ts';

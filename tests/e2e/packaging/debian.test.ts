@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import type { ServerProcess } from '../../cluster/server_process.ts';
+import type { ServerProcess } from '../../harness/server_process.ts';
 import { packOnce } from '../packed.ts';
 import { installDebian } from '../programs.ts';
 import {

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { ServerProcess } from '../../cluster/server_process.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
 import { run, type Namespaces } from './namespaces.ts';
 
 /**

@@ -7,7 +7,7 @@ import { FileDataStore } from '../../../backend/filesystem/file_data_store.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import type { Batch, Condition, Operation, WriteOptions } from '../../../s3db/database.ts';
 import { formatRequestId, mintRequestId } from '../../../s3db/request_id.ts';
-import { PostgresServer } from '../../cluster/postgres_server.ts';
+import { PostgresServer } from '../../harness/postgres_server.ts';
 import { backendContract } from '../../contract/backend.ts';
 import { globalStateContract } from '../../contract/global_state.ts';
 import { creation, isolations, openDatabase } from './support.ts';

@@ -11,7 +11,7 @@ import { StorageFullError, UnavailableError, UnknownOutcomeError } from '../../.
 import type { PostgresOptions } from '../../../s3db/postgres/postgres_database.ts';
 import { Servers } from '../../../s3db/postgres/servers.ts';
 import { parsePostgresUrl } from '../../../s3db/postgres/url.ts';
-import { PostgresServer } from '../../cluster/postgres_server.ts';
+import { PostgresServer } from '../../harness/postgres_server.ts';
 import { creation, isolations, openDatabase, patience } from './support.ts';
 
 // s3d must not inherit this setting, with which a kill loses commits.

@@ -5,7 +5,7 @@ import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import type { Database } from '../../../s3db/database.ts';
 import type { PostgresOptions } from '../../../s3db/postgres/postgres_database.ts';
-import { PostgresServer } from '../../cluster/postgres_server.ts';
+import { PostgresServer } from '../../harness/postgres_server.ts';
 import { creation, openDatabase, patience, statusOf } from './support.ts';
 
 // All tests begin after a failover: both servers are writable, and only the promoted one has the row `acknowledged`.

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { expect, onTestFinished } from 'vitest';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
-import { asOwner, postgresPassword, type PostgresServer } from '../../cluster/postgres_server.ts';
+import { asOwner, postgresPassword, type PostgresServer } from '../../harness/postgres_server.ts';
 import { installDebian } from '../programs.ts';
 import { patience } from './support.ts';
 

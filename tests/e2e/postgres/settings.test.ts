@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { UnknownOutcomeError } from '../../../s3db/errors.ts';
-import { PostgresServer } from '../../cluster/postgres_server.ts';
+import { PostgresServer } from '../../harness/postgres_server.ts';
 import { throughPgBouncer } from './pgbouncer.ts';
 import { creation, openDatabase, patience, statusOf } from './support.ts';
 

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { TestAuthority } from '../../../transport/testing/certificates.ts';
-import { postgresPassword, PostgresServer } from '../../cluster/postgres_server.ts';
+import { postgresPassword, PostgresServer } from '../../harness/postgres_server.ts';
 import { creation, openDatabase } from './support.ts';
 
 const { ca, cert, key } = new TestAuthority().issue('localhost');

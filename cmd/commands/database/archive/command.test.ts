@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { writeTestConfig, type TestConfig } from '../../../../tests/cluster/test_config.ts';
+import { writeTestConfig, type TestConfig } from '../../../../tests/harness/test_config.ts';
 import { loadConfig } from '../../../../server/config/load.ts';
 import { configWarnings } from '../../../../server/process/config_warnings.ts';
 import { runInProcess } from '../../testing/run_in_process.ts';

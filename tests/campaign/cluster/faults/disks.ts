@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Disk } from '../../../cluster/disks.ts';
+import type { Disk } from '../../../harness/disks.ts';
 import { describeDelays, drawHangingDisk, drawSlowDisk } from '../../disk_delays.ts';
 import { flipBit, writtenFiles } from '../../bit_flips.ts';
 import { FaultNotPossibleError, type Fault } from '../../fault.ts';
