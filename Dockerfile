@@ -1,4 +1,4 @@
-# docs/INSTALL.md says how to use the image. tests/e2e/packaging/ runs the steps of this file.
+# docs/deploy/install.md says how to use the image. tests/e2e/packaging/ runs the steps of this file.
 
 FROM node:24-bookworm AS built
 WORKDIR /src

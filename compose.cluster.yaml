@@ -1,5 +1,5 @@
 # Five nodes on one machine, each with a database, a shard node and a gateway. Any two may be down without a failed read.
-# To survive the loss of a disk, put each volume on a disk of its own. docs/INSTALL.md has the first steps.
+# To survive the loss of a disk, put each volume on a disk of its own. docs/deploy/install.md has the first steps.
 name: s3d-cluster
 
 x-container: &container

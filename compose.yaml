@@ -1,4 +1,4 @@
-# One store, with each object as a file in the volume `data`. docs/INSTALL.md has the first steps.
+# One store, with each object as a file in the volume `data`. docs/deploy/install.md has the first steps.
 name: s3d
 
 services:

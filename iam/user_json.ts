@@ -1,4 +1,4 @@
-/** Users and keys as the admin listener reads and writes them. docs/ACCESS.md describes the form of an export. */
+/** Users and keys as the admin listener reads and writes them. docs/use/access.md describes the form of an export. */
 import { z } from 'zod';
 import { isExampleKey } from '../auth/example_keys.ts';
 import { given } from '../base/given.ts';

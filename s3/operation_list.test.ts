@@ -40,13 +40,13 @@ test('the page lists the state of each operation', async () => {
 <!-- s3/operation_list.test.ts generates this page from the routes. -->
 
 These are all operations of the AWS SDK for JavaScript, and uploads from HTML forms. Both backends have the same ones.
-[KNOWN_GAPS.md](KNOWN_GAPS.md#s3) lists the details in which s3d differs from S3, and [CONFORMANCE.md](CONFORMANCE.md) has the results of
+[limits.md](limits.md#s3) lists the details in which s3d differs from S3, and [conformance.md](conformance.md) has the results of
 public test suites.
 
 | operation | state |
 |---|---|
 ${names.map((name) => `| ${name} | ${stateOf(name)} |`).join('\n')}
-`).toMatchFileSnapshot('../docs/S3_OPERATIONS.md');
+`).toMatchFileSnapshot('../docs/reference/s3.md');
 });
 
 test('each missing operation answers 501, and is not taken for another', async () => {

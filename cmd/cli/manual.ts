@@ -54,7 +54,7 @@ export function commandReference(commands: readonly Syntax[]): string {
   return [
     '# Command reference\n',
     '<!-- Generated from cmd/commands/*/table.ts by: vitest run cmd/commands/manual.test.ts --update -->\n',
-    '[CLI.md](CLI.md) describes how commands find the store, and the flags that they all share.\n',
+    '[cli.md](cli.md) describes how commands find the store, and the flags that they all share.\n',
     ...sections,
   ].join('\n');
 }

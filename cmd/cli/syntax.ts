@@ -10,7 +10,7 @@ export interface Flag {
 
 export type Flags = Readonly<Record<string, Flag>>;
 
-/** How a command is called. Parsing, help, shell completion, the man page and docs/COMMANDS.md all come from this. */
+/** How a command is called. Parsing, help, shell completion, the man page and docs/reference/commands.md all come from this. */
 export interface Syntax {
   /** The words after `s3d`, such as `admin node add`. */
   readonly name: string;

@@ -3,5 +3,5 @@ import { commandReference } from '../cli/manual.ts';
 import { commands } from './table.ts';
 
 test('the command reference is up to date', async () => {
-  await expect(commandReference(commands)).toMatchFileSnapshot('../../docs/COMMANDS.md');
+  await expect(commandReference(commands)).toMatchFileSnapshot('../../docs/reference/commands.md');
 });

@@ -1,4 +1,4 @@
-# Alerts for s3d; docs/MONITORING.md lists them. Each store is one job, whose name begins with "s3d".
+# Alerts for s3d; docs/operate/monitor.md lists them. Each store is one job, whose name begins with "s3d".
 # Test changes with: promtool test rules alerts.test.yml
 groups:
   - name: s3d

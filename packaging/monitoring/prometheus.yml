@@ -1,4 +1,4 @@
-# Example config of Prometheus for one s3d store; docs/MONITORING.md explains it.
+# Example config of Prometheus for one s3d store; docs/operate/monitor.md explains it.
 # Relative paths are relative to this file.
 global:
   scrape_interval: 15s

@@ -8,7 +8,7 @@ import { isAllowed } from './decide.ts';
 import { Policies } from '../../auth/bucket_policy/policies.ts';
 
 /**
- * Simple implementation of the rules in `docs/ACCESS.md`, without compiled policies, caches or early returns. The tests
+ * Simple implementation of the rules in `docs/use/access.md`, without compiled policies, caches or early returns. The tests
  * compare `isAllowed` with it.
  */
 function slowly(world: World): boolean {

@@ -19,7 +19,7 @@ export async function generatedFiles(): Promise<GeneratedFile[]> {
     await formatted(join(sdk, 'typescript/src/client.ts'), typescriptClient(document)),
     { path: join(sdk, 'python/s3d_client/models.py'), text: pythonModels(document) },
     { path: join(sdk, 'python/s3d_client/client.py'), text: pythonClient(document) },
-    { path: join(sdk, '../docs/REST_REFERENCE.md'), text: markdownReference(document) },
+    { path: join(sdk, '../docs/reference/rest.md'), text: markdownReference(document) },
   ];
 }
 

@@ -12,7 +12,7 @@ export function markdownReference(document: OpenApiDocument): string {
   const blocks = [
     '# REST reference',
     '<!-- `make sdk` generates this page from admin/openapi/. -->',
-    `${document.info.description} [REST.md](REST.md) has examples.`,
+    `${document.info.description} [api.md](api.md) has examples.`,
     'A route accepts `basic` and `sigv4`, unless it says otherwise. Errors have an [ErrorBody](#errorbody).',
     table(
       ['authentication', 'meaning'],

@@ -1,4 +1,4 @@
-/** Keys of the config for certificates of clients, proxies and bind addresses. docs/NETWORK.md explains them. */
+/** Keys of the config for certificates of clients, proxies and bind addresses. docs/deploy/network.md explains them. */
 import { isIP } from 'node:net';
 import { z } from 'zod';
 import { forwardedHeaders } from '../../base/proxy/forwarded_headers.ts';

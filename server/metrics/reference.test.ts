@@ -48,7 +48,7 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
 
 const introduction = `# Metrics
 
-This page is generated from the metrics that s3d registers. [MONITORING.md](MONITORING.md) says how to collect them.
+This page is generated from the metrics that s3d registers. [../operate/monitor.md](../operate/monitor.md) says how to collect them.
 
 - A metric whose value is unknown is absent, such as the repair queue while the database is down.
 - A metric whose meaning says "Deprecated" keeps its name and type. \`/metrics?deprecated=false\` leaves it out.
@@ -77,5 +77,5 @@ test.runIf(process.platform === 'linux')('the reference of the metrics is up to 
     return table(title, registry);
   });
   const page = [introduction, table('All processes', common), ...tables].join('\n');
-  await expect(page).toMatchFileSnapshot('../../docs/METRICS.md');
+  await expect(page).toMatchFileSnapshot('../../docs/reference/metrics.md');
 });

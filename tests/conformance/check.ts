@@ -1,5 +1,5 @@
 /**
- * Compares docs/CONFORMANCE.md with the outcomes of the last runs in artifacts/conformance/<backend>.txt:
+ * Compares docs/reference/conformance.md with the outcomes of the last runs in artifacts/conformance/<backend>.txt:
  *
  *   node tests/conformance/check.ts
  *
@@ -18,7 +18,7 @@ interface RunOutcomes {
   readonly cases: ReadonlyMap<string, string>;
 }
 
-const documentFile = 'docs/CONFORMANCE.md';
+const documentFile = 'docs/reference/conformance.md';
 // The last section is about other suites.
 const [document = ''] = (await readFile(documentFile, 'utf8')).split("## MinIO's SDKs");
 const runs = await readRuns();

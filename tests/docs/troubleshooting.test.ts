@@ -6,7 +6,7 @@ test('the messages that the troubleshooting page quotes are in the source', () =
     .filter((file) => !file.endsWith('.test.ts'))
     .map((file) => readFileSync(file, 'utf8'))
     .join('\n');
-  const quoted = readFileSync('docs/TROUBLESHOOTING.md', 'utf8').match(/(?<=^\| `)[^`]+(?=` \|)/gm) ?? [];
+  const quoted = readFileSync('docs/reference/errors.md', 'utf8').match(/(?<=^\| `)[^`]+(?=` \|)/gm) ?? [];
   expect(quoted.length).toBeGreaterThan(20);
   expect(quoted.filter((message) => !source.includes(message))).toEqual([]);
 });

@@ -7,7 +7,7 @@ import { findBlocks } from '../docs/markdown.ts';
 import { SshHosts } from '../docs/ssh_hosts.ts';
 
 const names = ['node1', 'node2', 'node3', 'node4', 'node5'];
-const [fiveCommands = '', afterwards = ''] = findBlocks(readFileSync('docs/CLUSTER.md', 'utf8'))
+const [fiveCommands = '', afterwards = ''] = findBlocks(readFileSync('docs/deploy/cluster.md', 'utf8'))
   .filter(({ language }) => language === 'sh')
   .map(({ text }) => text);
 const withKeys = 'eval "$(s3d env)"\n';
@@ -18,7 +18,7 @@ beforeAll(async () => {
   return () => hosts.close();
 });
 
-test('the five commands of docs/CLUSTER.md make a cluster, and init prints the same ones', async () => {
+test('the five commands of docs/deploy/cluster.md make a cluster, and init prints the same ones', async () => {
   const printed = await hosts.run(`${fiveCommands}\naws s3 cp s3://first/hello.txt -`);
   expect(printed).toMatch(/\nhello\n$/);
   const [, ...following] = fiveCommands.split('\n');

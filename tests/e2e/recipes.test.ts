@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { clientRecipes } from '../recipes/clients.ts';
 import { Runner } from '../recipes/runner.ts';
 
-describe.skipIf(process.getuid?.() !== 0)('docs/CLIENTS.md as printed (needs root)', () => {
+describe.skipIf(process.getuid?.() !== 0)('docs/use/clients.md as printed (needs root)', () => {
   let runner: Runner;
 
   beforeAll(async () => {

@@ -12,7 +12,7 @@ test('the site has every page of the guide, and all its links lead somewhere', a
   const pages = new Map(
     globSync('**/*.html', { cwd: site }).map((page) => [page, readFileSync(join(site, page), 'utf8')]),
   );
-  expect(globSync('docs/*.md').filter((page) => !pages.has(page.replace('.md', '.html')))).toEqual([
+  expect(globSync('docs/**/*.md').filter((page) => !pages.has(page.replace('.md', '.html')))).toEqual([
     'docs/SUMMARY.md',
   ]);
   const broken = [...pages].flatMap(([page, html]) =>

@@ -4,7 +4,7 @@ import { postgresPrograms } from '../harness/postgres_server.ts';
 import { pythonVersion } from './clients.ts';
 import type { Recipe } from './recipe.ts';
 
-const page = 'docs/CLIENTS.md';
+const page = 'docs/use/clients.md';
 
 export const pgBackRest: Recipe = {
   name: 'pgbackrest',

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { Recipe } from './recipe.ts';
 import type { Terminal } from './terminal.ts';
 
-const page = 'docs/CLIENTS.md';
+const page = 'docs/use/clients.md';
 
 /** Makes the folder that the examples store. `cat.jpg` is large enough for a multipart upload by aws-cli and boto3. */
 async function makePhotos(terminal: Terminal): Promise<void> {

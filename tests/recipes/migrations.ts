@@ -3,7 +3,7 @@ import type { Needs } from './programs.ts';
 import type { Recipe } from './recipe.ts';
 import type { Terminal } from './terminal.ts';
 
-const page = 'docs/MIGRATING.md';
+const page = 'docs/use/migrate.md';
 
 /** Headings of the steps that not every store needs. The names are those in drivers/old_store.py. */
 const extraHeadings = { tags: 'Tags', lifecycle: 'Lifecycle rules', policy: 'Bucket policy', cors: 'CORS' };

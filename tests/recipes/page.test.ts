@@ -3,7 +3,7 @@ import { allRecipes } from './all.ts';
 import { fileNameOf, readSections } from './page.ts';
 import { firstSection } from './runner.ts';
 
-describe.each(['docs/CLIENTS.md', 'docs/MIGRATING.md'] as const)('%s', (page) => {
+describe.each(['docs/use/clients.md', 'docs/use/migrate.md'] as const)('%s', (page) => {
   const sections = readSections(page);
 
   it('has blocks under exactly the headings that the recipes run', () => {

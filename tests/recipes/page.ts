@@ -4,7 +4,7 @@ import { findBlocks, type Block } from '../docs/markdown.ts';
 
 export const checkout = resolve(import.meta.dirname, '../..');
 
-export type Page = 'docs/CLIENTS.md' | 'docs/MIGRATING.md';
+export type Page = 'docs/use/clients.md' | 'docs/use/migrate.md';
 
 /** Returns the code blocks of a page by the heading that they stand under. Blocks marked `not run` are left out. */
 export function readSections(page: Page): Map<string, Block[]> {

@@ -1,5 +1,5 @@
 /**
- * `make upgrade-check FROM=REVISION` follows docs/UPGRADE.md with real processes: it upgrades a cluster of an earlier
+ * `make upgrade-check FROM=REVISION` follows docs/operate/upgrade.md with real processes: it upgrades a cluster of an earlier
  * version under load, rolls it back, and restores the backup from before the upgrade.
  */
 import assert from 'node:assert/strict';
@@ -16,7 +16,7 @@ import { loadBucket, VerifiedLoad } from './verified_load.ts';
 const { values } = parseArgs({
   options: { from: { type: 'string', default: '' }, transport: { type: 'string', default: 'auto' } },
 });
-const blocks = findBlocks(await readFile(new URL('../../docs/UPGRADE.md', import.meta.url), 'utf8'));
+const blocks = findBlocks(await readFile(new URL('../../docs/operate/upgrade.md', import.meta.url), 'utf8'));
 const [backup, waitUntilWhole, restore] = ['db backup', 'until ', 'db restore'].map(documented) as [
   string,
   string,
@@ -57,7 +57,7 @@ try {
 
 function documented(words: string): string {
   const block = blocks.find(({ language, text: commands }) => language === 'sh' && commands.includes(words));
-  assert.ok(block !== undefined, `docs/UPGRADE.md has no commands with '${words}'`);
+  assert.ok(block !== undefined, `docs/operate/upgrade.md has no commands with '${words}'`);
   return block.text;
 }
 

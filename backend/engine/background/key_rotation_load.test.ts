@@ -6,7 +6,7 @@ import { authorize, bucket, get, metadata, once, owner, put, ring } from '../tes
 import { openFixture, type Fixture } from '../testing/fixture.ts';
 
 const [first, second] = ['11'.repeat(32), '22'.repeat(32)] as const;
-/** Key files as docs/HARDENING.md describes them: before a rotation, and after its first, second and last step. */
+/** Key files as docs/deploy/security.md describes them: before a rotation, and after its first, second and last step. */
 const before = ring('a', { a: [first] });
 const prepared = ring('a', { a: [first], b: [second] });
 const switched = ring('b', { a: [first], b: [second] });

@@ -30,7 +30,7 @@ interface Found extends Omit<StoreAccess, 'urls' | 'ca'> {
 }
 
 /**
- * Returns address, key and CA of a listener. docs/CLI.md has the order of their sources.
+ * Returns address, key and CA of a listener. docs/reference/cli.md has the order of their sources.
  * @throws UsageError
  */
 export async function readStoreAccess(call: Call, listener: Listener): Promise<StoreAccess> {

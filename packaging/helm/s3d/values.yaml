@@ -14,7 +14,7 @@ rs:
   data: 3
   parity: 2
 
-# Further settings, as in docs/CONFIGURATION.md. The chart sets version, region, host, port, base_path, [rs], [cluster],
+# Further settings, as in docs/reference/configuration.md. The chart sets version, region, host, port, base_path, [rs], [cluster],
 # [[db]], [[nodes]] and the first [[auth]]. This text is stored in a ConfigMap, so it must have no secrets.
 config: |
   [objects]

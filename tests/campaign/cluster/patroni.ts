@@ -91,9 +91,9 @@ export class Patroni implements PostgresEngine {
 }
 
 async function settingsOfManual(): Promise<string> {
-  const manual = await readFile(new URL('../../../docs/POSTGRES.md', import.meta.url), 'utf8');
+  const manual = await readFile(new URL('../../../docs/deploy/postgres.md', import.meta.url), 'utf8');
   const block = findBlocks(manual).find(({ language }) => language === 'yaml');
-  if (block === undefined) throw new Error('docs/POSTGRES.md has no settings for Patroni');
+  if (block === undefined) throw new Error('docs/deploy/postgres.md has no settings for Patroni');
   return block.text;
 }
 

@@ -134,7 +134,7 @@ afterAll(async () => {
 });
 
 test('every process has metrics that promtool accepts and the reference lists', async () => {
-  const reference = await readFile('docs/METRICS.md', 'utf8');
+  const reference = await readFile('docs/reference/metrics.md', 'utf8');
   for (const store of stores) {
     for (const port of [...store.gateways, ...store.databases]) {
       const { body } = await ask(store, { port, path: '/metrics?deprecated=false' });

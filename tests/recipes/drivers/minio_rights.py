@@ -1,6 +1,6 @@
 """Makes users in MinIO, moves them by `move.sh`, and checks that s3d lets none of them do more than MinIO does.
 
-The argument is `prepare` or `check`. The variables are those of docs/MIGRATING.md, and the bucket is `docs`.
+The argument is `prepare` or `check`. The variables are those of docs/use/migrate.md, and the bucket is `docs`.
 """
 import json
 import os

@@ -1,6 +1,6 @@
 """Acts as the application of a store that is being left, and checks what arrived in s3d.
 
-The arguments are names of functions in this file. The variables are those of docs/MIGRATING.md.
+The arguments are names of functions in this file. The variables are those of docs/use/migrate.md.
 """
 import gzip
 import json

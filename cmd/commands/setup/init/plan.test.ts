@@ -63,8 +63,8 @@ test('with three zones of any sizes, reads and writes survive each zone by defau
   }
 });
 
-test('the table in docs/CLUSTER.md is what init chooses', () => {
-  const page = readFileSync(new URL('../../../../docs/CLUSTER.md', import.meta.url), 'utf8');
+test('the table in docs/deploy/cluster.md is what init chooses', () => {
+  const page = readFileSync(new URL('../../../../docs/deploy/cluster.md', import.meta.url), 'utf8');
   const rows = [...page.matchAll(/^\| (\d+) \| (\d+) \| (\S+) \| \d+% \| (\d) \| (\d) \|$/gm)];
   expect(rows.length).toBeGreaterThan(5);
   for (const [row, hosts, disks, ...documented] of rows) {
