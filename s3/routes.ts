@@ -200,6 +200,12 @@ const subresources: ReadonlySet<string> = new Set(
   ].flatMap((names) => names.toLowerCase().split(' ')),
 );
 
+/** Returns whether a query parameter is a sub-resource of S3, in any spelling. */
+export function isSubresource(name: string): boolean {
+  const lower = name.toLowerCase();
+  return subresources.has(lower) || subresources.has(lower.replace(/[-_]/g, ''));
+}
+
 /**
  * Chooses the operation for a request.
  * @throws S3Error NotImplemented if no row fits, MethodNotAllowed for writes to the service itself.
@@ -233,9 +239,7 @@ function refuseOtherParameters(row: Route, query: Query): void {
   const isRead = row.method === 'GET' || row.method === 'HEAD';
   for (const [name, value] of query.entries()) {
     if (row.query.includes(name) || row.optional.includes(name) || neutralParameter.test(name)) continue;
-    const lower = name.toLowerCase();
-    const isSubresource = subresources.has(lower) || subresources.has(lower.replace(/[-_]/g, ''));
-    const ignorable = !isSubresource && (isRead || value !== '' || !/^[a-z][a-z_-]*$/.test(lower));
+    const ignorable = !isSubresource(name) && (isRead || value !== '' || !/^[a-z][a-z_-]*$/i.test(name));
     if (!ignorable) throw new S3Error('NotImplemented', '', { Parameter: name });
   }
 }

@@ -12,6 +12,7 @@ import { putObject, storeObject } from '../../s3/operations/objects/put_object.t
 import { defaultContentType } from '../../s3/request/metadata.ts';
 import { objectBody } from '../../s3/request/object_body.ts';
 import { tagFilterHeaders } from '../../s3/request/tag_filter.ts';
+import { isSubresource } from '../../s3/routes.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { answerRestError } from '../http/rest_errors.ts';
 import { checkQuery, invalidParameter, pageLimit, tagParameters } from '../http/rest_query.ts';
@@ -112,9 +113,11 @@ function tagsAsHeader(c: Context<AdminEnv>, header: string): Record<string, stri
 }
 
 function objectOf(c: Context<AdminEnv>): { readonly bucket: string; readonly key: string } {
-  // Ignoring it would read or delete another version than the caller means.
-  if (Object.keys(c.req.query()).some((name) => /^version[_-]?id$/i.test(name))) {
-    throw new BackendError('NotImplemented', 'versions can be reached only through S3');
+  // If it were ignored, a request for a version or for the tags would read, replace or delete the object.
+  const subresource = Object.keys(c.req.query()).find(isSubresource);
+  if (subresource !== undefined) {
+    const what = /^version/i.test(subresource) ? 'versions' : `'${subresource.slice(0, 64)}'`;
+    throw new BackendError('NotImplemented', `${what} can be reached only through S3`);
   }
   return { bucket: c.req.param('bucket') ?? '', key: c.req.param('key') ?? '' };
 }

@@ -64,6 +64,9 @@ describe('objects', () => {
     [`DELETE ${digits}`, { 'if-match': '"other"' }, 412],
     [`DELETE ${digits}`, { 'if-unmodified-since': longAgo }, 501],
     [`DELETE ${digits}?versionId=1`, {}, 501],
+    [`DELETE ${digits}?tagging`, {}, 501],
+    [`DELETE ${digits}?upload_id=1`, {}, 501],
+    [`POST ${digits}?acl`, {}, 501],
   ])('%s with %j gets %i and changes nothing', async (line, headers, status) => {
     const sent = line.startsWith('POST') ? { headers, body: 'new' } : { headers };
     expect((await api.send(line, sent)).status).toBe(status);
