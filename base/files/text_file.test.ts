@@ -18,6 +18,11 @@ describe('decodeText', () => {
     expect(decodeText(bytes, 'f', { hasAsciiValues: true })).toBe(text);
   });
 
+  it('reads a certificate that was pasted with no-break spaces', () => {
+    const pem = '-----BEGIN CERTIFICATE-----\nAAAA \n-----END CERTIFICATE-----\n';
+    expect(decodeText(Buffer.from(pem.replaceAll(' ', '\u00a0')), 'f', { hasAsciiValues: true })).toBe(pem);
+  });
+
   const mixed = 'the text begins as UTF-16, but does not go on so';
   it.each([
     ['Windows-1252', Buffer.from('a\nb\npässword', 'latin1'), 'line 3 is not UTF-8'],

@@ -54,8 +54,12 @@ export function decodeText(
 ): string {
   const encoding = wideEncodingOf(bytes);
   if (encoding === 'utf-32') throw new TextEncodingError(file, 1, 'the text is in UTF-32');
-  if (encoding !== undefined) return withoutByteOrderMarks(decodeUtf16(bytes, file, encoding));
-  return hasAsciiValues ? withoutByteOrderMarks(bytes.toString('utf8')) : decodeUtf8(bytes, file);
+  if (encoding === undefined && !hasAsciiValues) return decodeUtf8(bytes, file);
+  const text = withoutByteOrderMarks(
+    encoding === undefined ? bytes.toString('utf8') : decodeUtf16(bytes, file, encoding),
+  );
+  // Web pages and mail programs put no-break spaces into certificates, where a space is never part of a value.
+  return hasAsciiValues && text.includes('-----BEGIN') ? text.replaceAll('\u00a0', ' ') : text;
 }
 
 /**

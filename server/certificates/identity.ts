@@ -47,7 +47,11 @@ export function parseCertificates(
     }
   });
   if (first === undefined)
-    throw new CertificateError('malformed', file, `holds no PEM certificate; ${advice}`);
+    throw new CertificateError(
+      'malformed',
+      file,
+      `holds no PEM certificate (one in DER needs: openssl x509 -inform der); ${advice}`,
+    );
   return [first, ...rest];
 }
 

@@ -10,6 +10,10 @@ test('a config with weak secrets, misspelt actions or an open file works, with w
   const warnings = async (): Promise<readonly string[]> => configWarnings(await loadConfig(config.file));
   await chmod(config.file, 0o640);
   expect(await warnings()).toEqual([]);
+  const loaded = await loadConfig(config.file);
+  expect(await configWarnings({ ...loaded, region: 'us-east-1\u00a0' })).toEqual([
+    'region: the value has a no-break space (U+00A0); remove it or type a plain space',
+  ]);
   const text = await readFile(config.file, 'utf8');
   const weak = text
     .replace('test-db-secret-key', 'q7')

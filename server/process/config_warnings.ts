@@ -41,6 +41,7 @@ export async function configWarnings(config: Config): Promise<readonly string[]>
           'guessed from a presigned URL; make a new one (openssl rand -base64 30)',
       ),
     ...pairs.flatMap(pastedWarnings),
+    ...invisibleWarnings(config),
     ...windowWarnings(config),
     ...config.auth.flatMap(({ access_key_id: id, policy }) =>
       [
@@ -78,6 +79,16 @@ function pastedWarnings({ table, accessKeyId, secretAccessKey }: Pair): readonly
     const pasted = pastedCharacter(text);
     return pasted === undefined ? [] : [`${table}: the ${part} of '${accessKeyId}' has ${pasted}`];
   });
+}
+
+/** Warns about a character that nobody sees in any value but the keys. Dashes and quotes may be meant, as in a path. */
+function invisibleWarnings(value: unknown, path: readonly string[] = []): readonly string[] {
+  if (typeof value === 'object' && value !== null)
+    return Object.entries(value).flatMap(([key, inner]) =>
+      key.includes('access_key') ? [] : invisibleWarnings(inner, [...path, key]),
+    );
+  const [invisible] = (typeof value === 'string' ? /[\u00a0\p{Cf}]/u.exec(value) : null) ?? [];
+  return invisible === undefined ? [] : [`${path.join('.')}: the value has ${pastedCharacter(invisible)}`];
 }
 
 function pairsOf(config: Config): readonly Pair[] {
