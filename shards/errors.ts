@@ -115,7 +115,7 @@ export class StoreClosedError extends ShardStoreError {
 }
 
 function nameOf(shard: ShardKey): string {
-  return `${Buffer.from(shard.objectHash).toString('hex')}/${shard.index}`;
+  return `${Buffer.from(shard.contentId).toString('hex')}/${shard.index}`;
 }
 
 function describe(stamp: Stamp): string {

@@ -191,7 +191,7 @@ describe.each([
         await expect(call).rejects.toMatchObject({ code: 'remote', remoteCode: 'protocol' });
       }
     }
-    const short = { objectHash: Buffer.alloc(31), index: 1 };
+    const short = { contentId: Buffer.alloc(31), index: 1 };
     await expect(new ShardClient(peer).stat(short)).rejects.toBeInstanceOf(TypeError);
   });
 
@@ -203,11 +203,11 @@ describe.each([
 });
 
 function key(name: string, index: number): ShardKey {
-  return { objectHash: new Uint8Array(createHash('sha256').update(name).digest()), index };
+  return { contentId: new Uint8Array(createHash('sha256').update(name).digest()), index };
 }
 
 function text(shard: ShardKey): string {
-  return `${Buffer.from(shard.objectHash).toString('hex')}/${String(shard.index).padStart(3, '0')}`;
+  return `${Buffer.from(shard.contentId).toString('hex')}/${String(shard.index).padStart(3, '0')}`;
 }
 
 /** A shard store without a disk. */

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { TransportError } from '../transport/errors.ts';
 import * as protocol from './shard_protocol.ts';
 
-const key = { objectHash: new Uint8Array(32).fill(0xab), index: 7 };
+const key = { contentId: new Uint8Array(32).fill(0xab), index: 7 };
 const stat = { ...key, sizeBytes: 5_000_000_000, blockSizeBytes: 1 << 20, epoch: 0x0102030405060708n };
 const from = { lineage: '0f'.repeat(16), point: 3n };
 const to = { lineage: 'f0'.repeat(16), point: 2n ** 63n };

@@ -2,7 +2,7 @@
  * Encodes and decodes the headers of the shard methods. Each header begins with a version (1). Numbers are big-endian.
  *
  * ```
- * key    object hash (32 bytes), index (8)
+ * key    content ID (32 bytes), index (8)
  * stat   key, size (64), block size (32), epoch (64)                                    53 bytes
  *
  * method        request                                         response
@@ -53,8 +53,8 @@ export const maxScanLimit = 10_000;
 export const statBytes = 53;
 
 const version = 1;
-const hashBytes = 32;
-const keyBytes = hashBytes + 1;
+const contentIdBytes = 32;
+const keyBytes = contentIdBytes + 1;
 const lineageBytes = 16;
 const markBytes = 1 + lineageBytes + 8;
 
@@ -106,16 +106,16 @@ function writeCount(out: ByteWriter, value: number): void {
 }
 
 function writeKey(out: ByteWriter, key: ShardKey): void {
-  if (key.objectHash.length !== hashBytes) {
-    throw new TypeError(`objectHash: must have ${hashBytes} bytes, but has ${key.objectHash.length}`);
+  if (key.contentId.length !== contentIdBytes) {
+    throw new TypeError(`contentId: must have ${contentIdBytes} bytes, but has ${key.contentId.length}`);
   }
-  out.raw(key.objectHash);
+  out.raw(key.contentId);
   out.u8(key.index);
 }
 
 function readKey(input: ByteReader): ShardKey {
-  // Copy the hash, so that keeping the key does not keep the whole packet in memory.
-  return { objectHash: new Uint8Array(input.raw(hashBytes)), index: input.u8() };
+  // Copy the ID, so that keeping the key does not keep the whole packet in memory.
+  return { contentId: new Uint8Array(input.raw(contentIdBytes)), index: input.u8() };
 }
 
 function writeMark(out: ByteWriter, mark: LineageMark | undefined): void {

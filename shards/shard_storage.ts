@@ -26,7 +26,7 @@ export interface ShardStorage {
   stat(shard: ShardKey): Promise<ShardStat | undefined>;
   /** Deletes a shard durably. Resolves with whether it existed; deleting a missing shard is not an error. */
   delete(shard: ShardKey, options?: DeleteOptions): Promise<boolean>;
-  /** Lists shards after `startAfter`, ordered by object hash, then index. Used for repair and audits. */
+  /** Lists shards after `startAfter`, ordered by content ID, then index. Used for repair and audits. */
   scan(options: { readonly startAfter?: ShardKey; readonly limit: number }): Promise<readonly ShardStat[]>;
   /**
    * Lists shards of the epoch `since` and later ones, in the order of `scan`. Each call reads a limited part of the index,
@@ -57,7 +57,7 @@ export interface MarkChange {
 
 export interface ShardKey {
   /** ID of the object's content, 32 bytes: a hash of the bucket, the object key and a unique ID of the write. */
-  readonly objectHash: Uint8Array;
+  readonly contentId: Uint8Array;
   /** Shard index, 0 to 255. */
   readonly index: number;
 }

@@ -178,8 +178,8 @@ describe('losses', () => {
     const cluster = await openCluster({ data: 3, parity: 2 });
     const bytes = randomBytes(1000);
     const { locator } = await put(cluster.store, bytes);
-    const key = (index: number): { objectHash: Uint8Array; index: number } => ({
-      objectHash: decodeLocator(locator).contentId,
+    const key = (index: number): { contentId: Uint8Array; index: number } => ({
+      contentId: decodeLocator(locator).contentId,
       index,
     });
     for (const index of [0, 1]) holder(cluster, locator, index).damage(key(index), 0);
@@ -213,13 +213,13 @@ describe('losses', () => {
     const cluster = await openCluster({ data: 3, parity: 2 });
     const bytes = randomBytes(10 * stripe);
     const { locator } = await put(cluster.store, bytes);
-    const { contentId: objectHash } = decodeLocator(locator);
+    const { contentId } = decodeLocator(locator);
     for (let n = 0; n < 10; n += 1) {
       for (const index of [n % 5, (n + 2) % 5])
-        holder(cluster, locator, index).damage({ objectHash, index }, n);
+        holder(cluster, locator, index).damage({ contentId, index }, n);
     }
     expect((await get(cluster.store, locator)).equals(bytes)).toBe(true);
-    holder(cluster, locator, 1).damage({ objectHash, index: 1 }, 5);
+    holder(cluster, locator, 1).damage({ contentId, index: 1 }, 5);
     const received: Uint8Array[] = [];
     const read = async (): Promise<void> => {
       for await (const part of await cluster.store.read(locator)) received.push(part);
@@ -274,7 +274,7 @@ describe('losses', () => {
     const cluster = await openCluster({ data: 3, parity: 2 });
     const bytes = randomBytes(5 * stripe);
     const { locator } = await put(cluster.store, bytes);
-    holder(cluster, locator, 1).damage({ objectHash: decodeLocator(locator).contentId, index: 1 }, 2);
+    holder(cluster, locator, 1).damage({ contentId: decodeLocator(locator).contentId, index: 1 }, 2);
     expect((await get(cluster.store, locator)).equals(bytes)).toBe(true);
     const sent = [0, 1, 2, 3, 4].map((index) => holder(cluster, locator, index).sentBytes);
     expect(sent).toEqual([5, 4, 5, 1, 0].map((blocks) => blocks * 262_144));

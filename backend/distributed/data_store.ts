@@ -236,7 +236,7 @@ export class DistributedDataStore implements DataStore {
         if (node === undefined) return;
         if (node.state() !== 'down' && !slowNodes.avoid(node.id)) {
           try {
-            const deletion = node.storage.delete({ objectHash: contentId, index });
+            const deletion = node.storage.delete({ contentId, index });
             await withDeadline(deletion, { clock, ms: Math.min(removalMs, this.#timing.callMs) });
             slowNodes.wasInTime(node.id);
             return;

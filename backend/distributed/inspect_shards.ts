@@ -63,7 +63,7 @@ async function askNode(
   }: InspectOptions & { readonly content: ContentLayout; readonly index: number },
 ): Promise<Pick<InspectedShard, 'state' | 'reason'>> {
   if (node.state() === 'down') return { state: 'unreachable', reason: 'the node is down' };
-  const key = { objectHash: content.contentId, index };
+  const key = { contentId: content.contentId, index };
   let isPresent = false;
   try {
     const stat = await abortable(signal, () => node.storage.stat(key));

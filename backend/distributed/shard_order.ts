@@ -1,14 +1,14 @@
 /** Returns a text that identifies a shard: the ID of its content and its index. */
-export function shardName(shard: { readonly objectHash: Uint8Array; readonly index: number }): string {
-  return `${Buffer.from(shard.objectHash).toString('base64')}/${shard.index}`;
+export function shardName(shard: { readonly contentId: Uint8Array; readonly index: number }): string {
+  return `${Buffer.from(shard.contentId).toString('base64')}/${shard.index}`;
 }
 
 /**
- * Returns the hash that directly precedes this one in byte order, the order in which shards are listed. Undefined if
- * all bytes are 0.
+ * Returns the content ID that directly precedes this one in byte order, the order in which shards are listed.
+ * Undefined if all bytes are 0.
  */
-export function hashBefore(hash: Uint8Array): Uint8Array | undefined {
-  const result = Buffer.from(hash);
+export function contentIdBefore(contentId: Uint8Array): Uint8Array | undefined {
+  const result = Buffer.from(contentId);
   for (let i = result.length - 1; i >= 0; i -= 1) {
     const byte = result[i] ?? 0;
     result[i] = byte === 0 ? 255 : byte - 1;

@@ -149,7 +149,7 @@ test('format changes the placement of a directory only while it has no shards', 
   expect(await format(sets)).toContain('formatted for erasure sets of 5 nodes');
   const store = await open();
   await store.put(
-    { objectHash: new Uint8Array(32), index: 0 },
+    { contentId: new Uint8Array(32), index: 0 },
     { epoch: 1n, blockSizeBytes: 4096 },
     chunks(new Uint8Array(9)),
   );

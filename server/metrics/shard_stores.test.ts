@@ -30,7 +30,7 @@ test('shows the disk, compaction, scrub and damage of a real store', async () =>
   shardStoreMetrics(registry, new Map([[3, { store }]]));
   const value = async (name: string, labels = 'node="3"'): Promise<number> =>
     seriesOf(await registry.metrics())[`s3d_${name}{${labels}}`] ?? NaN;
-  const shard = (name: number) => ({ objectHash: Buffer.alloc(32, name), index: 0 });
+  const shard = (name: number) => ({ contentId: Buffer.alloc(32, name), index: 0 });
   for (let name = 0; name < 20; name += 1) {
     await store.put(
       shard(name),

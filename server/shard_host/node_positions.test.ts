@@ -72,7 +72,7 @@ async function put(store: ShardStore, count = 5): Promise<void> {
     const body = (async function* () {
       yield randomBytes(1000);
     })();
-    await store.put({ objectHash: randomBytes(32), index: 0 }, { epoch: 1n, blockSizeBytes: 1000 }, body);
+    await store.put({ contentId: randomBytes(32), index: 0 }, { epoch: 1n, blockSizeBytes: 1000 }, body);
   }
 }
 

@@ -27,7 +27,7 @@ function open(index = values, reserveBytes = 0): Promise<ShardStore> {
 }
 
 function shard(name: number): ShardKey {
-  return { objectHash: Buffer.alloc(32, name), index: name };
+  return { contentId: Buffer.alloc(32, name), index: name };
 }
 
 async function* body(bytes: Uint8Array): AsyncGenerator<Uint8Array> {

@@ -17,7 +17,7 @@ let whole: string;
 const contents = new Map<number, Buffer>();
 
 function key(name: number): ShardKey {
-  return { objectHash: Buffer.alloc(32, name), index: name };
+  return { contentId: Buffer.alloc(32, name), index: name };
 }
 
 function open(directory: string): Promise<ShardStore> {

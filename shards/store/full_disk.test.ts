@@ -47,9 +47,9 @@ afterEach(async () => {
 });
 
 function key(name: number): ShardKey {
-  const objectHash = Buffer.alloc(32);
-  objectHash.writeUInt32BE(name);
-  return { objectHash, index: 0 };
+  const contentId = Buffer.alloc(32);
+  contentId.writeUInt32BE(name);
+  return { contentId, index: 0 };
 }
 
 function open(reserveBytes: number, segmentSizeBytes = 2 * MIB): Promise<ShardStore> {

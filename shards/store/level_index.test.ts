@@ -16,7 +16,7 @@ it('an index that an older version wrote is made again from the segments, once',
       flushIntervalMs: 0,
       onReindex: ({ segment }) => segments.push(segment),
     });
-  const shard = { objectHash: Buffer.alloc(32, 7), index: 0 };
+  const shard = { contentId: Buffer.alloc(32, 7), index: 0 };
   async function* body(): AsyncGenerator<Uint8Array> {
     yield Buffer.from('content');
   }

@@ -10,8 +10,8 @@ export const RECORD_CLOSE = 2;
 export const RECORD_TOMBSTONE = 3;
 
 const VERSION = 1;
-const HASH_BYTES = 32;
-export const SHARD_KEY_BYTES = HASH_BYTES + 1;
+const CONTENT_ID_BYTES = 32;
+export const SHARD_KEY_BYTES = CONTENT_ID_BYTES + 1;
 const PUT_KEY_BYTES = SHARD_KEY_BYTES + 8;
 const BLOCK_KEY_BYTES = PUT_KEY_BYTES + 4;
 const CLOSE_FIXED_BYTES = 48;
@@ -58,13 +58,16 @@ export type Entry = LiveEntry | DeletedEntry;
 
 export function encodeShardKey(shard: ShardKey): Buffer {
   const key = Buffer.allocUnsafe(SHARD_KEY_BYTES);
-  key.set(shard.objectHash, 0);
-  key[HASH_BYTES] = shard.index;
+  key.set(shard.contentId, 0);
+  key[CONTENT_ID_BYTES] = shard.index;
   return key;
 }
 
 export function decodeShardKey(key: Uint8Array): ShardKey {
-  return { objectHash: Uint8Array.prototype.slice.call(key, 0, HASH_BYTES), index: key[HASH_BYTES] ?? 0 };
+  return {
+    contentId: Uint8Array.prototype.slice.call(key, 0, CONTENT_ID_BYTES),
+    index: key[CONTENT_ID_BYTES] ?? 0,
+  };
 }
 
 export function encodePutKey(shardKey: Uint8Array, putId: number): Buffer {

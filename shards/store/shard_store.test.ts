@@ -10,9 +10,9 @@ const STAMP = { clusterId: 'c1', nodeId: 3 };
 const OPTIONS = { epoch: 7n, blockSizeBytes: 1000 };
 
 function shard(name: number, index = 0): ShardKey {
-  const objectHash = Buffer.alloc(32);
-  objectHash.writeUInt32BE(name, 0);
-  return { objectHash, index };
+  const contentId = Buffer.alloc(32);
+  contentId.writeUInt32BE(name, 0);
+  return { contentId, index };
 }
 
 async function* chunks(bytes: Uint8Array, size = 333): AsyncGenerator<Uint8Array> {
@@ -113,8 +113,8 @@ describe('ShardStore', () => {
     await store.put(shard(1), OPTIONS, chunks(Buffer.alloc(10)));
     const invalid = { code: 'shard_invalid' };
     await expect(store.get(shard(1), { offset: 5, lengthBytes: 6 })).rejects.toMatchObject(invalid);
-    await expect(store.get({ objectHash: Buffer.alloc(31), index: 0 })).rejects.toMatchObject(invalid);
-    await expect(store.get({ objectHash: Buffer.alloc(32), index: 256 })).rejects.toMatchObject(invalid);
+    await expect(store.get({ contentId: Buffer.alloc(31), index: 0 })).rejects.toMatchObject(invalid);
+    await expect(store.get({ contentId: Buffer.alloc(32), index: 256 })).rejects.toMatchObject(invalid);
     for (const blockSizeBytes of [0, 1.5, 16 * 1024 * 1024 + 1]) {
       const put = store.put(shard(1), { epoch: 1n, blockSizeBytes }, chunks(Buffer.alloc(1)));
       await expect(put).rejects.toMatchObject(invalid);
@@ -192,7 +192,7 @@ describe('ShardStore', () => {
     const live = new Set<string>();
     for (let round = 0; round < 300; round += 1) {
       const key = shard(random.below(40), random.below(3));
-      const name = Buffer.concat([key.objectHash, Buffer.from([key.index])]).toString('hex');
+      const name = Buffer.concat([key.contentId, Buffer.from([key.index])]).toString('hex');
       if (random.chance(0.3)) {
         await store.delete(key);
         live.delete(name);
@@ -206,8 +206,8 @@ describe('ShardStore', () => {
     let startAfter: ShardKey | undefined;
     for (;;) {
       const page = await store.scan(startAfter === undefined ? { limit: 7 } : { startAfter, limit: 7 });
-      for (const { objectHash, index } of page) {
-        found.push(Buffer.concat([objectHash, Buffer.from([index])]).toString('hex'));
+      for (const { contentId, index } of page) {
+        found.push(Buffer.concat([contentId, Buffer.from([index])]).toString('hex'));
       }
       startAfter = page.at(-1);
       if (page.length < 7) break;

@@ -401,7 +401,7 @@ export class ShardStore implements ShardStorage {
       read += 1;
       if (entry.kind === 'live' && entry.epoch >= since) found.push(statOf(shardKey, entry));
       if (read === maxEntriesPerScan || found.length === maxRecentShards)
-        return { shards: found, next: { objectHash: shardKey.subarray(0, -1), index: shardKey.at(-1) ?? 0 } };
+        return { shards: found, next: { contentId: shardKey.subarray(0, -1), index: shardKey.at(-1) ?? 0 } };
     }
     return { shards: found };
   }
@@ -607,8 +607,8 @@ export class ShardStore implements ShardStorage {
 }
 
 function checkShard(shard: ShardKey): Buffer {
-  if (shard.objectHash.length !== SHARD_KEY_BYTES - 1) {
-    throw new ShardInvalidError(`objectHash: 32 bytes expected, got ${shard.objectHash.length}`);
+  if (shard.contentId.length !== SHARD_KEY_BYTES - 1) {
+    throw new ShardInvalidError(`contentId: 32 bytes expected, got ${shard.contentId.length}`);
   }
   if (!isCount(shard.index) || shard.index > 255) {
     throw new ShardInvalidError(`index: an integer from 0 to 255 expected, got ${shard.index}`);

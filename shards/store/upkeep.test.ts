@@ -25,7 +25,7 @@ afterEach(async () => {
 });
 
 function shard(name: number): ShardKey {
-  return { objectHash: Buffer.alloc(32, name), index: name };
+  return { contentId: Buffer.alloc(32, name), index: name };
 }
 
 async function put(name: number, sizeBytes = 2500): Promise<void> {
@@ -47,7 +47,7 @@ describe('scrub', () => {
     expect(await store.scrub()).toMatchObject({ segments: 1, records: 12, damaged: [] });
     await damage(64 + 500);
     // Damage the header of the first block of shard 3, so that nothing in it can be trusted.
-    const entry = store.index.get(Buffer.concat([shard(3).objectHash, Buffer.from([3])]));
+    const entry = store.index.get(Buffer.concat([shard(3).contentId, Buffer.from([3])]));
     if (entry?.kind !== 'live') throw new Error('shard 3 is missing');
     await damage(entry.blocks[0]!.offset + 4);
     const report = await store.scrub();
@@ -237,7 +237,7 @@ describe('inspection', () => {
     await fill();
     store = await ShardStore.open({ directory, stamp: STAMP, flushIntervalMs: 0 });
     // Simulate a lost update: the index contains the state before the delete.
-    store.index.forgetGhost(Buffer.concat([shard(2).objectHash, Buffer.from([2])]), 1);
+    store.index.forgetGhost(Buffer.concat([shard(2).contentId, Buffer.from([2])]), 1);
     await store.close();
     expect(await verifyStore({ directory })).toMatchObject({
       sound: false,

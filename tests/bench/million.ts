@@ -241,8 +241,8 @@ async function loseShards(): Promise<number> {
 async function loseNode(): Promise<void> {
   let others = 0;
   const startedMs = new Map<number, number>();
-  damaged.onPut = ({ objectHash }) => {
-    const i = bulk.find(objectHash);
+  damaged.onPut = ({ contentId }) => {
+    const i = bulk.find(contentId);
     if (i === undefined) return;
     if (isOn(lost, i)) startedMs.set(i, performance.now());
     else others += 1;

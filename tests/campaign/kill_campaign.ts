@@ -257,7 +257,7 @@ async function verify({ config, counts }: Campaign): Promise<void> {
 }
 
 function textOf(shard: ShardKey): string {
-  return `${Buffer.from(shard.objectHash).toString('hex')}/${shard.index}`;
+  return `${Buffer.from(shard.contentId).toString('hex')}/${shard.index}`;
 }
 
 function readable(_key: string, value: unknown): unknown {

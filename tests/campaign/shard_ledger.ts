@@ -14,7 +14,7 @@ export type State = Version | undefined;
 const zeros = Buffer.alloc(64 * 1024);
 
 export function keyOf(name: number): ShardKey {
-  return { objectHash: createHash('sha256').update(String(name)).digest(), index: name % 256 };
+  return { contentId: createHash('sha256').update(String(name)).digest(), index: name % 256 };
 }
 
 /** Yields the bytes of a version in chunks. */

@@ -156,7 +156,7 @@ it('writes nothing if a shard turns wrong after it was verified', async () => {
   const { engine, store, where, flip, puts, nodeOf, newest, logged } = await setUp();
   await put(engine, where, content);
   flip(0, 5);
-  store.heal(newest(nodeOf(0)).stat.objectHash, async (read) => {
+  store.heal(newest(nodeOf(0)).stat.contentId, async (read) => {
     const bytes = await buffer(await read({ offset: 0, lengthBytes: content.length }));
     flip(1, 9);
     return bytes.equals(content);

@@ -98,7 +98,7 @@ export class ShardFetch {
   async #receive(): Promise<void> {
     const { node, contentId, index, offset, cuts, shardBytes, clock } = this.#options;
     const lengthBytes = cuts.reduce((sum, cut) => sum + cut.lengthBytes, 0);
-    const { stat, body } = await node.storage.get({ objectHash: contentId, index }, { offset, lengthBytes });
+    const { stat, body } = await node.storage.get({ contentId, index }, { offset, lengthBytes });
     const iterator = body[Symbol.asyncIterator]();
     if (this.#isOver()) {
       closeIterator(iterator, 'unread');

@@ -10,7 +10,7 @@ export interface DamageWatchOptions {
   readonly node: number;
   /** Returns the shards that the node's store found damaged and that were not replaced since. */
   readonly damaged: () => readonly {
-    readonly shard: { readonly objectHash: Uint8Array; readonly index: number };
+    readonly shard: { readonly contentId: Uint8Array; readonly index: number };
   }[];
   readonly contents: ContentIndex;
   readonly state: GlobalState;
@@ -54,10 +54,10 @@ export class DamageWatch {
     const nowMs = clock.monotonicMs();
     for (const [name, atMs] of this.#reported) if (nowMs - atMs >= quietMs) this.#reported.delete(name);
     for (const { shard } of damaged().slice(0, maxAtOnce)) {
-      const contentId = Buffer.from(shard.objectHash).toString('hex');
+      const contentId = Buffer.from(shard.contentId).toString('hex');
       const name = `${contentId}/${shard.index}`;
       if (this.#reported.has(name)) continue;
-      const locator = await contents.find(shard.objectHash);
+      const locator = await contents.find(shard.contentId);
       this.#reported.set(name, nowMs);
       if (locator === undefined) continue;
       const content = decodeLocator(locator);

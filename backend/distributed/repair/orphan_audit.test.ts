@@ -159,7 +159,7 @@ describe('OrphanAudit', () => {
     });
     const use = await other.acquire();
     await cluster.nodes[0]?.put(
-      { objectHash: randomBytes(32), index: 0 },
+      { contentId: randomBytes(32), index: 0 },
       { epoch: use.epoch, blockSizeBytes: 10 },
       chunks(randomBytes(5)),
     );
@@ -248,7 +248,7 @@ describe('OrphanAudit', () => {
     await endEpochs();
     await audit.audit({ signal, keep, approved: false });
     for (const [index, node] of decodeLocator(written.locator).placement.entries()) {
-      expect(await cluster.nodes[node!]?.stat({ objectHash: id, index })).toBeDefined();
+      expect(await cluster.nodes[node!]?.stat({ contentId: id, index })).toBeDefined();
     }
   });
 
@@ -291,7 +291,7 @@ describe('OrphanAudit', () => {
     const nodeOf = (index: number) => cluster.nodes.find((node) => node.id === written.placement[index])!;
     // Situation after a restore: the shard was moved after the backup, which references its old place.
     const [named, found] = [nodeOf(0), nodeOf(1)];
-    const shard = { objectHash: id, index: 0 };
+    const shard = { contentId: id, index: 0 };
     const { epoch, blockSizeBytes } = (await named.stat(shard))!;
     const copy = (): AsyncIterable<Uint8Array> => chunks(randomBytes(34));
     await found.put(shard, { epoch, blockSizeBytes }, copy());
@@ -325,7 +325,7 @@ describe('OrphanAudit', () => {
     await name();
     const { placement } = decodeLocator((await contents.locate(id))!);
     const node = cluster.nodes.find((candidate) => candidate.id === placement[1])!;
-    const shard = { objectHash: id, index: 0 };
+    const shard = { contentId: id, index: 0 };
     await node.put(shard, { epoch: 1n, blockSizeBytes: 100 }, chunks(randomBytes(34)));
     const retired = retireOperation(
       { contentId: id, index: 0, node: node.id },
@@ -381,7 +381,7 @@ describe('OrphanAudit', () => {
 
   it('deletes all that was approved, in several passes where there is much of it', async () => {
     for (let i = 0; i < 2500; i += 1) {
-      const shard = { objectHash: randomBytes(32), index: 0 };
+      const shard = { contentId: randomBytes(32), index: 0 };
       await cluster.nodes[0]!.put(shard, { epoch: 1n, blockSizeBytes: 10 }, chunks(randomBytes(1)));
     }
     const audit = openAudit({ maxOrphans: 100 });

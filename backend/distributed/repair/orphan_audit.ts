@@ -19,7 +19,7 @@ import type { ShardNode } from '../ports.ts';
 import type { ShardKey, ShardStat } from '../../../shards/shard_storage.ts';
 import { auditProgressKey, decodeProgress, encodeProgress } from './audit_progress.ts';
 import { retiredPrefixOf, isRetired } from './retired_rows.ts';
-import { hashBefore, shardName } from '../shard_order.ts';
+import { contentIdBefore, shardName } from '../shard_order.ts';
 import { withDeadline } from '../waiting.ts';
 
 // Exported again for code outside this folder that halts the audit.
@@ -46,7 +46,7 @@ interface FoundOrphans {
 }
 
 interface Orphan {
-  readonly objectHash: Uint8Array;
+  readonly contentId: Uint8Array;
   readonly index: number;
   readonly epoch: bigint;
 }
@@ -241,28 +241,28 @@ export class OrphanAudit {
   /** Returns the shards that no content row places on this node, except old copies of moved shards. */
   async #unnamed(node: ShardNode, shards: readonly Orphan[]): Promise<Orphan[]> {
     const named = new Set<string>();
-    const first = shards[0]?.objectHash;
-    const last = shards.at(-1)?.objectHash;
+    const first = shards[0]?.contentId;
+    const last = shards.at(-1)?.contentId;
     if (first === undefined || last === undefined) return [];
-    let startAfter: Uint8Array | undefined = hashBefore(first);
+    let startAfter: Uint8Array | undefined = contentIdBefore(first);
     do {
       const page = await this.#options.contents.list({ startAfter, limit: contentsPerPage });
       for (const { contentId, locator } of page.contents) {
         decodeLocator(locator).placement.forEach((id, index) => {
-          if (id === node.id) named.add(shardName({ objectHash: contentId, index }));
+          if (id === node.id) named.add(shardName({ contentId, index }));
         });
       }
       startAfter = page.next;
     } while (startAfter !== undefined && Buffer.compare(startAfter, last) <= 0);
     const unnamed = shards.filter((shard) => !named.has(shardName(shard)));
     const areRetired = await Promise.all(
-      unnamed.map(({ objectHash: contentId, index }) =>
+      unnamed.map(({ contentId, index }) =>
         isRetired(this.#options.state, { contentId, index, node: node.id }),
       ),
     );
     return unnamed
       .filter((_, at) => areRetired[at] !== true)
-      .map(({ objectHash, index, epoch }) => ({ objectHash, index, epoch }));
+      .map(({ contentId, index, epoch }) => ({ contentId, index, epoch }));
   }
 
   /** Returns the number of deleted orphans, or undefined if interrupted. */
@@ -291,12 +291,12 @@ export class OrphanAudit {
    */
   async #isUnneeded(node: ShardNode, orphan: Orphan): Promise<boolean> {
     const { contents, state } = this.#options;
-    const locator = await contents.locate(orphan.objectHash);
+    const locator = await contents.locate(orphan.contentId);
     if (locator !== undefined && !(await this.#isSpare(node, orphan, locator))) return false;
     // Shards that were moved away stay until running reads have ended. `RetiredSweep` deletes them.
     const retired = await state.scan({
       table: 'state',
-      prefix: retiredPrefixOf(orphan.objectHash),
+      prefix: retiredPrefixOf(orphan.contentId),
       limit: 1,
     });
     return retired.items.length === 0;
@@ -313,7 +313,7 @@ export class OrphanAudit {
     const named = nodes().find((candidate) => candidate.id === holder);
     if (named?.state() !== 'up') return false;
     try {
-      const key = { objectHash: orphan.objectHash, index: orphan.index };
+      const key = { contentId: orphan.contentId, index: orphan.index };
       return (await withDeadline(named.storage.stat(key), { clock, ms: timing.callMs })) !== undefined;
     } catch (error) {
       logger.info({ err: error, node: named.id }, 'cannot find out whether a node has a shard; will retry');
@@ -330,7 +330,7 @@ export class OrphanAudit {
         ms: timing.callMs,
       });
       if (deleted) {
-        const contentId = Buffer.from(orphan.objectHash).toString('hex');
+        const contentId = Buffer.from(orphan.contentId).toString('hex');
         logger.info(
           { contentId, shard: orphan.index, node: node.id, epoch: String(orphan.epoch) },
           'deleted an orphan',

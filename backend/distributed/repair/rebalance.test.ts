@@ -471,7 +471,7 @@ describe('ShardMover', () => {
       for (const [index, holder] of placement.entries()) {
         const stat = await cluster.nodes
           .find((candidate) => candidate.id === holder)
-          ?.stat({ objectHash: id, index });
+          ?.stat({ contentId: id, index });
         expect(stat?.sizeBytes).toBe(300_000);
       }
     };
@@ -497,7 +497,7 @@ describe('ShardMover', () => {
     const bytes = randomBytes(900_000);
     const id = await commit(bytes);
     const index = (await placementOf(id)).indexOf(0);
-    cluster.nodes[0]!.damage({ objectHash: id, index }, 0);
+    cluster.nodes[0]!.damage({ contentId: id, index }, 0);
     join(5);
     const goal = (): readonly MemoryNode[] => cluster.nodes.filter((candidate) => candidate.id !== 0);
     expect((await mover.place(id, { goal, signal })).state).toBe('placed');

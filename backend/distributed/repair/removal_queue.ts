@@ -79,7 +79,7 @@ export class RemovalQueue {
     const lanes = Array.from({ length: deletionsAtOnce }, async () => {
       for (let row = waiting.pop(); row !== undefined && error === undefined; row = waiting.pop()) {
         const rest = Buffer.from(row.key.subarray(prefixOf(node.id).length));
-        const shard = { objectHash: rest.subarray(0, contentIdBytes), index: rest.readUInt8(contentIdBytes) };
+        const shard = { contentId: rest.subarray(0, contentIdBytes), index: rest.readUInt8(contentIdBytes) };
         try {
           await withDeadline(node.storage.delete(shard), { clock, ms: timing.callMs });
           removed.push(row);

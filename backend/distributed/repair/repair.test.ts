@@ -117,7 +117,7 @@ describe('Repairer', () => {
     const bytes = randomBytes(3 * stripe);
     const contentId = await commit(bytes);
     const locator = await locatorOf(contentId);
-    holder(cluster, locator, 1).damage({ objectHash: contentId, index: 1 }, 2);
+    holder(cluster, locator, 1).damage({ contentId, index: 1 }, 2);
     expect(await repairer.repair(contentId, { suspected: [1, 4], signal })).toBe('whole');
     const puts = cluster.nodes.map((node) => node.puts);
     expect(puts.reduce((sum, count) => sum + count, 0)).toBe(6);
@@ -290,7 +290,7 @@ describe('RepairWorker', () => {
     cluster.nodes[2]!.current = 'up';
     const other = await commit(randomBytes(5 * stripe));
     const locator = await locatorOf(other);
-    for (const index of [0, 1]) await holder(cluster, locator, index).delete({ objectHash: other, index });
+    for (const index of [0, 1]) await holder(cluster, locator, index).delete({ contentId: other, index });
     await get(cluster.store, locator);
     await expect.poll(async () => (await repairs(cluster.state)).length).toBe(4);
     const worker = work();
@@ -312,7 +312,7 @@ describe('RepairWorker', () => {
       const locator = await locatorOf(contentId);
       for (const index of lost) {
         const node = holder(cluster, locator, index);
-        await node.delete({ objectHash: contentId, index });
+        await node.delete({ contentId, index });
       }
       await scanner().scanIfDue({ signal, keep: () => Promise.resolve(true) });
       await cluster.state.delete('state', Buffer.from('repair-scan'));
@@ -351,7 +351,7 @@ describe('RepairWorker', () => {
       const locator = await locatorOf(contentId);
       const { placement } = decodeLocator(locator);
       const index = placement[0] === 7 ? 1 : 0;
-      await holder(cluster, locator, index).delete({ objectHash: contentId, index });
+      await holder(cluster, locator, index).delete({ contentId, index });
       if (placement.includes(7)) urgent.add(Buffer.from(contentId).toString('hex'));
     }
     await scanner().scanIfDue({ signal, keep: () => Promise.resolve(true) });
@@ -455,8 +455,7 @@ describe('RepairWorker', () => {
   it('keeps the rows of content that it can not repair yet', async () => {
     const contentId = await commit(randomBytes(1000));
     const locator = await locatorOf(contentId);
-    for (const index of [0, 1, 2])
-      await holder(cluster, locator, index).delete({ objectHash: contentId, index });
+    for (const index of [0, 1, 2]) await holder(cluster, locator, index).delete({ contentId, index });
     await scanner().scanIfDue({ signal, keep: () => Promise.resolve(true) });
     const worker = work();
     await expect.poll(() => worker.progress.failed).toBeGreaterThan(0);

@@ -68,7 +68,7 @@ async function surveyOne(
 ): Promise<'present' | 'lost'> {
   const { content, clock, timing } = context;
   const { node, index } = shard;
-  const key = { objectHash: content.contentId, index };
+  const key = { contentId: content.contentId, index };
   const stat = await withDeadline(node.storage.stat(key), { clock, ms: timing.callMs });
   if (stat?.sizeBytes !== shardLength(content)) return 'lost';
   if (shard.read) {
@@ -93,7 +93,7 @@ export async function findMovedShards(
     const others = options.members.filter((node) => node !== context.nodes[index] && node.state() === 'up');
     const answers = await Promise.allSettled(
       others.map(async (node) => {
-        const key = { objectHash: content.contentId, index };
+        const key = { contentId: content.contentId, index };
         const stat = await withDeadline(node.storage.stat(key), { clock, ms: timing.callMs });
         return stat?.sizeBytes === context.shardBytes ? node : undefined;
       }),

@@ -21,7 +21,7 @@ import {
   withLap,
   type ScanCursor,
 } from './scan_cursor.ts';
-import { hashBefore, shardName } from '../shard_order.ts';
+import { contentIdBefore, shardName } from '../shard_order.ts';
 import { shardLength } from '../stripes.ts';
 import { withDeadline } from '../waiting.ts';
 
@@ -233,8 +233,8 @@ export class RepairScanner {
   ): Promise<ReadonlyMap<string, number> | undefined> {
     const { clock, timing, logger } = this.#options;
     const sizes = new Map<string, number>();
-    // Start after index 255 of the previous hash, so that all shards of the first content are included.
-    let startAfter = { objectHash: hashBefore(range.first) ?? range.first, index: 255 };
+    // Start after index 255 of the previous content ID, so that all shards of the first content are included.
+    let startAfter = { contentId: contentIdBefore(range.first) ?? range.first, index: 255 };
     // A node has at most one shard of each content, so a single request is usually enough.
     const limit = range.contents + moreShards;
     try {
@@ -244,12 +244,12 @@ export class RepairScanner {
           ms: timing.callMs,
         });
         for (const stat of stats) {
-          if (Buffer.compare(stat.objectHash, range.last) > 0) return sizes;
+          if (Buffer.compare(stat.contentId, range.last) > 0) return sizes;
           sizes.set(shardName(stat), stat.sizeBytes);
         }
         const end = stats.at(-1);
         if (end === undefined || stats.length < limit) return sizes;
-        startAfter = { objectHash: end.objectHash, index: end.index };
+        startAfter = { contentId: end.contentId, index: end.index };
       }
     } catch (error) {
       logger.info({ err: error, node: node.id }, 'cannot scan a node; it is skipped for now');
@@ -271,6 +271,6 @@ function missingOf(
     const shards = nodes.held.get(id);
     // The node didn't answer, so it isn't known whether the shard is missing.
     if (shards === undefined) return [];
-    return shards.get(shardName({ objectHash: content.contentId, index })) === sizeBytes ? [] : [index];
+    return shards.get(shardName({ contentId: content.contentId, index })) === sizeBytes ? [] : [index];
   });
 }

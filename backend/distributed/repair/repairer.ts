@@ -214,11 +214,11 @@ export class Repairer {
     return targets;
   }
 
-  async #remove(objectHash: ContentId, shards: readonly ShardTarget[]): Promise<void> {
+  async #remove(contentId: ContentId, shards: readonly ShardTarget[]): Promise<void> {
     const { clock, timing, logger } = this.#options;
     for (const { index, node } of shards) {
       try {
-        await withDeadline(node.storage.delete({ objectHash, index }), { clock, ms: timing.callMs });
+        await withDeadline(node.storage.delete({ contentId, index }), { clock, ms: timing.callMs });
       } catch (error) {
         logger.warn(
           { err: error, node: node.id },

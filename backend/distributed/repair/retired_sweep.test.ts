@@ -17,7 +17,7 @@ import { RetiredSweep } from './retired_sweep.ts';
 
 const contentId = new Uint8Array(32).fill(7);
 const shard = { contentId, index: 0, node: 1 };
-const stored = { objectHash: contentId, index: 0 };
+const stored = { contentId, index: 0 };
 const delayMs = 60_000;
 const epoch = 3n;
 

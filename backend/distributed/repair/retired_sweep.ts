@@ -61,7 +61,7 @@ export class RetiredSweep {
     if (isNamed) logger.error({ node: shard.node }, 'shard is still referenced by metadata; not deleted');
     else if (node !== undefined) {
       if (node.state() !== 'up' || !(await this.#isConfirmed(node, confirmed))) return;
-      const key = { objectHash: shard.contentId, index: shard.index };
+      const key = { contentId: shard.contentId, index: shard.index };
       try {
         const ms = timing.callMs;
         let { epoch } = decodeRetiredRow(row.value);

@@ -219,7 +219,7 @@ export class ShardMover {
     const { move, epoch } = work;
     if (move.from?.state() !== 'up') return undefined;
     const { clock, timing, content } = context;
-    const key = { objectHash: content.contentId, index: move.index };
+    const key = { contentId: content.contentId, index: move.index };
     try {
       const stat = await withDeadline(move.from.storage.stat(key), { clock, ms: timing.callMs });
       if (stat?.sizeBytes !== context.shardBytes) return undefined;
@@ -234,11 +234,11 @@ export class ShardMover {
     }
   }
 
-  async #remove(objectHash: ContentId, moves: readonly Move[]): Promise<void> {
+  async #remove(contentId: ContentId, moves: readonly Move[]): Promise<void> {
     const { clock, timing, logger } = this.#options;
     for (const { index, to } of moves) {
       try {
-        await withDeadline(to.storage.delete({ objectHash, index }), { clock, ms: timing.callMs });
+        await withDeadline(to.storage.delete({ contentId, index }), { clock, ms: timing.callMs });
       } catch (error) {
         logger.warn(
           { err: error, node: to.id },

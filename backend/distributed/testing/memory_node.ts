@@ -224,5 +224,5 @@ export class MemoryNode implements ShardNode, ShardStorage {
 }
 
 function keyOf(shard: ShardKey): string {
-  return `${Buffer.from(shard.objectHash).toString('hex')}/${String(shard.index).padStart(3, '0')}`;
+  return `${Buffer.from(shard.contentId).toString('hex')}/${String(shard.index).padStart(3, '0')}`;
 }

@@ -116,12 +116,7 @@ export class ShardPut {
     await Promise.resolve();
     try {
       const { signal } = this.#call;
-      await node.storage.put(
-        { objectHash: contentId, index },
-        { epoch, blockSizeBytes },
-        this.#body(),
-        signal,
-      );
+      await node.storage.put({ contentId, index }, { epoch, blockSizeBytes }, this.#body(), signal);
     } catch (error) {
       if (this.#phase === 'running') this.#fail(error);
       return this.#drained;

@@ -204,11 +204,11 @@ function cleanUp(upload: Upload, options: ContentWriteOptions): Promise<void> {
 }
 
 async function deleteUnreferencedShards(writer: ContentWriter, options: ContentWriteOptions): Promise<void> {
-  const { id: objectHash, clock, timing, logger } = options;
+  const { id: contentId, clock, timing, logger } = options;
   const deletions = writer.unreferencedShards().map(async (answer) => {
     const shard = await answer;
     if (shard === undefined) return;
-    const deletion = shard.node.storage.delete({ objectHash, index: shard.index });
+    const deletion = shard.node.storage.delete({ contentId, index: shard.index });
     await withDeadline(deletion, { clock, ms: timing.callMs });
   });
   for (const result of await Promise.allSettled(deletions)) {

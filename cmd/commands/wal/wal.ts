@@ -1,6 +1,7 @@
 import { dumpStore, reindexStore, verifyStore } from '../../../shards/store/inspect.ts';
 import { DirectoryLockedError } from '../../../base/level/lock_holder.ts';
 import { StampMissingError } from '../../../shards/errors.ts';
+import type { ShardKey } from '../../../shards/shard_storage.ts';
 import type { Call } from '../../cli/call.ts';
 import { jsonValue } from '../../cli/output.ts';
 import { inText, s3dCommand } from '../../../server/config/command_line.ts';
@@ -9,7 +10,9 @@ import { exitCodes, UsageError } from '../../../server/errors.ts';
 export async function verify(call: Call): Promise<number> {
   const directory = call.arg(0);
   const report = await verifyStore({ directory }).catch(explain);
-  const { sound, segments, records, bytes, shards, damaged, damagedShards, indexDifferences } = report;
+  const { sound, segments, records, bytes, shards, damaged } = report;
+  const damagedShards = report.damagedShards.map(({ shard, reason }) => ({ shard: printed(shard), reason }));
+  const indexDifferences = report.indexDifferences.map(printed);
   const { cut } = report.recovery.log;
   const faults = { cut, damaged, damaged_shards: damagedShards, index_differences: indexDifferences };
   call.output.result({ sound, segments, records, bytes, shards, ...faults }, [
@@ -33,10 +36,18 @@ export async function reindex(call: Call): Promise<void> {
 
 export async function dump(call: Call): Promise<void> {
   try {
-    for await (const item of dumpStore({ directory: call.arg(0) })) call.output.result(item, json(item));
+    for await (const found of dumpStore({ directory: call.arg(0) })) {
+      const item = found.shard === undefined ? found : { ...found, shard: printed(found.shard) };
+      call.output.result(item, json(item));
+    }
   } catch (error) {
     explain(error);
   }
+}
+
+/** Returns a shard as the output shows it. Scripts know the content ID by the name `objectHash`. */
+function printed({ contentId, ...rest }: ShardKey): object {
+  return { objectHash: contentId, ...rest };
 }
 
 function explain(error: unknown): never {

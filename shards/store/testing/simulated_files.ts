@@ -35,7 +35,7 @@ export function openSimulatedStore(
 
 /** Returns the shard key that tests use for a number from 0 to 255. */
 export function numberedShard(number: number): ShardKey {
-  return { objectHash: Buffer.alloc(32, number), index: number };
+  return { contentId: Buffer.alloc(32, number), index: number };
 }
 
 /** Yields the text in pieces of 300 bytes. */

@@ -111,7 +111,7 @@ async function benchStore(directory: string): Promise<void> {
   });
   const options = { epoch: 1n, blockSizeBytes: MIB };
   const body = randomBytes(64 * MIB);
-  const shard = (name: number) => ({ objectHash: Buffer.alloc(32, name), index: 0 });
+  const shard = (name: number) => ({ contentId: Buffer.alloc(32, name), index: 0 });
   const put = await megabytesPerSecond(4 * body.length, async () => {
     await Promise.all([0, 1, 2, 3].map((name) => store.put(shard(name), options, chunks(body, 256 * KIB))));
   });
@@ -127,9 +127,9 @@ async function benchStore(directory: string): Promise<void> {
   let next = 0;
   const small = randomBytes(4 * KIB);
   const name = (number: number) => {
-    const objectHash = Buffer.alloc(32);
-    objectHash.writeUInt32BE(number, 0);
-    return { objectHash, index: 1 };
+    const contentId = Buffer.alloc(32);
+    contentId.writeUInt32BE(number, 0);
+    return { contentId, index: 1 };
   };
   const puts = await rate(64, () => store.put(name(next++), options, chunks(small, small.length)));
   print('4 KiB puts, 64 at a time', `${puts.toFixed(0)}/s`);

@@ -92,7 +92,7 @@ export class BulkNode implements ShardNode, ShardStorage {
     const bulk = this.#bulkAfter(options);
     if (stored.length === 0) return bulk;
     return [...stored, ...bulk]
-      .sort((a, b) => Buffer.compare(a.objectHash, b.objectHash) || a.index - b.index)
+      .sort((a, b) => Buffer.compare(a.contentId, b.contentId) || a.index - b.index)
       .slice(0, options.limit);
   }
 
@@ -117,8 +117,8 @@ export class BulkNode implements ShardNode, ShardStorage {
     if (this.current === 'down') throw new Error(`node ${this.id} is down`);
   }
 
-  #bulkStat({ objectHash, index }: ShardKey): ShardStat | undefined {
-    const i = this.#bulk?.find(objectHash);
+  #bulkStat({ contentId, index }: ShardKey): ShardStat | undefined {
+    const i = this.#bulk?.find(contentId);
     return i === undefined || this.#bulk?.shardOn(this.id, i) !== index ? undefined : this.#statOf(i);
   }
 
@@ -127,7 +127,7 @@ export class BulkNode implements ShardNode, ShardStorage {
     if (this.#bulk === undefined || index < 0 || this.isLost(i)) return undefined;
     const layout = this.#bulk.layout(i);
     return {
-      objectHash: layout.contentId,
+      contentId: layout.contentId,
       index,
       sizeBytes: shardLength(layout),
       blockSizeBytes: layout.blockSizeBytes,
@@ -139,14 +139,14 @@ export class BulkNode implements ShardNode, ShardStorage {
     const { startAfter, limit } = options;
     const stats: ShardStat[] = [];
     if (this.#bulk === undefined) return stats;
-    let i = startAfter === undefined ? 0 : this.#bulk.firstFrom(startAfter.objectHash);
+    let i = startAfter === undefined ? 0 : this.#bulk.firstFrom(startAfter.contentId);
     for (; i < this.#bulk.count && stats.length < limit; i += 1) {
       const stat = this.#statOf(i);
       if (stat === undefined) continue;
       const isBefore =
         startAfter !== undefined &&
         stat.index <= startAfter.index &&
-        Buffer.compare(stat.objectHash, startAfter.objectHash) === 0;
+        Buffer.compare(stat.contentId, startAfter.contentId) === 0;
       if (!isBefore) stats.push(stat);
     }
     return stats;

@@ -92,7 +92,7 @@ async function upload(files: TestConfig): Promise<void> {
     await Promise.all(
       Array.from({ length: uploads }, (_, name) =>
         client.put(
-          { objectHash: Buffer.alloc(32, name), index: 0 },
+          { contentId: Buffer.alloc(32, name), index: 0 },
           { epoch: 1n, blockSizeBytes: 256 * 1024 },
           body(),
         ),

@@ -20,7 +20,7 @@ export async function measureStore(directory: string, rounds: number): Promise<M
 async function measureReads(directory: string, rounds: number): Promise<Measured> {
   const store = await ShardStore.open({ directory: join(directory, 'reads'), stamp });
   const body = randomBytes(32 * mib);
-  const shards = [1, 2, 3, 4].map((name) => ({ objectHash: Buffer.alloc(32, name), index: 0 }));
+  const shards = [1, 2, 3, 4].map((name) => ({ contentId: Buffer.alloc(32, name), index: 0 }));
   for (const shard of shards) await store.put(shard, { epoch: 1n, blockSizeBytes: 256 * kib }, chunks(body));
   const best = await bestOf(3 * rounds, {
     read: () =>
@@ -45,11 +45,11 @@ async function measureRebuild(directory: string): Promise<Measured> {
   await Promise.all(
     Array.from({ length: 1024 }, async () => {
       while (next < smallShards) {
-        const objectHash = Buffer.alloc(32);
+        const contentId = Buffer.alloc(32);
         // Hashes are distributed evenly, so the index gets its entries in random order.
-        objectHash.writeUInt32BE(Math.imul(next, 0x9e37_79b1) >>> 0, 0);
-        objectHash.writeUInt32BE(next++, 4);
-        await store.put({ objectHash, index: 1 }, { epoch: 1n, blockSizeBytes: 256 * kib }, chunks(payload));
+        contentId.writeUInt32BE(Math.imul(next, 0x9e37_79b1) >>> 0, 0);
+        contentId.writeUInt32BE(next++, 4);
+        await store.put({ contentId, index: 1 }, { epoch: 1n, blockSizeBytes: 256 * kib }, chunks(payload));
       }
     }),
   );

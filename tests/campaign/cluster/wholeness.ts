@@ -85,7 +85,7 @@ export class Wholeness {
               misplaced += 1;
               return false;
             }
-            const shard = { objectHash: contentId, index: i };
+            const shard = { contentId, index: i };
             return isThere(client, shard, { ...options, sizeBytes: shardLength(content) });
           }),
         );
@@ -125,17 +125,17 @@ export class Wholeness {
     let shards = 0;
     for (const member of members) {
       const client = this.#client(member);
-      let startAfter: { objectHash: Uint8Array; index: number } | undefined;
+      let startAfter: { contentId: Uint8Array; index: number } | undefined;
       for (;;) {
         const page = await client.scan({ limit: 5000, ...given({ startAfter }) });
         for (const shard of page) {
           shards += 1;
-          const name = `${member.id} ${Buffer.from(shard.objectHash).toString('hex')}/${shard.index}`;
+          const name = `${member.id} ${Buffer.from(shard.contentId).toString('hex')}/${shard.index}`;
           if (!named.has(name)) orphans.push(`${name} epoch ${shard.epoch}`);
         }
         const last = page.at(-1);
         if (last === undefined) break;
-        startAfter = { objectHash: last.objectHash, index: last.index };
+        startAfter = { contentId: last.contentId, index: last.index };
       }
     }
     return { orphans, shards };
@@ -164,7 +164,7 @@ export class Wholeness {
 /** Returns undefined if the node answers with an error or not at all. */
 async function isThere(
   client: ShardClient,
-  shard: { readonly objectHash: Uint8Array; readonly index: number },
+  shard: { readonly contentId: Uint8Array; readonly index: number },
   expected: { readonly sizeBytes: number; readonly readAll: boolean },
 ): Promise<boolean | undefined> {
   try {
