@@ -1,5 +1,5 @@
 /**
- * Program of a user who has installed s3d, with every option of the library. `server/embed.test.ts` runs it. `make
+ * Program of a user who has installed s3d, with every option of the library. `tests/integration/server/embed.test.ts` runs it. `make
  * docs-check` compiles it against the package's declarations, with `s3d` instead of the path below.
  */
 import { writeFile } from 'node:fs/promises';

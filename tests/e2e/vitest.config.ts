@@ -7,9 +7,9 @@ export default defineConfig({
     include: [
       'tests/e2e/**/*.test.ts',
       // `make test` skips the parts of these that need nats-server or aws-cli, if they aren't installed.
-      'backend/notifications/destinations/nats.test.ts',
-      'server/certificates/acceptance.test.ts',
-      'cmd/commands/setup/init.test.ts',
+      'backend/notifications/destinations/nats.integration.test.ts',
+      'tests/integration/server/certificate_acceptance.test.ts',
+      'tests/integration/cmd/init.test.ts',
     ],
     reporters: ['default', new SkippedTests([])],
     globalSetup: ['tests/e2e/install_clients.ts'],

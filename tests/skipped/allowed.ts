@@ -6,23 +6,23 @@ import type { AllowedSkip } from './reporter.ts';
  */
 export const allowedSkips: readonly AllowedSkip[] = [
   {
-    test: 'backend/notifications/destinations/nats.test.ts > NATS',
+    test: 'backend/notifications/destinations/nats.integration.test.ts > NATS',
     why: 'make e2e installs nats-server and runs it',
   },
   {
-    test: 'server/certificates/acceptance.test.ts > openssl (needs to be installed) > aws-cli',
+    test: 'tests/integration/server/certificate_acceptance.test.ts > openssl (needs to be installed) > aws-cli',
     why: 'make e2e installs aws-cli and runs it',
   },
   {
-    test: 'cmd/commands/setup/init.test.ts > a first start in an empty folder > the printed commands',
+    test: 'tests/integration/cmd/init.test.ts > a first start in an empty folder > the printed commands',
     why: 'make e2e installs aws-cli and runs it',
   },
   {
-    test: 'tests/campaign/stepped_clock.test.ts',
+    test: 'tests/campaign/stepped_clock.integration.test.ts',
     why: 'without libfaketime, campaigns leave out clocks that step',
   },
   {
-    test: 'backend/filesystem/served_directory/tree_bucket.test.ts > a served directory > says so where the directory may not',
+    test: 'backend/filesystem/served_directory/tree_bucket.integration.test.ts > a served directory > says so where the directory may not',
     why: 'root may write everywhere',
   },
 ];

@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
-import { alice } from '../s3/testing/harness.ts';
-import { rawHead } from '../s3/testing/raw_client.ts';
-import { ServerProcess } from '../tests/harness/server_process.ts';
-import { testKeys, testRegion, writeTestConfig } from '../tests/harness/test_config.ts';
+import { alice } from '../../../s3/testing/harness.ts';
+import { rawHead } from '../../../s3/testing/raw_client.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { testKeys, testRegion, writeTestConfig } from '../../harness/test_config.ts';
 
 it('every listener answers a client that closes its sending half after the request', async () => {
   const config = await writeTestConfig({ nodes: 5, databases: 1 });

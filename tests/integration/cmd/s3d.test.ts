@@ -9,13 +9,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { runS3d } from '../tests/harness/run_s3d.ts';
-import { ServerProcess } from '../tests/harness/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../tests/harness/test_config.ts';
-import { makeCertificates } from './commands/setup/certs.ts';
-import { parseFlags } from '../server/config/flags.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
+import { makeCertificates } from '../../../cmd/commands/setup/certs.ts';
+import { parseFlags } from '../../../server/config/flags.ts';
 
-const binary = fileURLToPath(new URL('../bin/s3d', import.meta.url));
+const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 
 /** Runs `s3d` to its end. */
 const s3d = (...args: readonly string[]) => runS3d(args);
@@ -235,7 +235,7 @@ describe('the s3d command', { timeout: 400_000 }, () => {
   });
 
   test('what nobody closed keeps no process that has ended its work', async () => {
-    const shutdown = new URL('../server/process/shutdown.ts', import.meta.url).href;
+    const shutdown = new URL('../../../server/process/shutdown.ts', import.meta.url).href;
     const program = `import { exitWithin } from '${shutdown}';
       setInterval(() => undefined, 1000);
       process.exitCode = 3;

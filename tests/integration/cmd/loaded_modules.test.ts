@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
  * as `s3/operations`.
  */
 async function loadedBy(...modules: readonly string[]): Promise<Set<string>> {
-  const root = new URL('../', import.meta.url).href;
+  const root = new URL('../../../', import.meta.url).href;
   const script = `
     import { registerHooks } from 'node:module';
     const urls = [];

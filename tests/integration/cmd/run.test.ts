@@ -6,11 +6,11 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { usageLine } from '../cli/syntax.ts';
-import { completions } from './program/completion.ts';
-import { runCommand } from './run.ts';
-import { commands } from './table.ts';
-import { runInProcess } from './testing/run_in_process.ts';
+import { usageLine } from '../../../cmd/cli/syntax.ts';
+import { completions } from '../../../cmd/commands/program/completion.ts';
+import { runCommand } from '../../../cmd/commands/run.ts';
+import { commands } from '../../../cmd/commands/table.ts';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 
 const requests: string[] = [];
 let answer: (path: string) => readonly [number, object] = () => [200, { status: 'ok' }];

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
-import { runS3d } from '../../../tests/harness/run_s3d.ts';
-import { ServerProcess } from '../../../tests/harness/server_process.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 
 const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));

@@ -7,10 +7,10 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, test } from 'vitest';
-import { ServerProcess } from '../tests/harness/server_process.ts';
-import { writeTestConfig, type TestConfig, type TestConfigOptions } from '../tests/harness/test_config.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig, type TestConfig, type TestConfigOptions } from '../../harness/test_config.ts';
 
-const binary = fileURLToPath(new URL('../bin/s3d', import.meta.url));
+const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 const endMs = 120_000;
 
 /** Runs `s3d` to its end. */

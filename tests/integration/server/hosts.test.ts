@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import aws4 from 'aws4';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
-import { runS3d } from '../tests/harness/run_s3d.ts';
-import { Cluster } from '../tests/harness/cluster.ts';
-import { ServerProcess } from '../tests/harness/server_process.ts';
-import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../tests/harness/test_config.ts';
-import { urlHost } from '../base/address.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
+import { Cluster } from '../../harness/cluster.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
+import { urlHost } from '../../../base/address.ts';
 
 async function s3d(...args: readonly string[]): Promise<{ code: number; output: string }> {
   const { code, stdout, stderr } = await runS3d(args);

@@ -1,16 +1,16 @@
 import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { quietLogger } from '../../base/testing/quiet_logger.ts';
-import { canMountDisks, Disk } from '../../tests/harness/disks.ts';
-import { runS3d } from '../../tests/harness/run_s3d.ts';
-import { writeTestConfig, type TestConfig } from '../../tests/harness/test_config.ts';
-import { openIdentity } from '../certificates/cluster_identity.ts';
-import { openStampedStore } from '../shard_host/shard_nodes.ts';
-import { parseFlags } from '../config/flags.ts';
-import { loadConfig } from '../config/load.ts';
-import { openDistributedBackend } from '../embed.ts';
-import { exitCodeOfServer } from './start_failure.ts';
+import { quietLogger } from '../../../base/testing/quiet_logger.ts';
+import { canMountDisks, Disk } from '../../harness/disks.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
+import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
+import { openIdentity } from '../../../server/certificates/cluster_identity.ts';
+import { openStampedStore } from '../../../server/shard_host/shard_nodes.ts';
+import { parseFlags } from '../../../server/config/flags.ts';
+import { loadConfig } from '../../../server/config/load.ts';
+import { openDistributedBackend } from '../../../server/embed.ts';
+import { exitCodeOfServer } from '../../../server/process/start_failure.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

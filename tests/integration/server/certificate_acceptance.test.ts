@@ -10,9 +10,9 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { freePortBlock } from '../../base/testing/free_ports.ts';
-import { ensureCertificates } from './ensure.ts';
-import { type Identity, type IdentityFiles, loadIdentity } from './identity.ts';
+import { freePortBlock } from '../../../base/testing/free_ports.ts';
+import { ensureCertificates } from '../../../server/certificates/ensure.ts';
+import { type Identity, type IdentityFiles, loadIdentity } from '../../../server/certificates/identity.ts';
 
 const run = promisify(execFile);
 

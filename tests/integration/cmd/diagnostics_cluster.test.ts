@@ -14,20 +14,20 @@ import {
 } from '@aws-sdk/client-s3';
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster } from '../../../tests/harness/cluster.ts';
+import { Cluster } from '../../harness/cluster.ts';
 import {
   otherKeys,
   testKeys,
   testRegion,
   writeTestConfig,
   type TestConfig,
-} from '../../../tests/harness/test_config.ts';
-import { awsSdk } from '../../../tests/e2e/clients/aws_sdk.ts';
-import { runInProcess } from '../testing/run_in_process.ts';
+} from '../../harness/test_config.ts';
+import { awsSdk } from '../../e2e/clients/aws_sdk.ts';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { OtlpReceiver, type ReceivedSpan } from '../../../server/process/tracing/testing/otlp_receiver.ts';
-import type { SharedFinding } from './health.ts';
-import { jsonLines, listening } from './testing/running_command.ts';
-import type { Measurement } from './top.ts';
+import type { SharedFinding } from '../../../cmd/commands/diagnostics/health.ts';
+import { jsonLines, listening } from '../../../cmd/commands/diagnostics/testing/running_command.ts';
+import type { Measurement } from '../../../cmd/commands/diagnostics/top.ts';
 
 /** So many connections that each of two threads gets some. */
 const connections = 30;

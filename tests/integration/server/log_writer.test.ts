@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
-const module = fileURLToPath(new URL('log_writer.ts', import.meta.url));
+const module = fileURLToPath(new URL('../../../server/process/log_writer.ts', import.meta.url));
 /** Logs 20 MB, says so on stdout, logs one more line after a signal, and ends. */
 const program = `
   import { LogWriter } from ${JSON.stringify(module)};

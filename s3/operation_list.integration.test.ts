@@ -37,7 +37,7 @@ test('the page lists the state of each operation', async () => {
   const names = [...new Set([...inSdk, ...routed])].sort();
   await expect(`# S3 operations
 
-<!-- s3/operation_list.test.ts generates this page from the routes. -->
+<!-- s3/operation_list.integration.test.ts generates this page from the routes. -->
 
 These are all operations of the AWS SDK for JavaScript, and uploads from HTML forms. Both backends have the same ones.
 [limits.md](limits.md#s3) lists the details in which s3d differs from S3, and [conformance.md](conformance.md) has the results of

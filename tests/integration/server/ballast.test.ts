@@ -3,8 +3,8 @@ import { appendFile, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { LocalState } from '../../backend/filesystem/local_state.ts';
-import { Ballast } from './ballast.ts';
+import { LocalState } from '../../../backend/filesystem/local_state.ts';
+import { Ballast } from '../../../server/process/ballast.ts';
 
 const mebibyte = 1024 * 1024;
 const sizes = { ballastBytes: 32 * mebibyte, roomyBytes: 64 * mebibyte };

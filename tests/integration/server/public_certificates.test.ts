@@ -5,12 +5,17 @@ import { link, mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/p
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { logLines } from '../../tests/harness/log_lines.ts';
-import { rawRequest } from '../../tests/harness/raw_request.ts';
-import { runS3d } from '../../tests/harness/run_s3d.ts';
-import { ServerProcess } from '../../tests/harness/server_process.ts';
-import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../../tests/harness/test_config.ts';
-import { createAuthority, dayMs, issueCertificate, type KeyPair } from '../certificates/authority.ts';
+import { logLines } from '../../harness/log_lines.ts';
+import { rawRequest } from '../../harness/raw_request.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
+import {
+  createAuthority,
+  dayMs,
+  issueCertificate,
+  type KeyPair,
+} from '../../../server/certificates/authority.ts';
 
 /** So many connections that each of the two threads gets some. */
 const connections = 24;

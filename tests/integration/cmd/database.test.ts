@@ -7,12 +7,12 @@ import { backupPrefix } from '../../../backend/backup_rows.ts';
 import { DatabaseClient } from '../../../s3db/client/client.ts';
 import type { Database } from '../../../s3db/database.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
-import { ServerProcess } from '../../../tests/harness/server_process.ts';
-import { testRegion, writeTestConfig, type TestConfig } from '../../../tests/harness/test_config.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { testRegion, writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 import { certificateName } from '../../../transport/peer_name.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { loadConfig } from '../../../server/config/load.ts';
-import { runInProcess } from '../testing/run_in_process.ts';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 
 const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 

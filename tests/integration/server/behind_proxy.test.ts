@@ -1,10 +1,10 @@
 /** The test plays the proxy, from 127.0.0.1. tests/e2e/proxies.test.ts runs real ones. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { logLines } from '../../tests/harness/log_lines.ts';
-import { rawRequest, readPolicy, type RawAnswer } from '../../tests/harness/raw_request.ts';
-import { ServerProcess } from '../../tests/harness/server_process.ts';
-import { testKeys, writeTestConfig, type TestConfig } from '../../tests/harness/test_config.ts';
+import { logLines } from '../../harness/log_lines.ts';
+import { rawRequest, readPolicy, type RawAnswer } from '../../harness/raw_request.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { testKeys, writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 
 let config: TestConfig;
 let server: ServerProcess;

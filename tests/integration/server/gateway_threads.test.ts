@@ -5,13 +5,13 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { CreateBucketCommand, ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { runS3d } from '../../tests/harness/run_s3d.ts';
-import { ServerProcess } from '../../tests/harness/server_process.ts';
-import { type TestConfig, testKeys, writeTestConfig } from '../../tests/harness/test_config.ts';
-import { awsSdk } from '../../tests/e2e/clients/aws_sdk.ts';
-import { putRandom, sha256OfObject } from '../../tests/e2e/clients/objects.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { type TestConfig, testKeys, writeTestConfig } from '../../harness/test_config.ts';
+import { awsSdk } from '../../e2e/clients/aws_sdk.ts';
+import { putRandom, sha256OfObject } from '../../e2e/clients/objects.ts';
 
-const preload = fileURLToPath(new URL('../../tests/harness/broken_thread_preload.ts', import.meta.url));
+const preload = fileURLToPath(new URL('../../harness/broken_thread_preload.ts', import.meta.url));
 /** So many connections that, with three threads, each of them gets some. */
 const connections = 40;
 

@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { createAuthority, issueCertificate } from './authority.ts';
-import { ensureClusterSecret, loadClusterSecret } from './cluster_secret.ts';
-import { ensureCertificates } from './ensure.ts';
-import { CertificateError } from './errors.ts';
-import { certificateNames, hostsOf, type HostRoles } from './hosts.ts';
-import { loadIdentity } from './identity.ts';
+import { createAuthority, issueCertificate } from '../../../server/certificates/authority.ts';
+import { ensureClusterSecret, loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
+import { ensureCertificates } from '../../../server/certificates/ensure.ts';
+import { CertificateError } from '../../../server/certificates/errors.ts';
+import { certificateNames, hostsOf, type HostRoles } from '../../../server/certificates/hosts.ts';
+import { loadIdentity } from '../../../server/certificates/identity.ts';
 
 const nowMs = Date.UTC(2026, 10, 21);
 const dayMs = 24 * 60 * 60 * 1000;
@@ -257,7 +257,7 @@ describe('ensureCertificates', () => {
 
   test('started in several processes at once makes one cluster', async () => {
     const script =
-      `import { ensureCertificates } from ${JSON.stringify(new URL('ensure.ts', import.meta.url).href)};` +
+      `import { ensureCertificates } from ${JSON.stringify(new URL('../../../server/certificates/ensure.ts', import.meta.url).href)};` +
       `const made = await ensureCertificates(${JSON.stringify({
         directory: join(directory, 'certs'),
         secretFile: join(directory, 'cluster.secret'),

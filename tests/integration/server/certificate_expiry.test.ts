@@ -3,11 +3,11 @@ import { request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { ServerProcess } from '../../tests/harness/server_process.ts';
-import { writeTestConfig } from '../../tests/harness/test_config.ts';
-import { issueCertificate } from '../certificates/authority.ts';
-import { makeIdentity } from '../certificates/cluster_identity.ts';
-import { loadConfig } from '../config/load.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig } from '../../harness/test_config.ts';
+import { issueCertificate } from '../../../server/certificates/authority.ts';
+import { makeIdentity } from '../../../server/certificates/cluster_identity.ts';
+import { loadConfig } from '../../../server/config/load.ts';
 
 test('health and the log warn of a certificate that ends soon', async () => {
   const config = await writeTestConfig({ nodes: 0, databases: 0 });

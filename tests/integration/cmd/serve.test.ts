@@ -6,10 +6,10 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, test } from 'vitest';
-import { ServerProcess } from '../../tests/harness/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../../tests/harness/test_config.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 
-const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));
+const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 
 describe('a wrong setting ends the process with one line and code 78', { timeout: 240_000 }, () => {
   let config: TestConfig | undefined;

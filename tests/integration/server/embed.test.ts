@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { openDistributedBackend, openFilesystemBackend, readKeyring } from '../index.ts';
-import { writeTestConfig } from '../tests/harness/test_config.ts';
+import { openDistributedBackend, openFilesystemBackend, readKeyring } from '../../../index.ts';
+import { writeTestConfig } from '../../harness/test_config.ts';
 
 /** Runs Node and gives what it printed; one that doesn't end by itself is killed, and fails. */
 async function runNode(args: readonly string[]): Promise<string> {

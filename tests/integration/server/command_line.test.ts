@@ -3,7 +3,12 @@ import { chmod, mkdir, mkdtemp, realpath, rm, symlink, writeFile } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { completeCommands, exportLine, programName, shellQuote } from './command_line.ts';
+import {
+  completeCommands,
+  exportLine,
+  programName,
+  shellQuote,
+} from '../../../server/config/command_line.ts';
 
 test('a shell reads every quoted word as it was', () => {
   const words = [

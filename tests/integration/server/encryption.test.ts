@@ -2,10 +2,10 @@ import { chmod, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { get as request } from 'node:http';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { Backend } from '../../backend/backend.ts';
-import { ServerProcess } from '../../tests/harness/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../../tests/harness/test_config.ts';
-import { openDistributedBackend, type EmbeddedBackend } from '../embed.ts';
+import type { Backend } from '../../../backend/backend.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
+import { openDistributedBackend, type EmbeddedBackend } from '../../../server/embed.ts';
 
 const known = 'a sentence that must not be found on any disk, ';
 const owner = { id: '111111111111', displayName: 'main' };

@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises';
 import { connect } from 'node:tls';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { ServerProcess } from '../../tests/harness/server_process.ts';
-import { writeTestConfig } from '../../tests/harness/test_config.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig } from '../../harness/test_config.ts';
 
 test('without TLS for S3, the admin listener still has it where others can reach it', async () => {
   const config = await writeTestConfig({ nodes: 0, databases: 0, top: 'tls = false' });

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { runS3d } from '../../../tests/harness/run_s3d.ts';
-import { writeTestConfig, type TestConfig } from '../../../tests/harness/test_config.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
+import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 
 const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 

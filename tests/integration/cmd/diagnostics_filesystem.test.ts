@@ -16,17 +16,17 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ServerProcess } from '../../../tests/harness/server_process.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
 import {
   otherKeys,
   testKeys,
   testRegion,
   writeTestConfig,
   type TestConfig,
-} from '../../../tests/harness/test_config.ts';
-import { runInProcess } from '../testing/run_in_process.ts';
+} from '../../harness/test_config.ts';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { OtlpReceiver } from '../../../server/process/tracing/testing/otlp_receiver.ts';
-import { jsonLines, listening } from './testing/running_command.ts';
+import { jsonLines, listening } from '../../../cmd/commands/diagnostics/testing/running_command.ts';
 
 const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 
