@@ -11,7 +11,7 @@ import { Upload } from '@aws-sdk/lib-storage';
 import aws4 from 'aws4';
 import { Cluster } from '../harness/cluster.ts';
 import { testKeys, testRegion, writeTestConfig } from '../harness/test_config.ts';
-import { awsSdk } from '../e2e/clients/aws_sdk.ts';
+import { awsSdk } from '../harness/aws_sdk.ts';
 import { sha256OfObject } from '../e2e/clients/objects.ts';
 import { peakMemoryMiB } from './process_memory.ts';
 

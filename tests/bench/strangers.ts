@@ -20,7 +20,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { Cluster } from '../harness/cluster.ts';
 import { writeTestConfig } from '../harness/test_config.ts';
-import { awsSdk } from '../e2e/clients/aws_sdk.ts';
+import { awsSdk } from '../harness/aws_sdk.ts';
 import { Draw, knownRequests, strangersRequest, type Listener } from './strangers/requests.ts';
 
 const targetMs = 5;

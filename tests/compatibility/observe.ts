@@ -1,5 +1,5 @@
 import { XMLParser } from 'fast-xml-parser';
-import type { S3Answer } from '../campaign/cluster/s3_caller.ts';
+import type { S3Answer } from '../harness/s3_caller.ts';
 import { customerHeaders, nameOf, sha256 } from './contents.ts';
 import type { StoreClient } from './store.ts';
 

@@ -2,7 +2,7 @@ import { given } from '../../base/given.ts';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
-import { S3Caller, type S3Answer } from '../campaign/cluster/s3_caller.ts';
+import { S3Caller, type S3Answer } from '../harness/s3_caller.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 
 export type Backend = 'filesystem' | 'distributed';

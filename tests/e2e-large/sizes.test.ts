@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Upload } from '@aws-sdk/lib-storage';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { aws } from '../e2e/clients/aws_cli.ts';
-import { awsSdk } from '../e2e/clients/aws_sdk.ts';
+import { awsSdk } from '../harness/aws_sdk.ts';
 import { boto3 } from '../e2e/clients/boto3.ts';
 import { randomFile, sha256OfFile } from '../e2e/clients/files.ts';
 import { sha256OfObject } from '../e2e/clients/objects.ts';

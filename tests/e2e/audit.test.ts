@@ -7,10 +7,10 @@ import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ServerProcess } from '../harness/server_process.ts';
 import { testKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
-import type { Endpoint } from './clients/endpoint.ts';
+import { awsSdk } from '../harness/aws_sdk.ts';
+import type { Endpoint } from '../harness/endpoint.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
-import { clusterStatus } from './cluster_status.ts';
+import { clusterStatus } from '../harness/cluster_status.ts';
 
 const run = promisify(execFile);
 const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));

@@ -6,7 +6,7 @@ import { CreateBucketCommand, ListMultipartUploadsCommand, ListObjectsV2Command 
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testKeys, testRegion } from '../harness/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { awsSdk } from '../harness/aws_sdk.ts';
 import { startDistributed, startFilesystem, type Store } from './servers.ts';
 
 interface Attempt {

@@ -11,7 +11,7 @@ import { runS3d } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfigOptions } from '../harness/test_config.ts';
 import { patternOf } from '../contract/requests.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { awsSdk } from '../harness/aws_sdk.ts';
 import { prepareRedis } from './redis_server.ts';
 
 const patience = { timeout: 60_000, interval: 200 };

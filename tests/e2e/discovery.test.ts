@@ -9,9 +9,9 @@ import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { loadConfig } from '../../server/config/load.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
-import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
-import { clusterStatus } from './cluster_status.ts';
+import { clusterStatus } from '../harness/cluster_status.ts';
 
 // The tests are the steps of one story. Each process has a config and a base path of its own, like a host.
 

@@ -6,9 +6,9 @@ import { Cluster } from '../harness/cluster.ts';
 import { runS3d } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { testKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
-import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
-import { clusterStatus } from './cluster_status.ts';
+import { clusterStatus } from '../harness/cluster_status.ts';
 
 const bucket = 'sets';
 const objects = 60;

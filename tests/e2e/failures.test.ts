@@ -7,10 +7,10 @@ import { makeCertificates } from '../../cmd/commands/setup/certs.ts';
 import { parseFlags } from '../../server/config/flags.ts';
 import type { Cluster } from '../harness/cluster.ts';
 import { testKeys } from '../harness/test_config.ts';
-import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
-import type { Endpoint } from './clients/endpoint.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
+import type { Endpoint } from '../harness/endpoint.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
-import { clusterStatus } from './cluster_status.ts';
+import { clusterStatus } from '../harness/cluster_status.ts';
 import { startDistributed } from './servers.ts';
 
 const MiB = 1 << 20;

@@ -12,7 +12,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { writeTestConfig } from '../harness/test_config.ts';
-import { awsSdk } from './clients/aws_sdk.ts';
+import { awsSdk } from '../harness/aws_sdk.ts';
 
 const Bucket = 'full';
 const mib = 1024 ** 2;

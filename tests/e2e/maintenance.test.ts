@@ -17,7 +17,7 @@ import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { Cluster } from '../harness/cluster.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { otherKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
-import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 
 const Bucket = 'kept';
 const patience = { timeout: 120_000, interval: 200 };

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Cluster } from '../harness/cluster.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
-import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 
 const run = promisify(execFile);

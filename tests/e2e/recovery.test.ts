@@ -20,7 +20,7 @@ import {
   type TestConfigOptions,
 } from '../harness/test_config.ts';
 import { Random } from '../sim/random.ts';
-import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 import { startFilesystem } from './servers.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Cluster } from '../harness/cluster.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { writeTestConfig } from '../harness/test_config.ts';
-import type { Endpoint } from './clients/endpoint.ts';
+import type { Endpoint } from '../harness/endpoint.ts';
 
 /** Running store. */
 export interface Store {

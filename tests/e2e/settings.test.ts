@@ -9,8 +9,8 @@ import { Cluster } from '../harness/cluster.ts';
 import { runS3d } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { otherKeys, writeTestConfig } from '../harness/test_config.ts';
-import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
-import { askAdmin } from './cluster_status.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
+import { askAdmin } from '../harness/cluster_status.ts';
 
 const Bucket = 'settings';
 const patience = { timeout: 60_000, interval: 250 };

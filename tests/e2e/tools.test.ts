@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testRegion } from '../harness/test_config.ts';
 import { aws } from './clients/aws_cli.ts';
-import type { Endpoint } from './clients/endpoint.ts';
+import type { Endpoint } from '../harness/endpoint.ts';
 import { randomFile, sha256OfFile } from './clients/files.ts';
 import { minioJs } from './clients/minio_js.ts';
 import { python } from './clients/python.ts';

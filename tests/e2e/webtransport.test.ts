@@ -6,7 +6,7 @@ import { makeCertificates } from '../../cmd/commands/setup/certs.ts';
 import { parseFlags } from '../../server/config/flags.ts';
 import { Cluster } from '../harness/cluster.ts';
 import { testKeys, writeTestConfig } from '../harness/test_config.ts';
-import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 
 const bucket = 'objects';

@@ -3,7 +3,7 @@ import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sd
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Cluster } from '../harness/cluster.ts';
 import { testKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
-import { attemptsUnderFaults, awsSdk } from './clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 
 const hourMs = 3_600_000;
 /** Within what certificates last: a clock that is further off can't talk to anybody. */

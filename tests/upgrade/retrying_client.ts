@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { S3Answer } from '../campaign/cluster/s3_caller.ts';
+import type { S3Answer } from '../harness/s3_caller.ts';
 import { StoreClient, type KeyPair, type S3Request } from '../compatibility/store.ts';
 
 const maxAttempts = 10;

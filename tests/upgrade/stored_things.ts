@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { S3Answer } from '../campaign/cluster/s3_caller.ts';
+import type { S3Answer } from '../harness/s3_caller.ts';
 import { fillPlain, fillSealed, Writer } from '../compatibility/contents.ts';
 import { contentsOf, observe, type Seen } from '../compatibility/observe.ts';
 import type { StoreClient, KeyPair, S3Request } from '../compatibility/store.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { S3Answer } from '../campaign/cluster/s3_caller.ts';
+import type { S3Answer } from '../harness/s3_caller.ts';
 import { noise, sha256 } from '../compatibility/contents.ts';
 import { StoreClient, type S3Request } from '../compatibility/store.ts';
 import type { Member, MixedCluster } from './mixed_cluster.ts';

@@ -13,7 +13,7 @@ import { SlowDisk } from '../slow_disk.ts';
 import { withSmallMemory } from '../small_memory.ts';
 import { SteppedClock } from '../stepped_clock.ts';
 import type { Place, Tolerance } from './protection.ts';
-import { S3Caller, type S3Answer } from './s3_caller.ts';
+import { S3Caller, type S3Answer } from '../../harness/s3_caller.ts';
 
 const run = promisify(execFile);
 const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));

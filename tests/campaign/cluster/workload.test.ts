@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Random } from '../../sim/random.ts';
 import { OperationCounts } from '../operation_counts.ts';
-import type { S3Answer } from './s3_caller.ts';
+import type { S3Answer } from '../../harness/s3_caller.ts';
 import { minimums, Workload } from './workload.ts';
 
 /** Works for a moment on a cluster without objects that answers every change with the given status. */

@@ -5,7 +5,7 @@ import type { Random } from '../../sim/random.ts';
 import type { Minimum, OperationCounts } from '../operation_counts.ts';
 import { absent, contentOf, isContent, type Value } from './content.ts';
 import type { Fleet } from './fleet.ts';
-import type { S3Answer, S3Caller } from './s3_caller.ts';
+import type { S3Answer, S3Caller } from '../../harness/s3_caller.ts';
 
 const MiB = 1024 * 1024;
 export const bucket = 'campaign';

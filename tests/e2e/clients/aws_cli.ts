@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { venv } from '../install_clients.ts';
 import { runCommand } from './command.ts';
-import { awsEnvironment, type Endpoint } from './endpoint.ts';
+import { awsEnvironment, type Endpoint } from '../../harness/endpoint.ts';
 
 /** Runs aws-cli with its default settings, but without retries. */
 export async function aws(endpoint: Endpoint, ...args: readonly string[]): Promise<string> {

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { venv } from '../install_clients.ts';
 import { runCommand } from './command.ts';
-import { awsEnvironment, type Endpoint } from './endpoint.ts';
+import { awsEnvironment, type Endpoint } from '../../harness/endpoint.ts';
 
 /** Runs a Python script in which `s3` is a boto3 client with default settings but no retries. Returns its output. */
 export async function boto3(endpoint: Endpoint, script: string): Promise<string> {

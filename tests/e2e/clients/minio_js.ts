@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { Client } from 'minio';
 import { testKeys } from '../../harness/test_config.ts';
-import type { Endpoint } from './endpoint.ts';
+import type { Endpoint } from '../../harness/endpoint.ts';
 
 /** Returns a minio-js client with default settings, but without retries. It requests the bucket's region itself. */
 export function minioJs(endpoint: Endpoint): Client {

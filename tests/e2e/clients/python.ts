@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { venv } from '../install_clients.ts';
 import { runCommand } from './command.ts';
-import { awsEnvironment, type Endpoint } from './endpoint.ts';
+import { awsEnvironment, type Endpoint } from '../../harness/endpoint.ts';
 
 /**
  * Runs a Python script with the installed clients. The variables `host` (HOST:PORT), `ca`, `key`, `secret` and `region`

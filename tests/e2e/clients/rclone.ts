@@ -1,6 +1,6 @@
 import { testKeys, testRegion } from '../../harness/test_config.ts';
 import { runCommand } from './command.ts';
-import type { Endpoint } from './endpoint.ts';
+import type { Endpoint } from '../../harness/endpoint.ts';
 
 /** Runs rclone with the remote `s3d:`, which is configured by environment variables. Fails if it retries. */
 export async function rclone(endpoint: Endpoint, ...args: readonly string[]): Promise<string> {

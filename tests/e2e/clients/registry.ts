@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
 import { testKeys, testRegion } from '../../harness/test_config.ts';
-import type { Endpoint } from './endpoint.ts';
+import type { Endpoint } from '../../harness/endpoint.ts';
 
 const startMs = 20_000;
 

@@ -1,6 +1,6 @@
 import { testKeys, testRegion } from '../../harness/test_config.ts';
 import { runCommand } from './command.ts';
-import type { Endpoint } from './endpoint.ts';
+import type { Endpoint } from '../../harness/endpoint.ts';
 
 /** Runs restic with a repository in a bucket. `init` creates it. Fails if it retries. */
 export async function restic(

@@ -1,6 +1,6 @@
 import { testKeys } from '../../harness/test_config.ts';
 import { runCommand } from './command.ts';
-import type { Endpoint } from './endpoint.ts';
+import type { Endpoint } from '../../harness/endpoint.ts';
 
 /** Runs s3cmd with default settings except endpoint, CA and keys. Fails if it retries. */
 export async function s3cmd(endpoint: Endpoint, ...args: readonly string[]): Promise<string> {

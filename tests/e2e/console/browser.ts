@@ -6,7 +6,7 @@ import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { chromium, type Locator, type Page } from 'playwright-core';
 import type { Cluster } from '../../harness/cluster.ts';
 import { testKeys } from '../../harness/test_config.ts';
-import { attemptsUnderFaults, awsSdk } from '../clients/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../../harness/aws_sdk.ts';
 import { startDistributed } from '../servers.ts';
 
 const flags = [

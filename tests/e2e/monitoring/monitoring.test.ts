@@ -15,7 +15,7 @@ import { freePortBlock } from '../../../base/testing/free_ports.ts';
 import { dayMs, issueCertificate } from '../../../server/certificates/authority.ts';
 import { seriesOf } from '../../../server/metrics/testing/series.ts';
 import { otherKeys, testKeys } from '../../harness/test_config.ts';
-import { awsSdk } from '../clients/aws_sdk.ts';
+import { awsSdk } from '../../harness/aws_sdk.ts';
 import { putRandom, sha256OfObject } from '../clients/objects.ts';
 import { installPrometheus, Prometheus, shipped } from './prometheus.ts';
 import { startCluster, startFiles, startThreads, token, type WatchedStore } from './stores.ts';

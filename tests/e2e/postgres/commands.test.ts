@@ -7,8 +7,8 @@ import { PostgresServer, postgresPassword, postgresTable } from '../../harness/p
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig } from '../../harness/test_config.ts';
-import { awsSdk } from '../clients/aws_sdk.ts';
-import { askAdmin } from '../cluster_status.ts';
+import { awsSdk } from '../../harness/aws_sdk.ts';
+import { askAdmin } from '../../harness/cluster_status.ts';
 import { patience } from './support.ts';
 
 const Bucket = 'moving';

@@ -22,7 +22,7 @@ import {
   writeTestConfig,
   type TestConfig,
 } from '../../harness/test_config.ts';
-import { awsSdk } from '../../e2e/clients/aws_sdk.ts';
+import { awsSdk } from '../../harness/aws_sdk.ts';
 import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { OtlpReceiver, type ReceivedSpan } from '../../../server/process/tracing/testing/otlp_receiver.ts';
 import type { SharedFinding } from '../../../cmd/commands/diagnostics/health.ts';

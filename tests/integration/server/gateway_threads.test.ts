@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { type TestConfig, testKeys, writeTestConfig } from '../../harness/test_config.ts';
-import { awsSdk } from '../../e2e/clients/aws_sdk.ts';
+import { awsSdk } from '../../harness/aws_sdk.ts';
 import { putRandom, sha256OfObject } from '../../e2e/clients/objects.ts';
 
 const preload = fileURLToPath(new URL('../../harness/broken_thread_preload.ts', import.meta.url));

@@ -1,4 +1,4 @@
-import { testKeys, testRegion } from '../../harness/test_config.ts';
+import { testKeys, testRegion } from './test_config.ts';
 
 /** S3 endpoint and credentials, the same for every client. */
 export interface Endpoint {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { S3Client } from '@aws-sdk/client-s3';
-import { testKeys, testRegion } from '../../harness/test_config.ts';
+import { testKeys, testRegion } from './test_config.ts';
 import type { Endpoint } from './endpoint.ts';
 
 /** Attempts for tests that inject faults. It is the SDK's default. */

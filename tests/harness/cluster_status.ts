@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
 import { json } from 'node:stream/consumers';
-import { testKeys } from '../harness/test_config.ts';
-import type { Endpoint } from './clients/endpoint.ts';
+import { testKeys } from './test_config.ts';
+import type { Endpoint } from './endpoint.ts';
 
 /** Answer to `GET /cluster`, with the fields that tests read. */
 interface ClusterStatus {
