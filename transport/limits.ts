@@ -86,8 +86,7 @@ export const rescueHeadStartMs = 150;
  * Backoff between attempts to connect: doubles from the first value to the last. Each pause is shortened at random by
  * up to half.
  */
-export const firstBackoffMs = 50;
-export const lastBackoffMs = 1000;
+export const connectBackoff = { firstMs: 50, maxMs: 1000 };
 
 /**
  * Backoff between attempts to replace a connection that fell back to a worse driver: doubles from the first value to

@@ -1,3 +1,4 @@
+import { backoffMs } from '../base/backoff.ts';
 import { given } from '../base/given.ts';
 import type { Logger } from '../base/logger.ts';
 import { type OutgoingCall, cancelled, checkCall, encodeMethod } from './client_lane.ts';
@@ -6,14 +7,7 @@ import type { ClientTls, Driver } from './driver.ts';
 import { type DriverName, selectDriver } from './drivers/select.ts';
 import { TransportError, messageOf } from './errors.ts';
 import { minSecretBytes } from './handshake.ts';
-import {
-  connectMs,
-  firstBackoffMs,
-  firstUpgradeMs,
-  lastBackoffMs,
-  lastUpgradeMs,
-  maxWaitingCalls,
-} from './limits.ts';
+import { connectMs, connectBackoff, firstUpgradeMs, lastUpgradeMs, maxWaitingCalls } from './limits.ts';
 import { Upgrade } from './upgrade.ts';
 import { certificateName, requireLabel } from './peer_name.ts';
 import type { Resolve } from './resolve.ts';
@@ -289,9 +283,9 @@ export class DialedPeer implements Peer {
     const better = selectDriver(driver).better?.(connection.via);
     if (better === undefined) return;
     this.#upgrade = new Upgrade({
+      backoff: { firstMs: upgradeMs ?? firstUpgradeMs, maxMs: lastUpgradeMs },
       // If the preferred driver fails again and again, return to it later each time.
-      firstMs: Math.min(lastUpgradeMs, (upgradeMs ?? firstUpgradeMs) * 2 ** Math.min(this.#switches, 10)),
-      lastMs: lastUpgradeMs,
+      earlierPauses: Math.min(this.#switches, 10),
       open: () => this.#open(better),
       opened: (fresh) => {
         this.#replace(connection, fresh).catch((error: unknown) => {
@@ -350,8 +344,7 @@ export class DialedPeer implements Peer {
         ? error
         : new TransportError('unreachable', `${this.id}: ${error.message}`, { cause: error }),
     );
-    const pauseMs = Math.min(lastBackoffMs, firstBackoffMs * 2 ** Math.min(this.#failures, 16));
-    this.#failures++;
+    const pauseMs = backoffMs(this.#failures++, connectBackoff);
     const chance = this.#options.random?.() ?? Math.random();
     this.#later(pauseMs * (1 - chance / 2));
   }

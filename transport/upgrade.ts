@@ -1,9 +1,10 @@
+import { backoffMs, type Backoff } from '../base/backoff.ts';
 import type { PeerConnection } from './connection.ts';
 
 interface UpgradeOptions {
-  /** Backoff between attempts: doubles from the first value to the last. */
-  readonly firstMs: number;
-  readonly lastMs: number;
+  readonly backoff: Backoff;
+  /** Number of times that the pause before the first attempt is doubled. */
+  readonly earlierPauses: number;
   /**
    * Makes one attempt to connect, within a limited time.
    * @throws TransportError
@@ -18,14 +19,14 @@ interface UpgradeOptions {
 /** Repeatedly tries to open a better connection while the current one is in use, until it succeeds or is stopped. */
 export class Upgrade {
   readonly #options: UpgradeOptions;
-  #pauseMs: number;
+  #pauses: number;
   #timer: NodeJS.Timeout | undefined;
   #trying: Promise<void> | undefined;
   #stopped = false;
 
   constructor(options: UpgradeOptions) {
     this.#options = options;
-    this.#pauseMs = options.firstMs;
+    this.#pauses = options.earlierPauses;
     this.#later();
   }
 
@@ -37,11 +38,11 @@ export class Upgrade {
   }
 
   #later(): void {
+    const pauseMs = backoffMs(this.#pauses++, this.#options.backoff);
     this.#timer = setTimeout(() => {
       this.#trying = this.#try();
-    }, this.#pauseMs);
+    }, pauseMs);
     this.#timer.unref();
-    this.#pauseMs = Math.min(this.#options.lastMs, this.#pauseMs * 2);
   }
 
   async #try(): Promise<void> {

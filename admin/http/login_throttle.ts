@@ -1,10 +1,10 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { clientNetwork } from '../../base/client_network.ts';
 import { makeRoom } from '../../base/make_room.ts';
 
 /** Wrong secrets after which the next attempt has to wait. */
 const freeFailures = 5;
-const firstWaitMs = 1000;
-const maxWaitMs = 60_000;
+const backoff = { firstMs: 1000, maxMs: 60_000 };
 /** Time without another wrong secret after which the earlier ones are forgotten. */
 const forgetMs = 15 * 60_000;
 /** Time for which an address counts as known after a successful login. */
@@ -76,8 +76,7 @@ export class LoginThrottle {
   #waitOf(counter: string, nowMs: number): number {
     const failures = this.#failures.get(counter);
     if (failures === undefined || failures.count < freeFailures) return 0;
-    const waitMs = Math.min(maxWaitMs, firstWaitMs * 2 ** (failures.count - freeFailures));
-    return failures.lastMs + waitMs - nowMs;
+    return failures.lastMs + backoffMs(failures.count - freeFailures, backoff) - nowMs;
   }
 }
 

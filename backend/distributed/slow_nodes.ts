@@ -1,10 +1,10 @@
+import { backoffMs } from '../../base/backoff.ts';
 import type { Clock } from '../../base/clock.ts';
 
 /** Number of late answers in a row after which a node counts as slow. */
 const lateInARow = 3;
 /** Time until a slow node is tried again. Doubles with each late answer, up to the maximum. */
-const firstPauseMs = 1000;
-const maxPauseMs = 30_000;
+const backoff = { firstMs: 1000, maxMs: 30_000 };
 
 interface LateNode {
   readonly late: number;
@@ -27,9 +27,8 @@ export class SlowNodes {
 
   /** Records that a node did not answer although the others had answered long before. */
   wasLate(node: number): void {
-    const before = this.#late.get(node);
-    const late = (before?.late ?? 0) + 1;
-    const pauseMs = late <= lateInARow ? firstPauseMs : Math.min(2 * (before?.pauseMs ?? 0), maxPauseMs);
+    const late = (this.#late.get(node)?.late ?? 0) + 1;
+    const pauseMs = backoffMs(Math.max(0, late - lateInARow), backoff);
     this.#late.set(node, { late, pauseMs, nextTryMs: this.#clock.monotonicMs() + pauseMs });
   }
 

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { essential, type Condition, type Operation } from '../../s3db/database.ts';
 import { ConditionFailedError, InvalidRequestError, UnavailableError } from '../../s3db/errors.ts';
 import { BackendError } from '../errors.ts';
@@ -6,8 +7,7 @@ import type { ChangeRows, ObjectChange } from '../object_changes.ts';
 
 /** Enough for a writer to get its turn at a key that several gateways write all the time. */
 const maxAttempts = 64;
-const firstPauseMs = 2;
-const longestPauseMs = 100;
+const backoff = { firstMs: 2, maxMs: 100 };
 
 /** Batch of conditions and operations that makes a change, and the result to return when the batch was applied. */
 export interface Proposal<Result> {
@@ -103,7 +103,6 @@ async function send(
 
 /** Returns a random pause up to a limit that doubles with each round (exponential backoff with full jitter). */
 function pauseMs(context: EngineContext, round: number): number {
-  const limitMs = Math.min(firstPauseMs * 2 ** round, longestPauseMs);
   const [random = 0] = context.randomBytes(1);
-  return Math.ceil((limitMs * (random + 1)) / 256);
+  return Math.ceil((backoffMs(round, backoff) * (random + 1)) / 256);
 }

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
 import { abortable } from '../../base/waiting.ts';
@@ -260,8 +261,7 @@ export class DestinationQueue {
   /** Sets the pause after a failure: random, below a limit that doubles each time (exponential backoff with jitter). */
   #backOff(): void {
     const { first, longest } = this.#options.backOffMs ?? { first: 1000, longest: 300_000 };
-    this.#failures += 1;
-    const limitMs = Math.min(first * 2 ** Math.min(this.#failures - 1, 30), longest);
+    const limitMs = backoffMs(this.#failures++, { firstMs: first, maxMs: longest });
     const [random = 0] = this.#options.randomBytes(1);
     this.#notBeforeMs = performance.now() + (limitMs * (random + 128)) / 384;
   }

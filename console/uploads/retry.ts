@@ -1,10 +1,10 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { ApiError } from '../api/http.ts';
 import type { Transfer } from './transfer.ts';
 
 /** Attempts without progress after which an upload fails. Their pauses add up to about ten minutes. */
 const maxAttempts = 120;
-const firstWaitMs = 500;
-const maxWaitMs = 5000;
+const backoff = { firstMs: 500, maxMs: 5000 };
 
 /** Runs a transfer, and repeats it with backoff after transient errors. */
 export async function runWithRetries(
@@ -25,7 +25,7 @@ export async function runWithRetries(
       if (!(error instanceof ApiError && error.isTransient) || attempt >= maxAttempts) throw error;
       onRetry(error);
     }
-    await new Promise((resolve) => setTimeout(resolve, Math.min(maxWaitMs, firstWaitMs * 2 ** attempt)));
+    await new Promise((resolve) => setTimeout(resolve, backoffMs(attempt, backoff)));
     onRetry(undefined);
   }
 }

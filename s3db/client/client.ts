@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { given } from '../../base/given.ts';
 import { HedgeBudget } from '../../base/hedge_budget.ts';
 import { CallDeadline } from './call_deadline.ts';
@@ -60,8 +61,7 @@ const defaultHedgeMs = 400;
 const suspectMs = 1000;
 /** A read replica is avoided for longer, because all reads return to it afterwards, and wait if it still lags. */
 const readReplicaSuspectMs = 5000;
-const firstPauseMs = 10;
-const lastPauseMs = 250;
+const backoff = { firstMs: 10, maxMs: 250 };
 /**
  * How much earlier the replica's deadline is than the client's, so that the replica's answer arrives in time: a tenth
  * of the remaining time, but at least `marginMs` and at most `maxMarginMs`.
@@ -253,7 +253,7 @@ export class DatabaseClient implements Database {
   async #repeat(call: DatabaseCall, over: CallDeadline): Promise<Settled> {
     let mayBeApplied = false;
     let reason = 'no replica was asked';
-    let pauseMs = firstPauseMs;
+    let pauses = 0;
     for (let first = true; !over.cancelled; first = false) {
       if (!first && over.leftMs() < minAttemptMs) break;
       const attempt = await this.#hedged(call, over);
@@ -264,8 +264,7 @@ export class DatabaseClient implements Database {
         throw new UnknownOutcomeError(`an earlier attempt may be applied; then: ${reply.error.message}`);
       }
       ({ reason } = attempt);
-      await over.pause(Math.min(pauseMs * (0.5 + this.#random()), over.leftMs()));
-      pauseMs = Math.min(pauseMs * 2, lastPauseMs);
+      await over.pause(Math.min(backoffMs(pauses++, backoff) * (0.5 + this.#random()), over.leftMs()));
     }
     const why = over.cancelled ? 'the call was cancelled' : 'the deadline passed';
     if (call.kind === 'batch' && mayBeApplied) {

@@ -1,3 +1,4 @@
+import { backoffMs, type Backoff } from '../../base/backoff.ts';
 import type { ReplicaId, Status } from '../raft/types.ts';
 
 interface PreferredLeaderOptions {
@@ -29,16 +30,16 @@ const maxLagEntries = 1000;
  */
 export class PreferredLeader {
   readonly #settleMs: number;
-  readonly #pauseMs: number;
+  readonly #backoff: Backoff;
   #leadingSinceMs: number | undefined;
   readonly #fitSinceMs = new Map<ReplicaId, number>();
   #nextMs = -Infinity;
-  #nextPauseMs: number;
+  #transfers = 0;
 
   constructor(options: PreferredLeaderOptions = {}) {
     this.#settleMs = options.settleMs ?? defaultSettleMs;
-    this.#pauseMs = options.pauseMs ?? defaultPauseMs;
-    this.#nextPauseMs = this.#pauseMs;
+    const firstMs = options.pauseMs ?? defaultPauseMs;
+    this.#backoff = { firstMs, maxMs: maxPauseFactor * firstMs };
   }
 
   /**
@@ -60,9 +61,8 @@ export class PreferredLeader {
     const [chosen] = [...this.#fitSinceMs].find(([, sinceMs]) => settled(sinceMs)) ?? [];
     if (chosen === undefined) return undefined;
     // After a long time without transfers, start again with the shortest pause.
-    if (nowMs - this.#nextMs > maxPauseFactor * this.#pauseMs) this.#nextPauseMs = this.#pauseMs;
-    this.#nextMs = nowMs + this.#nextPauseMs;
-    this.#nextPauseMs = Math.min(2 * this.#nextPauseMs, maxPauseFactor * this.#pauseMs);
+    if (nowMs - this.#nextMs > this.#backoff.maxMs) this.#transfers = 0;
+    this.#nextMs = nowMs + backoffMs(this.#transfers++, this.#backoff);
     return chosen;
   }
 }

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { foregroundClock, sleep, systemClock, type Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import {
@@ -64,7 +65,7 @@ interface Swap {
   readonly to: Uint8Array | undefined;
 }
 
-const maxBackoffMs = 200;
+const backoff = { firstMs: 4, maxMs: 200 };
 const expiryRetryMs = 5000;
 const sweepEveryMs = 60_000;
 
@@ -89,14 +90,14 @@ export class LockStore {
   async update(name: string, { change, timeoutMs = defaultTimeoutMs }: Update): Promise<LockRow> {
     const clock = this.#clock;
     const endMs = clock.monotonicMs() + timeoutMs;
-    for (let backoffMs = 4; clock.monotonicMs() < endMs; backoffMs = Math.min(2 * backoffMs, maxBackoffMs)) {
+    for (let round = 0; clock.monotonicMs() < endMs; round++) {
       if (this.#closed) throw new UnavailableError('the lock service is closed');
       try {
         return await this.#attempt(name, { change, endMs });
       } catch (error) {
         if (!(error instanceof ConditionFailedError)) throw error;
       }
-      await sleep(Math.random() * backoffMs, { clock });
+      await sleep(Math.random() * backoffMs(round, backoff), { clock });
     }
     throw new UnavailableError(`lock ${name} was changed by other requests during each attempt; try again`);
   }

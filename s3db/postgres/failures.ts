@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { StorageFullError, UnavailableError } from '../errors.ts';
 
 /** The URL, the server or its database can't be used until an operator changes something. */
@@ -50,6 +51,6 @@ export function unavailable(cause: unknown): UnavailableError {
 }
 
 /** Returns a random pause that grows with the number of attempts that failed. */
-export function backoffMs(failures: number): number {
-  return Math.random() * Math.min(5 * 2 ** failures, 500);
+export function retryPauseMs(failures: number): number {
+  return Math.random() * backoffMs(failures, { firstMs: 5, maxMs: 500 });
 }

@@ -1,7 +1,7 @@
 import { sleep } from '../../base/clock.ts';
 import { abortable, withTimeout } from '../../base/waiting.ts';
 import { UnavailableError } from '../errors.ts';
-import { backoffMs, isPassing, unavailable } from './failures.ts';
+import { retryPauseMs, isPassing, unavailable } from './failures.ts';
 import type { PostgresMetrics } from './metrics.ts';
 import type { Connection } from './servers.ts';
 import { answerMs, type Rows, type Statement } from './session.ts';
@@ -54,7 +54,7 @@ export class Reader {
           this.#metrics.failed(error);
           if (!isPassing(error)) break;
         }
-        await sleep(backoffMs(failures));
+        await sleep(retryPauseMs(failures));
       }
       throw unavailable(progress.failure);
     } finally {

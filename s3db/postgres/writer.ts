@@ -2,7 +2,7 @@ import { sleep } from '../../base/clock.ts';
 import { isEssential } from '../database.ts';
 import { UnavailableError } from '../errors.ts';
 import { mintRequestId } from '../request_id.ts';
-import { backoffMs, isDiskFull, isPassing, sqlState } from './failures.ts';
+import { retryPauseMs, isDiskFull, isPassing, sqlState } from './failures.ts';
 import type { PostgresMetrics } from './metrics.ts';
 import type { PendingBatch } from './pending_batch.ts';
 import { attemptRound, prefixConditions } from './round.ts';
@@ -119,7 +119,7 @@ export class Writer {
         // After a conflict, the session is as good as before. Otherwise it may lead to the wrong server, or be in a transaction.
         if (!/^(?:40|53100|55P03)/.test(sqlState(error))) connected?.session.end(error);
         this.#failed(pending, error);
-        await sleep(backoffMs(failures));
+        await sleep(retryPauseMs(failures));
       }
     }
     stopTimer();

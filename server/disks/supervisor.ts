@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { sleep, systemClock, type Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import { abortable } from '../../base/waiting.ts';
@@ -37,8 +38,7 @@ export interface SupervisorOptions<Part> {
 
 const closeMs = 30_000;
 /** Limits of the backoff for a disk that passes the probe but fails when it is used. */
-const firstBackoffMs = 1000;
-const maxBackoffMs = 300_000;
+const backoff = { firstMs: 1000, maxMs: 300_000 };
 /** A failure after this time in service is no repetition of the last one. */
 const stableMs = 600_000;
 
@@ -100,7 +100,7 @@ export class Supervisor<Part> {
   async #run(): Promise<void> {
     const { signal } = this.#stop;
     let mayBeNew = !this.#options.directory.requiresMark;
-    let last: { volume: string | undefined; backoffMs: number; retryAtMs: number } | undefined;
+    let last: { volume: string | undefined; failures: number; retryAtMs: number } | undefined;
     for (;;) {
       const found = await this.#watch.look({ write: true, signal });
       const volume = 'volume' in found ? found.volume : undefined;
@@ -112,9 +112,8 @@ export class Supervisor<Part> {
       } else if (last === undefined || beganMs >= last.retryAtMs) {
         await this.#serve(volume);
         const endedMs = this.#clock.monotonicMs();
-        const beforeMs = endedMs - beganMs < stableMs ? (last?.backoffMs ?? 0) : 0;
-        const backoffMs = Math.min(Math.max(2 * beforeMs, firstBackoffMs), maxBackoffMs);
-        last = { volume, backoffMs, retryAtMs: endedMs + backoffMs };
+        const earlier: number = endedMs - beganMs < stableMs ? (last?.failures ?? 0) : 0;
+        last = { volume, failures: earlier + 1, retryAtMs: endedMs + backoffMs(earlier, backoff) };
       }
       mayBeNew = false;
       await sleep(tickMs, { clock: this.#clock, signal });

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../base/backoff.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { WorkLoop } from '../../../base/work_loop.ts';
@@ -56,7 +57,8 @@ export class RepairWorker {
   #run: LeasedRun | undefined;
   /** Resolves when the current pass over the queue has ended. */
   #passing: Promise<unknown> = Promise.resolve();
-  #pauseMs: number;
+  /** Number of passes in a row that left rows waiting and repaired none. */
+  #fruitlessPasses = 0;
   /** Number of repairs at the last pause. */
   #repairedBefore = 0;
   /** Number of repairs that the scanner had queued at the last look. */
@@ -71,7 +73,6 @@ export class RepairWorker {
     this.#options = options;
     this.#queue = new RepairQueue(options);
     this.#idleMs = options.idleMs ?? defaultIdleMs;
-    this.#pauseMs = this.#idleMs;
     this.#repairs = new LeasedLoop({
       state: options.state,
       key: leaseKey,
@@ -202,10 +203,10 @@ export class RepairWorker {
     const moved = repaired > this.#repairedBefore;
     this.#repairedBefore = repaired;
     if (waiting === 0 || moved) {
-      this.#pauseMs = idleMs;
+      this.#fruitlessPasses = 0;
       return idleMs;
     }
-    this.#pauseMs = Math.min(2 * this.#pauseMs, 4 * idleMs);
-    return Math.max(this.#pauseMs, rereadPauseMs(waiting));
+    const pauseMs = backoffMs(++this.#fruitlessPasses, { firstMs: idleMs, maxMs: 4 * idleMs });
+    return Math.max(pauseMs, rereadPauseMs(waiting));
   }
 }

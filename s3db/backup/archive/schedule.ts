@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../base/backoff.ts';
 import { sleep } from '../../../base/clock.ts';
 import { ArchiveRefusedError } from './archive_store.ts';
 import type { Archiver } from './archiver.ts';
@@ -102,7 +103,7 @@ async function repeat(task: Task, { intervalMs, signal, report }: ScheduleOption
         report(`warning: ${task.name} failed and will be retried: ${error.message}`);
         reportedMs = performance.now();
       }
-      pauseMs = Math.min(task.maxBackoffMs, intervalMs * 2 ** failures++);
+      pauseMs = backoffMs(failures++, { firstMs: intervalMs, maxMs: task.maxBackoffMs });
     }
     await sleep(pauseMs, { signal });
   }
