@@ -1,5 +1,6 @@
 import { html } from 'hono/html';
 import type { HtmlEscapedString } from 'hono/utils/html';
+import { readableDuration } from '../../base/durations.ts';
 import { counted } from '../../base/counted.ts';
 import type { BucketInfo } from '../../backend/backend.ts';
 import type { ClusterView, DatabaseView, NodeView, RepairView } from '../cluster/cluster_view.ts';
@@ -130,10 +131,4 @@ function bucketTable(buckets: readonly BucketInfo[] | undefined): ReturnType<typ
         </tr>`,
     )}
   </table>`;
-}
-
-function readableDuration(seconds: number): string {
-  if (seconds < 120) return `${Math.ceil(seconds)} seconds`;
-  if (seconds < 7200) return `${Math.ceil(seconds / 60)} minutes`;
-  return `${Math.ceil(seconds / 3600)} hours`;
 }

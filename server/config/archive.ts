@@ -1,3 +1,5 @@
+import { durationText } from '../../base/durations.ts';
+
 /** Whether the target of an archive is meant as a URL, and not as a directory. */
 export function isUrl(target: string): boolean {
   return /^[a-z][a-z0-9]*:\/\//i.test(target);
@@ -26,11 +28,4 @@ export function windowWarnings(config: {
   return [
     `[archive] window is ${durationText(window)}, but [gc] delay is ${durationText(delay)}: ${consequence}; give both the same value`,
   ];
-}
-
-/** Formats milliseconds as a duration of the config, in the largest unit that divides them. */
-export function durationText(ms: number): string {
-  const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 });
-  const [unit, unitMs] = units.find(([, one]) => ms >= one && ms % one === 0) ?? ['ms', 1];
-  return `${ms / unitMs}${unit}`;
 }

@@ -1,24 +1,15 @@
+import { durationText } from '../../base/durations.ts';
 import type { Config } from './config.ts';
 
-type Units = readonly (readonly [name: string, factor: number])[];
-
-const byteUnits: Units = [
+const byteUnits = [
   ['GiB', 1024 ** 3],
   ['MiB', 1024 ** 2],
   ['KiB', 1024],
-  ['B', 1],
-];
-const timeUnits: Units = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['m', 60_000],
-  ['s', 1000],
-  ['ms', 1],
-];
+] as const;
 
-const size = (bytes: number): string => (bytes === 0 ? '0' : withUnit(bytes, byteUnits));
-const rate = (bytes: number): string => `${withUnit(bytes, byteUnits)}/s`;
-const duration = (ms: number): string => (ms === 0 ? '0s' : withUnit(ms, timeUnits));
+const size = (bytes: number): string => (bytes === 0 ? '0' : withUnit(bytes));
+const rate = (bytes: number): string => `${withUnit(bytes)}/s`;
+const duration = (ms: number): string => (ms === 0 ? '0s' : durationText(ms));
 
 /**
  * Keys that may change while s3d runs, as `table.key`. Each function returns the value as it is written in a file. Code
@@ -41,8 +32,8 @@ export const runtimeKeys: Readonly<Record<string, (config: Config) => unknown>> 
   'scrub.rate': ({ scrub }) => rate(scrub.rate),
 };
 
-/** Writes a value with the largest unit that needs no rounding. */
-function withUnit(value: number, units: Units): string {
-  const [name, factor] = units.find((unit) => value % unit[1] === 0) ?? units.at(-1) ?? ['', 1];
-  return `${value / factor}${name}`;
+/** Writes a size with the largest unit that needs no rounding. */
+function withUnit(bytes: number): string {
+  const [name, factor] = byteUnits.find((unit) => bytes % unit[1] === 0) ?? ['B', 1];
+  return `${bytes / factor}${name}`;
 }

@@ -1,5 +1,6 @@
 /** Schemas of the config's sizes, rates and durations. They give bytes, bytes per second and milliseconds. */
 import { z } from 'zod';
+import { unitsMs } from '../../base/durations.ts';
 import { parseBytes } from '../../base/byte_sizes.ts';
 
 /**
@@ -59,10 +60,8 @@ export const durationFrom = (least: string, most: string) =>
 /** Rate of background work. At a lower one, a single segment would take hours. */
 export const backgroundRate = rate.refine((bytes) => bytes >= 65_536, 'expected at least "64KiB/s"');
 
-const spans: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
 /** Converts a duration such as `1h` to milliseconds. */
 function parseDuration(text: string): number {
   const match = /^([\d.]+)([a-z]+)$/.exec(text);
-  return Math.floor(Number(match?.[1]) * (spans[match?.[2] ?? ''] ?? Number.NaN));
+  return Math.floor(Number(match?.[1]) * (unitsMs[match?.[2] ?? ''] ?? Number.NaN));
 }

@@ -1,5 +1,5 @@
+import { durationText } from '../../../base/durations.ts';
 import type { Call } from '../../cli/call.ts';
-import { durationText } from '../../../server/config/archive.ts';
 import type { Query } from './gateway.ts';
 
 interface Range {

@@ -1,9 +1,5 @@
 import type { RequestRecord } from '../../../s3/watch/request_record.ts';
 
-export function readableMs(ms: number): string {
-  return ms >= 1000 ? `${(ms / 1000).toFixed(1)} s` : `${ms.toFixed(ms >= 100 ? 0 : 1)} ms`;
-}
-
 /** Quotes a name if a space, a quote or a line feed in it could make it look like several fields or lines. */
 export function word(text: string): string {
   return /^[^\s"]+$/.test(text) ? text : JSON.stringify(text);

@@ -1,4 +1,5 @@
 import { hash, randomBytes } from 'node:crypto';
+import { readableMs } from '../../../base/durations.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { element, parent, root } from '../../../s3/xml/write.ts';
 import type { Call } from '../../cli/call.ts';
@@ -8,7 +9,6 @@ import { BucketClient } from '../export/bucket_client.ts';
 import { RequestError, TransferError } from '../export/errors.ts';
 import { readStoreAccess } from '../client/store_access.ts';
 import { milliseconds, wholeNumber } from './arguments.ts';
-import { readableMs } from './format.ts';
 import { keyOf, SpeedLoad, type LoadLimits, type PhaseResult } from './speed_load.ts';
 
 const mebibyte = 1024 ** 2;

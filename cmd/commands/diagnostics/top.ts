@@ -1,3 +1,4 @@
+import { readableMs } from '../../../base/durations.ts';
 import { RequestGroups, type RequestGroup } from '../../../admin/diagnostics/request_groups.ts';
 import type { TopAnswer } from '../../../admin/diagnostics/routes.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
@@ -8,7 +9,7 @@ import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import { milliseconds, requestFilter, wholeNumber } from './arguments.ts';
-import { readableMs, resourceOf, word } from './format.ts';
+import { resourceOf, word } from './format.ts';
 import { askEach, Gateway, reportFailures, type Answers } from './gateway.ts';
 
 /** One measurement of all gateways, as `-json` prints it. */

@@ -1,8 +1,9 @@
+import { readableMs } from '../../../base/durations.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { RequestRecord } from '../../../s3/watch/request_record.ts';
 import type { Call } from '../../cli/call.ts';
 import { dayMs, milliseconds, requestFilter, wholeNumber } from './arguments.ts';
-import { fieldsText, readableMs, resourceOf } from './format.ts';
+import { fieldsText, resourceOf } from './format.ts';
 import { Gateway } from './gateway.ts';
 import { watchStreams } from './streams.ts';
 

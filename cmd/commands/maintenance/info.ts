@@ -1,3 +1,4 @@
+import { readableSeconds } from '../../../base/durations.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
@@ -5,7 +6,6 @@ import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { moves, shortness, type StatusAnswer } from '../nodes/node_status.ts';
-import { readableSeconds } from './readable_seconds.ts';
 
 interface Info extends StatusAnswer {
   readonly version: string;

@@ -1,3 +1,4 @@
+import { readableSeconds } from '../../../base/durations.ts';
 import { counted } from '../../../base/counted.ts';
 import type { ShownConfig } from '../../../admin/settings/config_control.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
@@ -7,7 +8,6 @@ import type { WorkState } from '../../cli/follow.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { watch } from './watch.ts';
-import { readableSeconds } from './readable_seconds.ts';
 
 interface Scrub {
   readonly paused: boolean;

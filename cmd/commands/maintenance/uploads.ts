@@ -1,3 +1,4 @@
+import { readableSeconds } from '../../../base/durations.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
@@ -5,7 +6,6 @@ import { UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { allBuckets } from './buckets.ts';
 import { bucketPath } from './bucket_path.ts';
-import { readableSeconds } from './readable_seconds.ts';
 
 interface UploadPage {
   readonly uploads: readonly {

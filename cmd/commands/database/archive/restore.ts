@@ -1,12 +1,12 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { durationText } from '../../../../base/durations.ts';
 import { parseDate } from '../../../../base/parse_date.ts';
 import type { ArchiveFiles } from '../../../../s3db/backup/archive/archive_files.ts';
 import { baseName, restoreName, timeText } from '../../../../s3db/backup/archive/catalog.ts';
 import { replayToBackup } from '../../../../s3db/backup/archive/replay.ts';
 import { planRestore, type RestoreRequest } from '../../../../s3db/backup/archive/restore_plan.ts';
-import { durationText } from '../../../../server/config/archive.ts';
 import type { Call } from '../../../cli/call.ts';
 import type { Config } from '../../../../server/config/config.ts';
 import { readGcDelayMs } from '../../../../server/config/stored_values.ts';
