@@ -14,13 +14,13 @@ const seed = z.string().transform((text, context) => {
 /** Schema of `[discovery]`. */
 export const discoverySchema = z
   .strictObject({
-    /** Replicas of a running cluster. A config with seeds never founds a cluster. */
-    seeds: z.array(seed).max(64).default([]),
-    /** Key pair of the database, for a config without `[[db]]`. */
-    access_key_id: z.string().min(1).optional(),
-    secret_access_key: z.string().min(1).optional(),
-    /** IDs of the read replicas that gateways read from. Default: those on the gateway's host. */
-    read_from: z.array(z.int().min(1).max(65_535)).optional(),
+    seeds: z.array(seed).max(64).default([]).describe('Replicas of a running cluster, as `HOST:PORT`'),
+    access_key_id: z.string().min(1).optional().describe('Key of the database, without `[[db]]`'),
+    secret_access_key: z.string().min(1).optional().describe('Its secret'),
+    read_from: z
+      .array(z.int().min(1).max(65_535))
+      .optional()
+      .describe('IDs of the read replicas that gateways read from. Default: those on the same host'),
   })
   .prefault({});
 

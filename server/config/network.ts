@@ -15,14 +15,20 @@ export interface CertificateFiles {
 const tlsTable = z
   .strictObject(
     {
-      cert: path.optional(),
-      key: path.optional(),
+      cert: path.optional().describe('Certificate for clients, with its chain'),
+      key: path.optional().describe('Its private key'),
       certificates: z
-        .array(z.strictObject({ cert: path, key: path }))
+        .array(
+          z.strictObject({
+            cert: path.describe('Certificate, with its chain'),
+            key: path.describe('Its private key'),
+          }),
+        )
         .max(64)
         .default([]),
-      /** Authority of these certificates, for `s3d env` and `s3d admin`. Default: those of the system. */
-      ca: path.optional(),
+      ca: path
+        .optional()
+        .describe('Their issuer, for `s3d env` and `s3d admin`. Default: those of the system'),
     },
     { error: (issue) => (issue.code === 'invalid_type' ? 'expected true, false or a table' : undefined) },
   )
@@ -76,14 +82,14 @@ const network = z
 /** Schema of `[proxy]`. */
 export const proxySchema = z
   .strictObject({
-    trusted: z.array(network).max(256).default([]),
-    protocol: z.boolean().default(false),
-    headers: z.array(z.enum(forwardedHeaders)).optional(),
-    /** Address of S3 for clients, to which the console's share links point. */
+    trusted: z.array(network).max(256).default([]).describe('Addresses or networks of the proxies'),
+    protocol: z.boolean().default(false).describe('They use version 2 of the PROXY protocol, not headers'),
+    headers: z.array(z.enum(forwardedHeaders)).optional().describe('Headers that they set. Default: all'),
     s3_url: z
       .string()
       .refine(isOrigin, 'expected a URL without a path, such as "https://s3.example.com"')
-      .optional(),
+      .optional()
+      .describe('Address of S3 in the share links of the console'),
   })
   .refine(
     ({ trusted, protocol, headers }) => trusted.length > 0 || (!protocol && headers === undefined),
@@ -100,14 +106,14 @@ function isOrigin(text: string): boolean {
   return url !== null && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`;
 }
 
-/** Schema of `bind`, the address that a listener uses instead of its `host`. */
 export const bindSchema = z
   .string()
   .refine(
     (text) => isIP(text) !== 0,
     'expected an IP address without port or brackets, such as "0.0.0.0" or "::"',
   )
-  .optional();
+  .optional()
+  .describe('IP address to listen on. Default: `host`');
 
 /** Returns whether the address is 127.0.0.0/8, ::1 or localhost. */
 export function isLoopback(host: string): boolean {

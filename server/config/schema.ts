@@ -9,7 +9,7 @@ import { backgroundRate, duration, durationFrom, rate, sizeOrZero, smallSize, sp
 
 /**
  * Schema of the config file. An unknown key is an error, so that a typing error can't silently select the default.
- * `load.ts` converts each problem into one line and resolves paths.
+ * `load.ts` converts each problem into one line and resolves paths. The descriptions make docs/reference/configuration.md.
  */
 
 const port = z.int().min(1).max(65_535);
@@ -30,67 +30,92 @@ const domain = z
 
 const destinationName = z
   .string()
-  .regex(/^[A-Za-z0-9_-]{1,64}$/, 'expected up to 64 letters, digits, - and _ (it stands in an ARN)');
+  .regex(/^[A-Za-z0-9_-]{1,64}$/, 'expected up to 64 letters, digits, - and _ (it stands in an ARN)')
+  .describe('Name in the ARN `arn:s3d:sqs::NAME:TYPE`');
 
 const destination = z.discriminatedUnion('type', [
   z.strictObject({
     name: destinationName,
-    type: z.literal('webhook'),
-    url: z.url({ protocol: /^https?$/, error: 'expected an http or https URL' }),
-    /** Value of the Authorization header in requests to the webhook. */
-    authorization: z.string().min(1).optional(),
+    type: z.literal('webhook').describe('Kind of destination'),
+    url: z
+      .url({ protocol: /^https?$/, error: 'expected an http or https URL' })
+      .describe('Where events are posted'),
+    authorization: z.string().min(1).optional().describe('Value of the Authorization header'),
   }),
   z.strictObject({
     name: destinationName,
-    type: z.literal('nats'),
-    servers: z.array(name).min(1),
-    subject: name,
-    token: z.string().min(1).optional(),
+    type: z.literal('nats').describe('Kind of destination'),
+    servers: z.array(name).min(1).describe('Servers, as `nats://HOST:PORT` or `tls://HOST:PORT`'),
+    subject: name.describe('Subject of the messages'),
+    token: z.string().min(1).optional().describe('Token for the servers'),
   }),
 ]);
 
-const grant = z.strictObject({ bucket: name, actions: z.array(name).min(1) });
+const grant = z.strictObject({
+  bucket: name.describe('Name of a bucket, or `*` for all'),
+  actions: z.array(name).min(1).describe('Allowed actions, such as `s3:GetObject`'),
+});
 
 export const configSchema = z.strictObject({
-  version: z.literal('1.0'),
-  /** If it is absent, `backend.ts` decides. */
-  backend: z.enum(['filesystem', 'distributed']).optional(),
-  region: name.default('us-east-1'),
-  host: name.default('127.0.0.1'),
-  port: port.max(64_535).default(8443),
-  /** Number of threads that serve S3. */
-  gateways: z.int().min(1).max(64).default(1),
+  version: z.literal('1.0').describe('Version of the format of this file'),
+  backend: z
+    .enum(['filesystem', 'distributed'])
+    .optional()
+    .describe('Default: distributed if there are `[[nodes]]`'),
+  region: name.default('us-east-1').describe('Region that clients must sign for'),
+  host: name.default('127.0.0.1').describe('Name or IP address of the gateway'),
+  port: port.max(64_535).default(8443).describe('Port of S3; the admin listener is 1000 above'),
+  gateways: z.int().min(1).max(64).default(1).describe('Threads that serve S3 (distributed, on Linux)'),
   tls: tlsSchema,
   bind: bindSchema,
   proxy: proxySchema,
-  /** Where the older signature version is accepted besides version 4. */
-  signature_v2: z.enum(['off', 'presigned', 'all']).default('presigned'),
-  domain,
+  signature_v2: z
+    .enum(['off', 'presigned', 'all'])
+    .default('presigned')
+    .describe('Where signature version 2 is accepted'),
+  domain: domain.describe('Buckets are also served as `BUCKET.DOMAIN`'),
   logging: z
     .strictObject({
-      interval: durationFrom('100ms', '1d').default(300_000),
-      requests: requestLevel.default('summary'),
+      interval: durationFrom('100ms', '1d').default(300_000).describe('Longest wait of an access log record'),
+      requests: requestLevel.default('summary').describe('What the request log shows'),
       rules: z
         .array(
           z.strictObject({
-            bucket: z.string().regex(/^(?:\*|[a-z0-9.-]{3,63})$/, 'expected the name of a bucket, or "*"'),
-            prefix: z.string().max(1024).default(''),
-            level: requestLevel,
+            bucket: z
+              .string()
+              .regex(/^(?:\*|[a-z0-9.-]{3,63})$/, 'expected the name of a bucket, or "*"')
+              .describe('Name of a bucket, or `*` for all'),
+            prefix: z.string().max(1024).default('').describe('Prefix of the keys'),
+            level: requestLevel.describe('Replaces `requests` for these requests'),
           }),
         )
         .max(32)
         .default([]),
-      body_size: smallSize.default(1024),
+      body_size: smallSize.default(1024).describe('How much of a body the level `bodies` shows'),
     })
     .prefault({}),
-  website: z.strictObject({ domain, hosts: z.array(domain.unwrap().min(1)).default([]) }).prefault({}),
-  base_path: name.default('data/'),
+  website: z
+    .strictObject({
+      domain: domain.describe('Websites are served as `BUCKET.DOMAIN`'),
+      hosts: z
+        .array(domain.unwrap().min(1))
+        .default([])
+        .describe('Names that serve the bucket of the same name'),
+    })
+    .prefault({}),
+  base_path: name.default('data/').describe('Root of all other relative paths'),
   rs: z
-    .strictObject({ data: z.int().min(1).max(255), parity: z.int().min(0).max(255) })
+    .strictObject({
+      data: z.int().min(1).max(255).describe('Data shards (K)'),
+      parity: z.int().min(0).max(255).describe('Parity shards (M)'),
+    })
     .refine((rs) => rs.data + rs.parity <= 256, 'expected data + parity of at most 256')
     .default({ data: 3, parity: 2 }),
-  /** Erasure sets. Without this table, shards are placed on the free ring. */
-  sets: z.strictObject({ size: z.int().min(1).max(256) }).optional(),
+  sets: z
+    .strictObject({
+      size: z.int().min(1).max(256).describe('Shard nodes in each set'),
+    })
+    .optional(),
   storage_classes: z
     .array(
       z
@@ -100,66 +125,83 @@ export const configSchema = z.strictObject({
             .regex(
               /^(?!STANDARD$)[A-Z][A-Z0-9_]{0,63}$/,
               'expected a name such as "REDUCED_REDUNDANCY" (STANDARD is [rs])',
-            ),
-          data: z.int().min(1).max(255),
-          parity: z.int().min(0).max(255),
+            )
+            .describe('Value of `x-amz-storage-class`'),
+          data: z.int().min(1).max(255).describe('Data shards (K)'),
+          parity: z.int().min(0).max(255).describe('Parity shards (M)'),
         })
         .refine((code) => code.data + code.parity <= 256, 'expected data + parity of at most 256'),
     )
     .default([]),
   objects: z
     .strictObject({
-      inline: smallSize.default(0),
-      detect_content_type: z.boolean().default(false),
-      chunk_size: sizeOrZero('64KiB', '8MiB').default(0),
-      max_object_size: sizeOrZero('1B', '48TiB').default(0),
+      inline: smallSize.default(0).describe('Objects up to this size are stored in the metadata'),
+      detect_content_type: z.boolean().default(false).describe('Guess a Content-Type that is missing'),
+      chunk_size: sizeOrZero('64KiB', '8MiB').default(0).describe('Content per stripe; 0 is automatic'),
+      max_object_size: sizeOrZero('1B', '48TiB').default(0).describe('Largest object; 0: as in S3'),
     })
     .prefault({}),
   metadata: z
     .strictObject({
-      engine: z.enum(['s3db', 'postgres']).default('s3db'),
-      url: name.optional(),
-      password_file: name.optional(),
-      path: name.default('.'),
-      block_cache: sizeOrZero('1MiB', '2GiB').default(32 * 1024 ** 2),
-      row_cache: sizeOrZero('1MiB', '1GiB').default(8 * 1024 ** 2),
+      engine: z.enum(['s3db', 'postgres']).default('s3db').describe('The built-in database, or PostgreSQL'),
+      url: name.optional().describe('Connection URL of PostgreSQL'),
+      password_file: name.optional().describe('File with the password of PostgreSQL'),
+      path: name.default('.').describe('Directory for the metadata, such as one on an SSD'),
+      block_cache: sizeOrZero('1MiB', '2GiB')
+        .default(32 * 1024 ** 2)
+        .describe('Memory for file blocks'),
+      row_cache: sizeOrZero('1MiB', '1GiB')
+        .default(8 * 1024 ** 2)
+        .describe('Memory for recent rows'),
     })
     .prefault({}),
   admin: z
     .strictObject({
-      metrics_token_file: z.string().default(''),
-      /** Names of the admin listener behind a proxy or a mapped port. */
+      metrics_token_file: z.string().default('').describe('File with the bearer token for `/metrics`'),
       hosts: z
         .array(
           z.string().regex(/^[^\s/@]+$/, 'expected HOST or HOST:PORT, as clients name the admin listener'),
         )
-        .default([]),
+        .default([])
+        .describe('Names of the admin listener behind a proxy or a mapped port, as `HOST` or `HOST:PORT`'),
     })
     .prefault({}),
   discovery: discoverySchema,
-  cluster: z.strictObject({ secret_file: name.default('cluster.secret') }).prefault({}),
+  cluster: z
+    .strictObject({
+      secret_file: name.default('cluster.secret').describe('Secret that all processes share'),
+    })
+    .prefault({}),
   transport: z
-    .strictObject({ driver: z.enum(['auto', 'http3', 'http2', 'webtransport']).default('auto') })
+    .strictObject({
+      driver: z
+        .enum(['auto', 'http3', 'http2', 'webtransport'])
+        .default('auto')
+        .describe('Protocol between processes'),
+    })
     .prefault({}),
   encryption: z
     .strictObject({
-      key_file: z.string().default(''),
-      key_command: z.array(name).default([]),
-      at_rest: z.boolean().default(true),
-      customer_keys_over_http: z.boolean().default(false),
+      key_file: z.string().default('').describe('Key file, with mode 0600'),
+      key_command: z.array(name).default([]).describe('Program and arguments that print the key file'),
+      at_rest: z.boolean().default(true).describe('With keys, encrypt new objects without being asked'),
+      customer_keys_over_http: z.boolean().default(false).describe('Accept SSE-C keys over plain HTTP'),
     })
     .prefault({}),
   compression: z
     .strictObject({
-      algorithm: z.enum(['none', ...compressionAlgorithms]).default('none'),
-      level: z.int().optional(),
+      algorithm: z
+        .enum(['none', ...compressionAlgorithms])
+        .default('none')
+        .describe('For new objects'),
+      level: z.int().optional().describe('For zstd 1 to 19, for gzip 1 to 9. Default: 3'),
       rules: z
         .array(
           z.strictObject({
-            bucket: name.optional(),
-            storage_class: name.optional(),
-            algorithm: z.enum(['none', ...compressionAlgorithms]),
-            level: z.int().optional(),
+            bucket: name.optional().describe('Bucket that the rule is for'),
+            storage_class: name.optional().describe('Storage class that the rule is for'),
+            algorithm: z.enum(['none', ...compressionAlgorithms]).describe('For these objects'),
+            level: z.int().optional().describe('Level of this algorithm'),
           }),
         )
         .max(1000)
@@ -168,121 +210,153 @@ export const configSchema = z.strictObject({
     .prefault({}),
   cache: z
     .strictObject({
-      size: sizeOrZero('1MiB', '1TiB').default(0),
-      ttl: durationFrom('1s', '30d').default(cacheDefaults.ttlMs),
-      max_entry_size: sizeOrZero('1B', '64MiB').default(cacheDefaults.maxEntryBytes),
+      size: sizeOrZero('1MiB', '1TiB').default(0).describe('Memory for content in each process; 0 is off'),
+      ttl: durationFrom('1s', '30d').default(cacheDefaults.ttlMs).describe('Lifetime of an entry'),
+      max_entry_size: sizeOrZero('1B', '64MiB')
+        .default(cacheDefaults.maxEntryBytes)
+        .describe('Largest cached object or part'),
       redis_url: z
         .string()
         .refine(
           (url) => url === '' || isRedisUrl(url),
           'expected a URL such as "redis://:PASSWORD@HOST:6379/0"',
         )
-        .default(''),
-      redis_timeout: durationFrom('1ms', '10s').default(cacheDefaults.redisTimeoutMs),
-      location_size: sizeOrZero('64KiB', '1GiB').default(cacheDefaults.locationBytes),
-      location_ttl: duration.optional(),
+        .default('')
+        .describe('Second level of the cache: `redis[s]://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]`'),
+      redis_timeout: durationFrom('1ms', '10s')
+        .default(cacheDefaults.redisTimeoutMs)
+        .describe('Longest wait for Redis'),
+      location_size: sizeOrZero('64KiB', '1GiB')
+        .default(cacheDefaults.locationBytes)
+        .describe('Memory for object locations in each thread'),
+      location_ttl: duration.optional().describe('Lifetime of a cached location'),
     })
     .prefault({}),
-  integrity: z.strictObject({ verify_objects: z.boolean().default(false) }).prefault({}),
-  repair: z
-    .strictObject({ rate: rate.default(50 * 1024 * 1024), down_after: duration.default(1_800_000) })
+  integrity: z
+    .strictObject({
+      verify_objects: z.boolean().default(false).describe('Full reads verify the whole object'),
+    })
     .prefault({}),
-  lifecycle: z.strictObject({ debug_day: duration.optional() }).prefault({}),
+  repair: z
+    .strictObject({
+      rate: rate.default(50 * 1024 * 1024).describe('Read rate in the whole cluster'),
+      down_after: duration.default(1_800_000).describe('Downtime after which shards are rebuilt elsewhere'),
+    })
+    .prefault({}),
+  lifecycle: z
+    .strictObject({
+      debug_day: duration.optional().describe('For tests: length of a day'),
+    })
+    .prefault({}),
   gc: z
     .strictObject({
-      delay: duration.default(3_600_000),
-      epoch: duration.default(3_600_000),
-      keep_for_backup: space.default({ share: 0.1 }),
-      interval: durationFrom('1s', '1d').optional(),
-      ratio: z.number().min(0.05).max(1).default(0.5),
+      delay: duration.default(3_600_000).describe('How long deleted content and moved shards are kept'),
+      epoch: duration.default(3_600_000).describe('Delay until orphans of a crashed gateway are found'),
+      keep_for_backup: space.prefault('10%').describe('Space for deleted content of the last backup'),
+      interval: durationFrom('1s', '1d').optional().describe('Time between searches for garbage'),
+      ratio: z
+        .number()
+        .min(0.05)
+        .max(1)
+        .default(0.5)
+        .describe('Deleted share at which a segment is compacted'),
     })
     .prefault({}),
-  compaction: z.strictObject({ rate: backgroundRate.default(32 * 1024 ** 2) }).prefault({}),
+  compaction: z
+    .strictObject({
+      rate: backgroundRate.default(32 * 1024 ** 2).describe('Read rate of each shard node'),
+    })
+    .prefault({}),
   scrub: z
     .strictObject({
-      rate: backgroundRate.default(8 * 1024 ** 2),
-      interval: durationFrom('1m', '365d').default(7 * 86_400_000),
+      rate: backgroundRate.default(8 * 1024 ** 2).describe('Read rate of each shard node'),
+      interval: durationFrom('1m', '365d')
+        .default(7 * 86_400_000)
+        .describe('Time between scrubs'),
     })
     .prefault({}),
   archive: z
     .strictObject({
       target: name
         .refine(isArchiveTarget, 'expected a directory, or a bucket as "https://HOST/BUCKET/PREFIX"')
-        .optional(),
-      window: duration.refine((ms) => ms >= 1000, 'expected at least "1s"').optional(),
-      interval: durationFrom('100ms', '1m').default(1000),
-      base_interval: duration.refine((ms) => ms >= 1000, 'expected at least "1s"').optional(),
-      region: name.optional(),
-      access_key_id: name.optional(),
-      secret_access_key: name.optional(),
-      ca_file: name.optional(),
+        .optional()
+        .describe('Directory, or `https://HOST/BUCKET/PREFIX`'),
+      window: duration
+        .refine((ms) => ms >= 1000, 'expected at least "1s"')
+        .optional()
+        .describe('How far back the archive reaches. Default: `[gc] delay`'),
+      interval: durationFrom('100ms', '1m').default(1000).describe('Pause between reads of the log'),
+      base_interval: duration
+        .refine((ms) => ms >= 1000, 'expected at least "1s"')
+        .optional()
+        .describe('Time between two full copies. Default: `window`, but from 1h to 1d'),
+      region: name.optional().describe('Region of the bucket. Default: that of the store'),
+      access_key_id: name.optional().describe('Access key for the bucket'),
+      secret_access_key: name.optional().describe('Its secret'),
+      ca_file: name.optional().describe('CA of the server of the bucket. Default: those of Node.js'),
     })
     .prefault({}),
   tracing: tracingSchema,
   notifications: z.array(destination).default([]),
   events: z
     .strictObject({
-      queue_limit: z.int().min(1).max(1_000_000).default(100_000),
-      retention: duration.default(86_400_000),
-      source: z.enum(['aws:s3', 's3d:s3']).default('aws:s3'),
+      queue_limit: z.int().min(1).max(1_000_000).default(100_000).describe('Most events per destination'),
+      retention: duration.default(86_400_000).describe('How long an event waits for its destination'),
+      source: z.enum(['aws:s3', 's3d:s3']).default('aws:s3').describe('`eventSource` in events'),
     })
     .prefault({}),
   db: z
     .array(
       z.strictObject({
-        id: z.int().min(1).max(65_535),
-        host: name,
+        id: z.int().min(1).max(65_535).describe('Number of the replica'),
+        host: name.describe('Its name or IP address'),
         bind: bindSchema,
-        port,
-        raft_port: port.optional(),
-        path: name,
-        leader: z.boolean().default(false),
-        read_replica: z.boolean().optional(),
-        /** Whether a directory without a replica's identity is left alone, because its disk may not be mounted. */
-        require_mark: z.boolean().optional(),
-        access_key_id: name,
-        secret_access_key: name,
+        port: port.describe('Port of its REST service'),
+        raft_port: port.optional().describe('Port for the other replicas and the gateways'),
+        path: name.describe('Its directory, below `[metadata] path` if relative'),
+        leader: z.boolean().default(false).describe('Let this replica lead when it can'),
+        read_replica: z.boolean().optional().describe('Serve reads, but never vote'),
+        require_mark: z.boolean().optional().describe('Leave an unmarked directory alone'),
+        access_key_id: name.describe('Access key of the database, the same in each `[[db]]`'),
+        secret_access_key: name.describe('Its secret'),
       }),
     )
     .default([]),
   nodes: z
     .array(
       z.strictObject({
-        id: nodeId,
-        host: name,
+        id: nodeId.describe('Number of the shard node'),
+        host: name.describe('Its name or IP address'),
         bind: bindSchema,
-        port,
-        path: name,
-        weight: z.number().min(0.05).max(100).optional(),
-        /** Failure domains above the host. A zone has racks, and a rack has hosts. */
-        zone: name.optional(),
-        rack: name.optional(),
-        /** Erasure set that the node joins. By default, one is chosen. */
-        set: z.int().min(0).max(65_535).optional(),
-        /** Whether the start refuses a directory that `s3d format` or an earlier start hasn't marked. */
-        require_mark: z.boolean().optional(),
+        port: port.describe('Its port, for UDP and TCP'),
+        path: name.describe('Its directory'),
+        weight: z.number().min(0.05).max(100).optional().describe('Its share. Default: by disk size'),
+        zone: name.optional().describe('Failure domain that has racks or hosts'),
+        rack: name.optional().describe('Failure domain that has hosts'),
+        set: z.int().min(0).max(65_535).optional().describe('Erasure set. Default: automatic'),
+        require_mark: z.boolean().optional().describe('Run only in a marked directory'),
       }),
     )
     .default([]),
   buckets: z
     .array(
       z.strictObject({
-        name,
-        type: z.literal('fs').default('fs'),
-        pathname: z.string().optional(),
-        public: z.boolean().default(false),
+        name: name.describe('Name of the bucket'),
+        type: z.literal('fs').default('fs').describe('Kind of bucket'),
+        pathname: z.string().optional().describe('Existing directory that the bucket serves'),
+        public: z.boolean().default(false).describe('Let anyone read, as long as this is set'),
       }),
     )
     .default([]),
   auth: z
     .array(
       z.strictObject({
-        access_key_id: z.string().min(3).max(128),
-        secret_access_key: z.string().min(8),
-        account_id: name,
-        name: name,
-        email: z.email().optional(),
-        admin: z.boolean().default(false),
+        access_key_id: z.string().min(3).max(128).describe('ID of the access key'),
+        secret_access_key: z.string().min(8).describe('Its secret, of 8 characters or more'),
+        account_id: name.describe('Keys with the same value are one account'),
+        name: name.describe('Display name of the account'),
+        email: z.email().optional().describe('Address by which ACLs can name the account'),
+        admin: z.boolean().default(false).describe('Let the key use the admin listener'),
         policy: z.array(grant).default([{ bucket: '*', actions: ['s3:*'] }]),
       }),
     )

@@ -8,20 +8,19 @@ function isCollectorUrl(text: string): boolean {
 /** Schema of `[tracing]`. */
 export const tracingSchema = z
   .strictObject({
-    /** Receiver of OTLP over HTTP. Empty: tracing is off. */
     endpoint: z
       .string()
       .refine(
         (text) => text === '' || isCollectorUrl(text),
         'expected a URL such as "http://localhost:4318", without user and password (see authorization)',
       )
-      .default(''),
-    /** Share of the S3 requests that are traced. */
-    sample_ratio: z.number().min(0).max(1).default(0.01),
-    /** Value of the Authorization header in requests to the receiver. */
+      .default('')
+      .describe('Receiver of OTLP over HTTP; empty is off'),
+    sample_ratio: z.number().min(0).max(1).default(0.01).describe('Share of S3 requests that are traced'),
     authorization: z
       .string()
       .regex(/^[ -~]+$/, 'expected the value of a header, such as "Bearer TOKEN"')
-      .optional(),
+      .optional()
+      .describe('Value of the Authorization header'),
   })
   .prefault({});
