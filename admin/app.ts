@@ -10,7 +10,7 @@ import { describeNode, describePlacement, describeRepair, describeRisks } from '
 import { knownRepair } from './cluster/known_repair.ts';
 import { joinRoutes } from './cluster/join_routes.ts';
 import { adminLockRoutes } from './locks/routes.ts';
-import { adminLogin, loggedPath } from './http/login.ts';
+import { adminLogin } from './http/login.ts';
 import { LoginThrottle } from './http/login_throttle.ts';
 import { maintenanceRoutes } from './maintenance/routes.ts';
 import { metricsRoutes, reportFailedLogins } from './cluster/metrics_routes.ts';
@@ -19,7 +19,7 @@ import { fromOwnPages } from './http/csrf_guard.ts';
 import { objectRoutes } from './buckets/object_routes.ts';
 import { quotaRoutes } from './buckets/quota_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
-import { answerUnavailable } from './http/rest_errors.ts';
+import { answerErrors } from './http/errors.ts';
 import { routePath } from './http/route_path.ts';
 import { userRoutes } from './users/routes.ts';
 
@@ -47,7 +47,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', consoleRoutes(options));
   app.route('/', nodeRoutes(options));
   app.route('/', quotaRoutes(options));
-  app.route('/', configRoutes(options.config));
+  app.route('/', configRoutes(options));
   app.route('/', diagnosticsRoutes(options));
   app.route('/', adminLockRoutes(options));
   app.route('/', userRoutes(options));
@@ -56,12 +56,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', objectRoutes(options));
 
   app.notFound((c) => c.json({ error: 'NotFound', message: `no such path: ${c.req.path}` }, 404));
-  app.onError((error, c) => {
-    const unavailable = answerUnavailable(error, c);
-    if (unavailable !== undefined) return unavailable;
-    options.logger.error({ err: error, path: loggedPath(c) }, 'admin request failed');
-    return c.json({ error: 'InternalError', message: 'the request failed; see the log for the reason' }, 500);
-  });
+  app.onError(answerErrors(options.logger));
   return app;
 }
 

@@ -1,146 +1,252 @@
+import { z } from 'zod';
 import type { Content } from '../http/model.ts';
-import {
-  answer,
-  between,
-  described,
-  integer,
-  json,
-  list,
-  nullable,
-  object,
-  ref,
-  text,
-  time,
-  type Subject,
-} from '../http/notation.ts';
+import { named, outcome, text, time, wholeNumber, type Json, type Routes } from '../http/route.ts';
+
+const nextMarker = text.nullable().describe('Marker of the next page; null on the last one.');
+
+const bucket = named('Bucket', {
+  name: text,
+  created: time,
+  owner: text.describe('ID of the account.'),
+  owner_name: text,
+});
+export type Bucket = Json<typeof bucket>;
+
+const objectSummary = named('ObjectSummary', {
+  key: text,
+  size: z.int(),
+  etag: text,
+  modified: time,
+  storage_class: text,
+});
+export type ObjectSummary = Json<typeof objectSummary>;
+
+const objectPage = named('ObjectPage', {
+  objects: z.array(objectSummary),
+  prefixes: z.array(text),
+  next_marker: nextMarker,
+});
+export type ObjectPage = Json<typeof objectPage>;
+
+const storedObject = named('StoredObject', { etag: text, size: z.int() });
+export type StoredObject = Json<typeof storedObject>;
+
+const marker = text
+  .optional()
+  .describe('Name after which the page starts: next_marker of the previous page.');
+const limit = z.int().min(0).optional();
+const conditions = { 'If-Match': text.optional(), 'If-None-Match': text.optional() };
+const readHeaders = z.object({
+  Range: text.optional().describe('One range, such as bytes=0-99, bytes=100- or bytes=-100.'),
+  'If-Range': text.optional().describe('ETag or date. If the object has changed, the range is ignored.'),
+  ...conditions,
+  'If-Modified-Since': text.optional(),
+  'If-Unmodified-Since': text.optional(),
+});
 
 const bytes: Content = { '*/*': { schema: { type: 'string', format: 'binary' } } };
-const marker = described(text, 'Name after which the page starts: next_marker of the previous page.');
-const nextMarker = described(nullable(text), 'Marker of the next page; null on the last one.');
-
-const readHeaders = {
-  'Range?': described(text, 'One range, such as bytes=0-99, bytes=100- or bytes=-100.'),
-  'If-Range?': described(text, 'ETag or date. If the object has changed, the range is ignored.'),
-  'If-Match?': text,
-  'If-None-Match?': text,
-  'If-Modified-Since?': text,
-  'If-Unmodified-Since?': text,
-};
-const validators = { ETag: { schema: text }, 'Last-Modified': { schema: text } };
+const header = { schema: { type: 'string' } } as const;
+const validators = { ETag: header, 'Last-Modified': header };
 const whole = {
   description: 'The whole object.',
-  headers: { ...validators, 'Content-Length': { schema: integer } },
-};
-const part = { description: 'The range.', headers: { ...whole.headers, 'Content-Range': { schema: text } } };
+  headers: { ...validators, 'Content-Length': { schema: { type: 'integer' } } },
+} as const;
+const part = { description: 'The range.', headers: { ...whole.headers, 'Content-Range': header } };
 const unchanged = { description: 'The object has not changed.', headers: validators };
 
 /** Buckets, their quotas and their objects. */
-export const objects: Subject = {
-  schemas: {
-    Bucket: object({
+export const objects = {
+  'GET /buckets': {
+    id: 'listBuckets',
+    summary: 'Lists the buckets of all accounts, or of one.',
+    grants: ['s3:ListAllMyBuckets'],
+    query: z.object({
+      owner: text.min(1, 'expected the ID of an account').optional().describe('ID of an account.'),
+      prefix: text.optional(),
+      marker,
+      max_buckets: wholeNumber(1, 10_000).default(10_000),
+    }),
+    answer: named('BucketPage', { buckets: z.array(bucket), next_marker: nextMarker }),
+  },
+  'POST /buckets': {
+    id: 'createBucket',
+    summary: 'Creates a bucket.',
+    query: z.object({
       name: text,
-      created: time,
-      owner: described(text, 'ID of the account.'),
-      owner_name: text,
+      owner: text.optional().describe("ID or email address of an account. Default: the caller's."),
     }),
-    BucketPage: object({ buckets: list(ref('Bucket')), next_marker: nextMarker }),
-    Quota: object({
+    refusal: 'expected ?name=BUCKET',
+    status: 201,
+    answer: bucket,
+  },
+  'GET /buckets/{bucket}/quota': {
+    id: 'getQuota',
+    summary: 'Returns the limits of a bucket and how much it stores.',
+    answer: named('Quota', {
       bucket: text,
-      max_bytes: nullable(integer),
-      max_objects: nullable(integer),
-      used_bytes: integer,
-      used_objects: integer,
+      max_bytes: z.int().nullable(),
+      max_objects: z.int().nullable(),
+      used_bytes: z.int(),
+      used_objects: z.int(),
     }),
-    ObjectSummary: object({ key: text, size: integer, etag: text, modified: time, storage_class: text }),
-    ObjectPage: object({
-      objects: list(ref('ObjectSummary')),
-      prefixes: list(text),
-      next_marker: nextMarker,
+  },
+  'PUT /buckets/{bucket}/quota': {
+    id: 'setQuota',
+    summary: 'Replaces the limits of a bucket. At least one is needed.',
+    body: z
+      .strictObject({ max_bytes: limit, max_objects: limit })
+      .refine(
+        (body) => (body.max_bytes ?? body.max_objects) !== undefined,
+        'expected max_bytes, max_objects or both',
+      ),
+    answer: outcome,
+  },
+  'DELETE /buckets/{bucket}/quota': {
+    id: 'deleteQuota',
+    summary: 'Removes the limits of a bucket.',
+    answer: outcome,
+  },
+  'POST /buckets/{bucket}/tag-index/reset': {
+    id: 'resetTagIndex',
+    summary: "Makes the next listing by tag rebuild the bucket's tag index.",
+    answer: outcome,
+  },
+  'GET /objects/{bucket}': {
+    id: 'listObjects',
+    summary: 'Lists one page of objects in a bucket.',
+    query: z.strictObject({
+      prefix: text.optional(),
+      delimiter: text.optional().describe('Groups the keys that contain it after the prefix.'),
+      marker,
+      max_keys: wholeNumber(1, 1000).optional(),
+      tag: text
+        .optional()
+        .describe('Only objects with this tag, as KEY=VALUE. Put a backslash before an = in the key.'),
     }),
-    StoredObject: object({ etag: text, size: integer }),
+    answer: objectPage,
   },
-  routes: {
-    'GET /buckets': {
-      id: 'listBuckets',
-      summary: 'Lists the buckets of all accounts, or of one.',
-      query: {
-        'owner?': described(text, 'ID of an account.'),
-        'prefix?': text,
-        'marker?': marker,
-        'max_buckets?': between(1, 10_000),
-      },
-      answers: { 200: answer('BucketPage') },
-    },
-    'POST /buckets': {
-      id: 'createBucket',
-      summary: 'Creates a bucket.',
-      query: {
-        name: text,
-        'owner?': described(text, "ID or email address of an account. Default: the caller's."),
-      },
-      answers: { 201: answer('Bucket') },
-    },
-    'GET /buckets/{bucket}/quota': {
-      id: 'getQuota',
-      summary: 'Returns the limits of a bucket and how much it stores.',
-      answers: { 200: answer('Quota') },
-    },
-    'PUT /buckets/{bucket}/quota': {
-      id: 'setQuota',
-      summary: 'Replaces the limits of a bucket. At least one is needed.',
-      body: json(object({ 'max_bytes?': integer, 'max_objects?': integer })),
-      answers: { 200: answer('Outcome') },
-    },
-    'DELETE /buckets/{bucket}/quota': {
-      id: 'deleteQuota',
-      summary: 'Removes the limits of a bucket.',
-      answers: { 200: answer('Outcome') },
-    },
-    'POST /buckets/{bucket}/tag-index/reset': {
-      id: 'resetTagIndex',
-      summary: "Makes the next listing by tag rebuild the bucket's tag index.",
-      answers: { 200: answer('Outcome') },
-    },
-    'GET /objects/{bucket}': {
-      id: 'listObjects',
-      summary: 'Lists one page of objects in a bucket.',
-      query: {
-        'prefix?': text,
-        'delimiter?': described(text, 'Groups the keys that contain it after the prefix.'),
-        'marker?': marker,
-        'max_keys?': between(1, 1000),
-        'tag?': described(
-          text,
-          'Only objects with this tag, as KEY=VALUE. Put a backslash before an = in the key.',
-        ),
-      },
-      answers: { 200: answer('ObjectPage') },
-    },
-    'POST /objects/{bucket}/{key}': {
-      id: 'putObject',
-      summary: 'Stores an object.',
-      query: { 'tag?': described(list(text), 'Up to ten tags, each as KEY=VALUE.') },
-      headers: { 'If-Match?': text, 'If-None-Match?': text, 'Content-MD5?': text },
-      body: bytes,
-      answers: { 201: answer('StoredObject') },
-    },
-    'GET /objects/{bucket}/{key}': {
-      id: 'getObject',
-      summary: 'Reads an object or a range of it.',
-      headers: readHeaders,
-      answers: { 200: { ...whole, content: bytes }, 206: { ...part, content: bytes }, 304: unchanged },
-    },
-    'HEAD /objects/{bucket}/{key}': {
-      id: 'headObject',
-      summary: 'Returns the headers of an object.',
-      headers: readHeaders,
-      answers: { 200: whole, 206: part, 304: unchanged },
-    },
-    'DELETE /objects/{bucket}/{key}': {
-      id: 'deleteObject',
-      summary: 'Deletes an object, or adds a delete marker in a bucket with versioning.',
-      headers: { 'If-Match?': text },
-      answers: { 204: { description: 'The object is deleted or did not exist.' } },
-    },
+  'POST /objects/{bucket}/{key}': {
+    id: 'putObject',
+    summary: 'Stores an object.',
+    query: z.object({ tag: z.array(text).optional().describe('Up to ten tags, each as KEY=VALUE.') }),
+    headers: z.object({ ...conditions, 'Content-MD5': text.optional() }),
+    upload: bytes,
+    status: 201,
+    answer: storedObject,
   },
+  'GET /objects/{bucket}/{key}': {
+    id: 'getObject',
+    summary: 'Reads an object or a range of it.',
+    headers: readHeaders,
+    otherAnswers: { 200: { ...whole, content: bytes }, 206: { ...part, content: bytes }, 304: unchanged },
+  },
+  'HEAD /objects/{bucket}/{key}': {
+    id: 'headObject',
+    summary: 'Returns the headers of an object.',
+    headers: readHeaders,
+    otherAnswers: { 200: whole, 206: part, 304: unchanged },
+  },
+  'DELETE /objects/{bucket}/{key}': {
+    id: 'deleteObject',
+    summary: 'Deletes an object, or adds a delete marker in a bucket with versioning.',
+    headers: z.object({ 'If-Match': text.optional() }),
+    otherAnswers: { 204: { description: 'The object is deleted or did not exist.' } },
+  },
+} satisfies Routes;
+
+export const storedAmount = named('StoredAmount', { bytes: z.int(), versions: z.int() });
+export type StoredAmount = Json<typeof storedAmount>;
+
+const bucketUsage = named('BucketUsage', { bucket: text, bytes: z.int(), versions: z.int() });
+
+const bucketDetails = named('BucketDetails', {
+  name: text,
+  created: time,
+  owner: text,
+  owner_name: text,
+  region: text,
+  public: z.boolean().describe('Whether the config makes it public.'),
+  versioning: text.nullable(),
+  settings: z.array(text).describe('Names of the settings that it has.'),
+  max_bytes: z.int().nullable(),
+  max_objects: z.int().nullable(),
+  serves_directory: z.boolean(),
+  usage: storedAmount.nullable(),
+});
+export type BucketDetails = Json<typeof bucketDetails>;
+
+const folderUsage = named('FolderUsage', {
+  prefix: text.describe('A folder below the prefix, or the prefix itself for what is in no folder.'),
+  objects: z.int(),
+  bytes: z.int(),
+  old_versions: z.int(),
+  old_bytes: z.int(),
+  delete_markers: z.int(),
+});
+export type FolderUsage = Json<typeof folderUsage>;
+
+const unfinishedUpload = named('UnfinishedUpload', {
+  key: text,
+  upload_id: text,
+  initiator: text,
+  started: time,
+  last_active: time,
+  idle_s: z.int(),
+  parts: z.int(),
+  bytes: z.int(),
+});
+export type UnfinishedUpload = Json<typeof unfinishedUpload>;
+
+const uploadPage = named('UploadPage', { uploads: z.array(unfinishedUpload), next_marker: nextMarker });
+export type UploadPage = Json<typeof uploadPage>;
+
+const page = {
+  prefix: text.default(''),
+  marker: text.optional().describe('next_marker of the previous page.'),
 };
+
+/** What buckets hold. These routes show names and sizes, but no content. */
+export const usage = {
+  'GET /usage': {
+    id: 'listUsage',
+    summary: 'Returns about how much each bucket holds.',
+    answer: named('UsageList', {
+      buckets: z.array(bucketUsage),
+      served_directories: z
+        .array(text)
+        .describe('Buckets that serve a directory. Their usage is not counted.'),
+    }),
+  },
+  'GET /buckets/{bucket}': {
+    id: 'getBucket',
+    summary: 'Returns the owner, settings and usage of a bucket.',
+    answer: bucketDetails,
+  },
+  'GET /buckets/{bucket}/usage': {
+    id: 'countFolders',
+    summary: 'Counts one page of versions by folder. A folder can be on several pages; add them up.',
+    grants: ['s3:ListBucket'],
+    query: z.strictObject({ ...page, max_versions: wholeNumber(1, 10_000).default(10_000) }),
+    answer: named('FolderPage', { folders: z.array(folderUsage), next_marker: nextMarker }),
+  },
+  'GET /buckets/{bucket}/uploads': {
+    id: 'listUploads',
+    summary: 'Lists up to 100 unfinished multipart uploads.',
+    grants: ['s3:ListBucketMultipartUploads'],
+    query: z.strictObject(page),
+    answer: uploadPage,
+  },
+  'POST /buckets/{bucket}/uploads/clean': {
+    id: 'cleanUploads',
+    summary: 'Looks at up to 100 uploads, and aborts those that have been idle for long enough.',
+    grants: ['s3:ListBucketMultipartUploads', 's3:AbortMultipartUpload'],
+    body: z.strictObject({
+      older_than_s: z.number().min(1),
+      prefix: text.optional(),
+      marker: page.marker,
+      dry_run: z.boolean().default(false),
+    }),
+    answer: uploadPage,
+    meaning: 'The uploads that were aborted, or would be.',
+  },
+} satisfies Routes;

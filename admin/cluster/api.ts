@@ -1,230 +1,327 @@
-import {
-  answer,
-  anything,
-  between,
-  boolean,
-  described,
-  integer,
-  json,
-  list,
-  map,
-  nullable,
-  number,
-  object,
-  oneOf,
-  ref,
-  text,
-  time,
-  type Subject,
-} from '../http/notation.ts';
+import { z } from 'zod';
+import { anyObject, named, outcome, text, time, wholeNumber, type Json, type Routes } from '../http/route.ts';
 
-const nodeId = between(0, 65_535);
-const setId = between(0, 65_535);
-const address = { host: text, port: between(1, 65_535) };
-const accepted = { 202: answer('Outcome', 'The change is stored. GET /nodes shows its progress.') };
-const nodeChange = { path: { id: nodeId }, answers: accepted };
-const setChange = { path: { id: setId }, answers: accepted };
-/** Fields that only a cluster has. */
-export const risks = {
-  'failed_disks?': list(ref('FailedDisk')),
-  'protection?': described(nullable(ref('Protection')), 'Null while the database does not answer.'),
-  'notes?': described(list(text), 'Weaknesses of the layout.'),
-};
-const nodes = {
-  nodes: list(ref('ShardNode')),
-  repair: described(nullable(ref('Repair')), 'Null while the database does not answer.'),
-  'sets?': list(ref('ErasureSet')),
-  ...risks,
-};
+export const databaseReplica = named('DatabaseReplica', {
+  id: z.int(),
+  role: z.enum(['leader', 'follower', 'candidate', 'learner', 'unknown']),
+  up: z.boolean(),
+  read_replica: z.boolean().optional(),
+  write_obstacle: text.optional(),
+});
+
+export const shardNode = named('ShardNode', {
+  id: z.int(),
+  state: z.enum(['up', 'suspect', 'down', 'removed']),
+  used_bytes: z.int().nullable(),
+  free_bytes: z.int().nullable(),
+  shards: z.int().nullable(),
+  host: text,
+  port: z.int(),
+  weight: z.number(),
+  membership: z.enum(['active', 'draining', 'drained', 'removing', 'removed']),
+  set: z.int().optional(),
+  zone: text.optional(),
+  rack: text.optional(),
+});
+export type ShardNode = Json<typeof shardNode>;
+
+const failedDisk = named('FailedDisk', {
+  role: z.enum(['node', 'db']),
+  id: z.int().describe('ID of the shard node or database replica that is out of service.'),
+  host: text,
+  path: text,
+  state: z.enum(['missing', 'read-only', 'hanging', 'failing', 'opening']),
+  reason: text,
+});
+export type FailedDisk = Json<typeof failedDisk>;
+
+export const mayFail = named('MayFail', {
+  nodes: z.int().describe('A lower bound, like the alternatives below. -1 if too much may have failed.'),
+  hosts: z.int(),
+  racks: z.int().optional(),
+  zones: z.int().optional(),
+  databases: z.int().optional().describe('Absent with PostgreSQL.'),
+});
+export type MayFail = Json<typeof mayFail>;
+
+export const protection = named('Protection', {
+  may_fail: mayFail.describe('What may fail now with all objects readable.'),
+  may_fail_for_writes: mayFail.describe('What may fail now with writes going on.'),
+  at_best: mayFail.describe('may_fail once everything is up and in place.'),
+  less_protected_objects: z.int().describe('Objects that lack shards, or have too many in one domain.'),
+  nodes_with_losses: z.array(z.int()).describe('Nodes that lost shards, and count as failed until compared.'),
+  unverified: z.array(text).describe('Checks that have not finished, one line each.'),
+});
+export type Protection = Json<typeof protection>;
+
+export const rebalance = named('Rebalance', {
+  active: z.boolean(),
+  counting: z.boolean().optional(),
+  stopped: z.boolean().optional().describe('True while an administrator has stopped it.'),
+  objects_left: z.number(),
+  bytes_left: z.number(),
+  eta_s: z.number(),
+  objects_moved: z.int(),
+  bytes_moved: z.number(),
+  waiting: z.int(),
+  crowded: z.int().optional().describe('Objects with too many shards in one host, rack or zone.'),
+  unchecked: z.boolean().optional().describe('True until all placements have been checked.'),
+  full_nodes: z.array(z.int()).optional().describe('Full nodes for which repairs or moves wait.'),
+});
+export type Rebalance = Json<typeof rebalance>;
+
+const nodeOrphans = named('NodeOrphans', { node: z.int(), orphans: z.int(), shards: z.int() });
+
+const audit = named('Audit', {
+  halted: z.boolean(),
+  reason: text.optional(),
+  finished: time.nullable(),
+  orphans: z.int(),
+  deleted: z.int(),
+  asking: z.array(nodeOrphans).describe('Nodes whose orphans are deleted only after approval.'),
+});
+
+export const repair = named('Repair', {
+  objects: z.int().describe('Number of objects with missing shards.'),
+  bytes: z.number(),
+  eta_s: z.number(),
+  by_spare: z.array(z.int()).describe('Entry i counts those objects that can lose i more shards.'),
+  reasons: z.array(text),
+  comparing: z
+    .array(text)
+    .optional()
+    .describe('Reasons why more objects may be affected than are known yet.'),
+  rebalance: rebalance,
+  audit: audit,
+});
+export type Repair = Json<typeof repair>;
+
+const partition = named('Partition', {
+  set: z.int().nullable(),
+  share: z.number(),
+  holders: z.array(z.int()),
+});
+
+const leavingNode = named('LeavingNode', { node: z.int(), why: text });
+
+const transfer = named('Transfer', { from: z.int().nullable(), to: z.int(), shards: z.int() });
+
+const moving = named('Moving', {
+  position: z.number(),
+  leaving: z.array(leavingNode),
+  transfers: z.array(transfer),
+});
+
+const ring = named('Ring', {
+  placement: z.enum(['ring', 'sets']),
+  set_size: z.int().nullable(),
+  members_version: z.int(),
+  virtual_nodes: z.int(),
+  exact: z.boolean().describe('False if the partitions are estimated from a sample.'),
+  partition_count: z.int(),
+  partitions: z.array(partition).describe('The largest partitions.'),
+  moving: moving.nullable(),
+});
+export type Ring = Json<typeof ring>;
+
+const erasureSet = named('ErasureSet', {
+  id: z.int(),
+  membership: z.enum(['active', 'incomplete', 'draining', 'drained']),
+  health: z.enum(['ok', 'degraded', 'read_only', 'unavailable']),
+  nodes: z.array(z.int()),
+  up: z.int(),
+  weight: z.number(),
+  virtual_nodes: z.int(),
+});
+export type ErasureSet = Json<typeof erasureSet>;
+
+/** Fields that only a cluster has, and not in earlier versions. */
+export const risks = z.object({
+  failed_disks: z.array(failedDisk).optional(),
+  protection: protection.nullish().describe('Null while the database does not answer.'),
+  notes: z.array(text).optional().describe('Weaknesses of the layout.'),
+});
+export type Risks = Json<typeof risks>;
+
+const nodeList = named('NodeList', {
+  nodes: z.array(shardNode),
+  repair: repair.nullable().describe('Null while the database does not answer.'),
+  sets: z.array(erasureSet).optional(),
+  ...risks.shape,
+});
+export type NodeList = Json<typeof nodeList>;
+
+const clusterState = named('Cluster', {
+  cluster_id: text,
+  db: z.array(databaseReplica),
+  ...nodeList.shape,
+  ring: ring.optional(),
+});
+export type Cluster = Json<typeof clusterState>;
+
+const joinConfig = named('JoinConfig', { config: anyObject() });
+export type JoinConfig = Json<typeof joinConfig>;
+
+const id = z.int().min(0).max(65_535);
+const address = { host: text.min(1).max(253), port: z.int().min(1).max(65_535) };
+const domainName = text.max(253);
+const accepted = {
+  status: 202,
+  answer: outcome,
+  meaning: 'The change is stored. GET /nodes shows its progress.',
+} as const;
+const changeById = { path: z.object({ id: wholeNumber(0, 65_535) }), ...accepted };
 
 /** Databases, shard nodes, placement and repair. The filesystem backend has no routes that change nodes. */
-export const cluster: Subject = {
-  schemas: {
-    Cluster: object({ cluster_id: text, db: list(ref('DatabaseReplica')), ...nodes, 'ring?': ref('Ring') }),
-    NodeList: object(nodes),
-    DatabaseReplica: object({
-      id: integer,
-      role: oneOf('leader', 'follower', 'candidate', 'learner', 'unknown'),
-      up: boolean,
-      'read_replica?': boolean,
-      'write_obstacle?': text,
-    }),
-    ShardNode: object({
-      id: integer,
-      state: oneOf('up', 'suspect', 'down', 'removed'),
-      used_bytes: nullable(integer),
-      free_bytes: nullable(integer),
-      shards: nullable(integer),
-      host: text,
-      port: integer,
-      weight: number,
-      membership: oneOf('active', 'draining', 'drained', 'removing', 'removed'),
-      'set?': integer,
-      'zone?': text,
-      'rack?': text,
-    }),
-    FailedDisk: object({
-      role: oneOf('node', 'db'),
-      id: described(integer, 'ID of the shard node or database replica that is out of service.'),
-      host: text,
-      path: text,
-      state: oneOf('missing', 'read-only', 'hanging', 'failing', 'opening'),
-      reason: text,
-    }),
-    Protection: object({
-      may_fail: described(ref('MayFail'), 'What may fail now with all objects readable.'),
-      may_fail_for_writes: described(ref('MayFail'), 'What may fail now with writes going on.'),
-      at_best: described(ref('MayFail'), 'may_fail once everything is up and in place.'),
-      less_protected_objects: described(integer, 'Objects that lack shards, or have too many in one domain.'),
-      nodes_with_losses: described(
-        list(integer),
-        'Nodes that lost shards, and count as failed until compared.',
-      ),
-      unverified: described(list(text), 'Checks that have not finished, one line each.'),
-    }),
-    MayFail: object({
-      nodes: described(
-        integer,
-        'A lower bound, like the alternatives below. -1 if too much may have failed.',
-      ),
-      hosts: integer,
-      'racks?': integer,
-      'zones?': integer,
-      'databases?': described(integer, 'Absent with PostgreSQL.'),
-    }),
-    Repair: object({
-      objects: described(integer, 'Number of objects with missing shards.'),
-      bytes: number,
-      eta_s: number,
-      by_spare: described(list(integer), 'Entry i counts those objects that can lose i more shards.'),
-      reasons: list(text),
-      'comparing?': described(list(text), 'Reasons why more objects may be affected than are known yet.'),
-      rebalance: ref('Rebalance'),
-      audit: ref('Audit'),
-    }),
-    Rebalance: object({
-      active: boolean,
-      'counting?': boolean,
-      'stopped?': described(boolean, 'True while an administrator has stopped it.'),
-      objects_left: number,
-      bytes_left: number,
-      eta_s: number,
-      objects_moved: integer,
-      bytes_moved: number,
-      waiting: integer,
-      'crowded?': described(integer, 'Objects with too many shards in one host, rack or zone.'),
-      'unchecked?': described(boolean, 'True until all placements have been checked.'),
-      'full_nodes?': described(list(integer), 'Full nodes for which repairs or moves wait.'),
-    }),
-    Audit: object({
-      halted: boolean,
-      'reason?': text,
-      finished: nullable(time),
-      orphans: integer,
-      deleted: integer,
-      asking: described(list(ref('NodeOrphans')), 'Nodes whose orphans are deleted only after approval.'),
-    }),
-    NodeOrphans: object({ node: integer, orphans: integer, shards: integer }),
-    Ring: object({
-      placement: oneOf('ring', 'sets'),
-      set_size: nullable(integer),
-      members_version: integer,
-      virtual_nodes: integer,
-      exact: described(boolean, 'False if the partitions are estimated from a sample.'),
-      partition_count: integer,
-      partitions: described(list(ref('Partition')), 'The largest partitions.'),
-      moving: nullable(ref('Moving')),
-    }),
-    Partition: object({ set: nullable(integer), share: number, holders: list(integer) }),
-    Moving: object({ position: number, leaving: list(ref('LeavingNode')), transfers: list(ref('Transfer')) }),
-    LeavingNode: object({ node: integer, why: text }),
-    Transfer: object({ from: nullable(integer), to: integer, shards: integer }),
-    ErasureSet: object({
-      id: integer,
-      membership: oneOf('active', 'incomplete', 'draining', 'drained'),
-      health: oneOf('ok', 'degraded', 'read_only', 'unavailable'),
-      nodes: list(integer),
-      up: integer,
-      weight: number,
-      virtual_nodes: integer,
-    }),
-    JoinConfig: object({ config: map(anything) }),
+export const cluster = {
+  'GET /cluster': {
+    id: 'getCluster',
+    summary: 'Returns the state of databases, shard nodes, ring and repair.',
+    answer: clusterState,
   },
-  routes: {
-    'GET /cluster': {
-      id: 'getCluster',
-      summary: 'Returns the state of databases, shard nodes, ring and repair.',
-      answers: { 200: answer('Cluster') },
-    },
-    'GET /nodes': {
-      id: 'listNodes',
-      summary: 'Returns the state of shard nodes and repair.',
-      answers: { 200: answer('NodeList') },
-    },
-    'POST /nodes': {
-      id: 'addNode',
-      summary: 'Adds a shard node.',
-      body: json(
-        object({ id: nodeId, ...address, 'weight?': number, 'set?': setId, 'zone?': text, 'rack?': text }),
-      ),
-      answers: accepted,
-    },
-    'POST /nodes/{id}/drain': { id: 'drainNode', summary: 'Moves all shards off a node.', ...nodeChange },
-    'POST /nodes/{id}/activate': {
-      id: 'activateNode',
-      summary: 'Lets a drained node take shards again.',
-      ...nodeChange,
-    },
-    'POST /nodes/{id}/replace': {
-      id: 'replaceNode',
-      summary: 'Gives a node another address.',
-      body: json(object(address)),
-      ...nodeChange,
-    },
-    'POST /nodes/{id}/weight': {
-      id: 'setNodeWeight',
-      summary: "Changes a node's share of the shards.",
-      body: json(object({ weight: number })),
-      ...nodeChange,
-    },
-    'POST /nodes/{id}/locate': {
-      id: 'locateNode',
-      summary: "Sets the zone or rack of a node's host. An empty name removes it.",
-      body: json(object({ 'zone?': text, 'rack?': text })),
-      ...nodeChange,
-    },
-    'POST /nodes/balance': {
-      id: 'balanceNodes',
-      summary: 'Switches to balanced placement, and lets nodes of weight 1 weigh by capacity.',
-      answers: accepted,
-    },
-    'DELETE /nodes/{id}': { id: 'removeNode', summary: 'Removes a node for good.', ...nodeChange },
-    'POST /sets/{id}/drain': {
-      id: 'drainSet',
-      summary: 'Moves all objects off an erasure set.',
-      ...setChange,
-    },
-    'POST /sets/{id}/activate': {
-      id: 'activateSet',
-      summary: 'Lets a drained erasure set take objects again.',
-      ...setChange,
-    },
-    'DELETE /sets/{id}': { id: 'removeSet', summary: 'Removes all nodes of an erasure set.', ...setChange },
-    'POST /audit/resume': {
-      id: 'resumeAudit',
-      summary: 'Lets a halted audit delete orphans again.',
-      answers: accepted,
-    },
-    'POST /audit/approve': {
-      id: 'approveAudit',
-      summary: 'Approves the deletion of the orphans that the audit has reported.',
-      answers: accepted,
-    },
-    'GET /join': {
-      id: 'join',
-      summary: "Gives the cluster's config to a host that joins. Only over TLS.",
-      security: [{ clusterSecret: [] }],
-      answers: { 200: answer('JoinConfig') },
-    },
+  'GET /nodes': {
+    id: 'listNodes',
+    summary: 'Returns the state of shard nodes and repair.',
+    answer: nodeList,
   },
+  'POST /nodes': {
+    id: 'addNode',
+    summary: 'Adds a shard node.',
+    body: z.strictObject({
+      id,
+      ...address,
+      weight: z.number().optional(),
+      set: id.optional(),
+      zone: domainName.min(1).optional(),
+      rack: domainName.min(1).optional(),
+    }),
+    ...accepted,
+  },
+  'POST /nodes/{id}/drain': { id: 'drainNode', summary: 'Moves all shards off a node.', ...changeById },
+  'POST /nodes/{id}/activate': {
+    id: 'activateNode',
+    summary: 'Lets a drained node take shards again.',
+    ...changeById,
+  },
+  'POST /nodes/{id}/replace': {
+    id: 'replaceNode',
+    summary: 'Gives a node another address.',
+    body: z.strictObject(address),
+    ...changeById,
+  },
+  'POST /nodes/{id}/weight': {
+    id: 'setNodeWeight',
+    summary: "Changes a node's share of the shards.",
+    body: z.strictObject({ weight: z.number() }),
+    ...changeById,
+  },
+  'POST /nodes/{id}/locate': {
+    id: 'locateNode',
+    summary: "Sets the zone or rack of a node's host. An empty name removes it.",
+    body: z
+      .strictObject({ zone: domainName.optional(), rack: domainName.optional() })
+      .refine(({ zone, rack }) => (zone ?? rack) !== undefined, {
+        path: ['zone'],
+        error: 'a zone or a rack expected',
+      }),
+    ...changeById,
+  },
+  'POST /nodes/balance': {
+    id: 'balanceNodes',
+    summary: 'Switches to balanced placement, and lets nodes of weight 1 weigh by capacity.',
+    ...accepted,
+  },
+  'DELETE /nodes/{id}': { id: 'removeNode', summary: 'Removes a node for good.', ...changeById },
+  'POST /sets/{id}/drain': {
+    id: 'drainSet',
+    summary: 'Moves all objects off an erasure set.',
+    ...changeById,
+  },
+  'POST /sets/{id}/activate': {
+    id: 'activateSet',
+    summary: 'Lets a drained erasure set take objects again.',
+    ...changeById,
+  },
+  'DELETE /sets/{id}': { id: 'removeSet', summary: 'Removes all nodes of an erasure set.', ...changeById },
+  'POST /audit/resume': {
+    id: 'resumeAudit',
+    summary: 'Lets a halted audit delete orphans again.',
+    ...accepted,
+  },
+  'POST /audit/approve': {
+    id: 'approveAudit',
+    summary: 'Approves the deletion of the orphans that the audit has reported.',
+    ...accepted,
+  },
+  'GET /join': {
+    id: 'join',
+    summary: "Gives the cluster's config to a host that joins. Only over TLS.",
+    security: [{ clusterSecret: [] }],
+    answer: joinConfig,
+  },
+} satisfies Routes;
+
+const readiness = named('Readiness', {
+  status: z.enum(['ok', 'unavailable']),
+  obstacles: z.array(text).optional(),
+  warnings: z.array(text).optional(),
+});
+export type Readiness = Json<typeof readiness>;
+
+export const disk = named('Disk', { name: text, free_bytes: z.int().nullable(), full: z.boolean() });
+export type Disk = Json<typeof disk>;
+
+const replicaLag = named('ReplicaLag', {
+  id: z.int(),
+  role: text,
+  up: z.boolean(),
+  lag_entries: z.int().nullable(),
+});
+
+/** Only administrators get the fields after those of `readiness`. */
+const healthDetails = named('Health', {
+  ...readiness.shape,
+  writable: z.boolean().optional(),
+  write_obstacles: z.array(text).optional(),
+  disks: z.array(disk).optional(),
+  replication: z.array(replicaLag).optional(),
+  nodes: z.array(shardNode).optional(),
+  repair: repair.nullish(),
+  ...risks.shape,
+});
+export type Health = Json<typeof healthDetails>;
+
+const probe = {
+  security: [],
+  answer: readiness,
+  otherAnswers: { 503: { description: 'Not ready.', content: readiness } },
 };
+
+/** What load balancers and monitoring ask. */
+export const health = {
+  'GET /health': {
+    id: 'getHealth',
+    summary: 'Returns the readiness for reads, with details for administrators.',
+    security: [{}, { basic: [] }, { sigv4: [] }],
+    answer: healthDetails,
+    otherAnswers: { 503: { description: 'Not ready.', content: healthDetails } },
+  },
+  'GET /health/live': {
+    id: 'checkLive',
+    summary: 'Succeeds if the process answers.',
+    security: [],
+    answer: readiness,
+  },
+  'GET /health/ready': { id: 'checkReady', summary: 'Succeeds if objects can be read.', ...probe },
+  'GET /health/write': { id: 'checkWritable', summary: 'Succeeds if objects can be stored.', ...probe },
+  // The parameter isn't declared, because it would become the first argument of the generated `getMetrics(options)`.
+  'GET /metrics': {
+    id: 'getMetrics',
+    summary:
+      "Returns the metrics in Prometheus's text format. With ?deprecated=false, old names are left out.",
+    security: [{ basic: [] }, { sigv4: [] }, { metricsToken: [] }],
+    otherAnswers: {
+      200: { description: 'Success.', content: { 'text/plain': { schema: { type: 'string' } } } },
+    },
+  },
+} satisfies Routes;

@@ -1,39 +1,76 @@
-import { groupings } from './request_groups.ts';
-import { logLevels } from './source.ts';
+import { z } from 'zod';
 import type { Answer } from '../http/model.ts';
-import {
-  answer,
-  anything,
-  between,
-  boolean,
-  described,
-  integer,
-  list,
-  map,
-  nullable,
-  number,
-  object,
-  oneOf,
-  ref,
-  text,
+import { anyObject, named, oneOf, text, time, wholeNumber, type Json, type Routes } from '../http/route.ts';
+import { groupings } from './request_groups.ts';
+import { logLevels, type LogEntry } from './source.ts';
+
+export const maxLogLines = 10_000;
+const logEntries = z.array(anyObject<LogEntry>());
+
+const requestRecord = named('RequestRecord', {
   time,
-  type Subject,
-} from '../http/notation.ts';
+  request_id: text,
+  operation: text,
+  method: text,
+  bucket: text,
+  key: text,
+  status: z.int().describe('0 until the answer begins.'),
+  duration_ms: z.number(),
+  received_bytes: z.int(),
+  sent_bytes: z.int(),
+  broken: z.boolean().describe("Whether the answer couldn't be sent completely."),
+  client: text.optional(),
+  access_key_id: text.optional(),
+  error_code: text.optional(),
+  reason: text.optional(),
+  trace_id: text.optional(),
+});
+
+const requestGroup = named('RequestGroup', {
+  name: text.nullable().describe('Null for the requests beyond 1000 groups.'),
+  requests: z.int(),
+  errors: z.int(),
+  received_bytes: z.int(),
+  sent_bytes: z.int(),
+  latency_ms: z.record(text, z.int()).describe('Numbers of requests by the upper bound of their duration.'),
+});
+
+const requestTotals = named('RequestTotals', {
+  interval_ms: z.int(),
+  groups: z.array(requestGroup),
+  running_count: z.int(),
+  running: z.array(requestRecord),
+});
+export type RequestTotals = Json<typeof requestTotals>;
+
+const diagnosticReport = named('DiagnosticReport', {
+  config: anyObject(),
+  system: anyObject(),
+  status: anyObject(),
+  metrics: text,
+  log: logEntries,
+});
+export type DiagnosticReport = Json<typeof diagnosticReport>;
 
 const filter = {
-  'bucket?': text,
-  'prefix?': described(text, 'Start of the object key.'),
-  'operation?': described(text, 'Such as PutObject.'),
-  'status?': described(text, 'Such as 404 or 5xx.'),
-  'errors?': described(boolean, 'Only requests with a status from 400, or an incomplete answer.'),
-  'slower_than_ms?': between(0, 86_400_000),
-  'access_key_id?': text,
+  bucket: text.optional(),
+  prefix: text.optional().describe('Start of the object key.'),
+  operation: text.optional().describe('Such as PutObject.'),
+  status: text
+    .regex(/^[1-5](?:\d\d|xx)$/, 'expected a status such as 404, or a class such as 5xx')
+    .optional()
+    .describe('Such as 404 or 5xx.'),
+  errors: z
+    .boolean('expected one of true, false')
+    .default(false)
+    .describe('Only requests with a status from 400, or an incomplete answer.'),
+  slower_than_ms: wholeNumber(0, 86_400_000).optional(),
+  access_key_id: text.optional(),
 };
-const logQuery = {
-  'level?': described(oneOf(...logLevels), 'Lowest level.'),
-  'limit?': described(between(0, 10_000), 'Number of recent lines. Default: 100.'),
-};
-const logEntries = list(map(anything));
+const logQuery = z.strictObject({
+  level: oneOf(logLevels).default('debug').describe('Lowest level.'),
+  limit: wholeNumber(0, maxLogLines).default(100).describe('Number of recent lines. Default: 100.'),
+});
 
 function stream(items: string): Answer {
   return {
@@ -43,83 +80,39 @@ function stream(items: string): Answer {
 }
 
 /** What the process behind this listener does. */
-export const diagnostics: Subject = {
-  schemas: {
-    RequestRecord: object({
-      time,
-      request_id: text,
-      operation: text,
-      method: text,
-      bucket: text,
-      key: text,
-      status: described(integer, '0 until the answer begins.'),
-      duration_ms: number,
-      received_bytes: integer,
-      sent_bytes: integer,
-      broken: described(boolean, "Whether the answer couldn't be sent completely."),
-      'client?': text,
-      'access_key_id?': text,
-      'error_code?': text,
-      'reason?': text,
-      'trace_id?': text,
-    }),
-    RequestGroup: object({
-      name: described(nullable(text), 'Null for the requests beyond 1000 groups.'),
-      requests: integer,
-      errors: integer,
-      received_bytes: integer,
-      sent_bytes: integer,
-      latency_ms: described(map(integer), 'Numbers of requests by the upper bound of their duration.'),
-    }),
-    RequestTotals: object({
-      interval_ms: integer,
-      groups: list(ref('RequestGroup')),
-      running_count: integer,
-      running: list(ref('RequestRecord')),
-    }),
-    RecentLog: object({ entries: logEntries }),
-    DiagnosticReport: object({
-      config: map(anything),
-      system: map(anything),
-      status: map(anything),
-      metrics: text,
-      log: logEntries,
-    }),
+export const diagnostics = {
+  'GET /diagnostics/trace': {
+    id: 'traceRequests',
+    summary: 'Streams the S3 requests of this gateway as they finish.',
+    query: z.strictObject(filter),
+    otherAnswers: { 200: stream('request (with the fields of RequestRecord)') },
   },
-  routes: {
-    'GET /diagnostics/trace': {
-      id: 'traceRequests',
-      summary: 'Streams the S3 requests of this gateway as they finish.',
-      query: filter,
-      answers: { 200: stream('request (with the fields of RequestRecord)') },
-    },
-    'GET /diagnostics/top': {
-      id: 'measureRequests',
-      summary: 'Counts the S3 requests of this gateway for an interval, and lists the longest running ones.',
-      query: {
-        ...filter,
-        'by?': described(oneOf(...groupings), 'Default: operation.'),
-        'interval_ms?': described(between(100, 20_000), 'Default: 2000.'),
-        'limit?': described(between(1, 100), 'Number of running requests. Default: 10.'),
-      },
-      answers: { 200: answer('RequestTotals') },
-    },
-    'GET /diagnostics/logs': {
-      id: 'getLog',
-      summary: "Returns the last lines of this process's log.",
-      query: logQuery,
-      answers: { 200: answer('RecentLog') },
-    },
-    'GET /diagnostics/logs/follow': {
-      id: 'followLog',
-      summary: "Streams the last lines of this process's log, and then the new ones.",
-      query: logQuery,
-      answers: { 200: stream('log (with entry)') },
-    },
-    'GET /diagnostics/report': {
-      id: 'getDiagnosticReport',
-      summary: "Returns this process's config, versions, status, metrics and log, without secrets.",
-      answers: { 200: answer('DiagnosticReport') },
-    },
+  'GET /diagnostics/top': {
+    id: 'measureRequests',
+    summary: 'Counts the S3 requests of this gateway for an interval, and lists the longest running ones.',
+    query: z.strictObject({
+      ...filter,
+      by: oneOf(groupings).default('operation').describe('Default: operation.'),
+      interval_ms: wholeNumber(100, 20_000).default(2000).describe('Default: 2000.'),
+      limit: wholeNumber(1, 100).default(10).describe('Number of running requests. Default: 10.'),
+    }),
+    answer: requestTotals,
   },
-};
+  'GET /diagnostics/logs': {
+    id: 'getLog',
+    summary: "Returns the last lines of this process's log.",
+    query: logQuery,
+    answer: named('RecentLog', { entries: logEntries }),
+  },
+  'GET /diagnostics/logs/follow': {
+    id: 'followLog',
+    summary: "Streams the last lines of this process's log, and then the new ones.",
+    query: logQuery,
+    otherAnswers: { 200: stream('log (with entry)') },
+  },
+  'GET /diagnostics/report': {
+    id: 'getDiagnosticReport',
+    summary: "Returns this process's config, versions, status, metrics and log, without secrets.",
+    answer: diagnosticReport,
+  },
+} satisfies Routes;

@@ -10,13 +10,16 @@ export function keyGrants(c: Context<AdminEnv>, action: string): boolean {
   return isGranted(credential.policy, action, bucket) && !isBeyondKey(credential, action, bucket);
 }
 
-/**
- * Refuses keys whose own policy doesn't grant an action. This is for routes that cover the buckets of all accounts, which
- * no request to S3 does. All others use `answerByS3`.
- */
+/** @throws BackendError AccessDenied unless the policy of the administrator's key grants all the actions */
+export function requireGrants(c: Context<AdminEnv>, actions: readonly string[]): void {
+  const action = actions.find((one) => !keyGrants(c, one));
+  if (action !== undefined)
+    throw new BackendError('AccessDenied', `the policy of the access key does not grant ${action}`);
+}
+
 export function needsGrant(action: string): MiddlewareHandler<AdminEnv> {
   return (c, next) => {
-    if (keyGrants(c, action)) return next();
-    throw new BackendError('AccessDenied', `the policy of the access key does not grant ${action}`);
+    requireGrants(c, [action]);
+    return next();
   };
 }

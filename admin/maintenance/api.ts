@@ -1,235 +1,161 @@
-import { risks } from '../cluster/api.ts';
+import { z } from 'zod';
+import { storedAmount } from '../buckets/api.ts';
 import {
-  answer,
-  between,
-  boolean,
-  described,
-  integer,
-  json,
-  list,
-  nullable,
-  number,
-  object,
-  oneOf,
-  ref,
-  text,
-  time,
-  type Subject,
-} from '../http/notation.ts';
+  databaseReplica,
+  disk,
+  mayFail,
+  protection,
+  rebalance,
+  repair,
+  risks,
+  shardNode,
+} from '../cluster/api.ts';
+import { named, outcome, text, time, wholeNumber, type Json, type Routes } from '../http/route.ts';
 
-const marker = described(text, 'next_marker of the previous page.');
-const nextMarker = described(nullable(text), 'Marker of the next page; null on the last one.');
-const scrubbing = { 202: answer('Scrub', 'The order is stored, and the nodes that answer have it.') };
-const rebalancing = { 202: answer('Outcome', 'The order is stored.') };
+const storeDisk = named('StoreDisk', disk.shape);
 
-/** Overview, background work, usage, uploads and the place of objects. The filesystem backend answers 501 for background work. */
-export const maintenance: Subject = {
-  schemas: {
-    StoreInfo: object({
-      version: described(text, 'Version of the gateway that answers, like uptime_s.'),
-      uptime_s: integer,
-      backend: oneOf('filesystem', 'distributed'),
-      cluster_id: text,
-      region: text,
-      erasure_code: nullable(ref('ErasureCode')),
-      nodes: list(ref('ShardNode')),
-      db: list(ref('DatabaseReplica')),
-      disks: list(ref('StoreDisk')),
-      usage: nullable(ref('StoredAmount')),
-      repair: nullable(ref('Repair')),
-      problems: list(text),
-      ...risks,
-    }),
-    ErasureCode: object({ data: integer, parity: integer }),
-    StoreDisk: object({ name: text, free_bytes: nullable(integer), full: boolean }),
-    StoredAmount: object({ bytes: integer, versions: integer }),
-    Heal: object({
-      active: boolean,
-      comparison_left: described(
-        nullable(number),
-        'Share of the objects that are still to be compared with the nodes.',
-      ),
-      last_comparison: nullable(time),
-      repair: ref('Repair'),
-      'protection?': nullable(ref('Protection')),
-    }),
-    HealStart: object({
-      skipped_nodes: described(list(integer), 'Nodes that are not up. They are compared when they are back.'),
-    }),
-    Scrub: object({
-      paused: boolean,
-      bytes_per_s: number,
-      interval_s: number,
-      nodes: list(ref('NodeScrub')),
-    }),
-    NodeScrub: object({
-      id: integer,
-      state: oneOf('running', 'paused', 'idle', 'unreachable', 'unsupported'),
-      started: nullable(time),
-      finished: nullable(time),
-      checked_bytes: nullable(integer),
-      total_bytes: nullable(integer),
-      damaged_ranges: described(nullable(integer), 'Damaged places that the current or last scrub found.'),
-      damaged_shards: described(nullable(integer), 'Damaged shards that have not been rebuilt yet.'),
-    }),
-    UsageList: object({
-      buckets: list(ref('BucketUsage')),
-      served_directories: described(
-        list(text),
-        'Buckets that serve a directory. Their usage is not counted.',
-      ),
-    }),
-    BucketUsage: object({ bucket: text, bytes: integer, versions: integer }),
-    BucketDetails: object({
-      name: text,
-      created: time,
-      owner: text,
-      owner_name: text,
-      region: text,
-      public: described(boolean, 'Whether the config makes it public.'),
-      versioning: nullable(text),
-      settings: described(list(text), 'Names of the settings that it has.'),
-      max_bytes: nullable(integer),
-      max_objects: nullable(integer),
-      serves_directory: boolean,
-      usage: nullable(ref('StoredAmount')),
-    }),
-    FolderPage: object({ folders: list(ref('FolderUsage')), next_marker: nextMarker }),
-    FolderUsage: object({
-      prefix: described(text, 'A folder below the prefix, or the prefix itself for what is in no folder.'),
-      objects: integer,
-      bytes: integer,
-      old_versions: integer,
-      old_bytes: integer,
-      delete_markers: integer,
-    }),
-    UploadPage: object({ uploads: list(ref('UnfinishedUpload')), next_marker: nextMarker }),
-    UnfinishedUpload: object({
-      key: text,
-      upload_id: text,
-      initiator: text,
-      started: time,
-      last_active: time,
-      idle_s: integer,
-      parts: integer,
-      bytes: integer,
-    }),
-    ObjectLayout: object({
-      bucket: text,
-      key: text,
-      version_id: text,
-      size: integer,
-      modified: time,
-      storage_class: text,
-      part_count: integer,
-      parts: list(ref('PartLayout')),
-      next_part: described(nullable(integer), 'from_part of the next page; null on the last one.'),
-    }),
-    PartLayout: object({
-      number: integer,
-      content_id: text,
-      size: integer,
-      stored_bytes: integer,
-      encrypted: boolean,
-      compressed: boolean,
-      storage: oneOf('shards', 'inline', 'file'),
-      state: oneOf('ok', 'unchecked', 'degraded', 'unreadable', 'missing', 'damaged'),
-      'erasure_code?': ref('ErasureCode'),
-      'may_lose?': described(integer, 'Further shards that may be lost. Negative if too few are left.'),
-      'shards?': list(ref('ShardPlace')),
-      'may_fail?': ref('MayFail'),
-      'crowded?': described(
-        boolean,
-        'Whether a host, rack or zone has more of the shards than is necessary.',
-      ),
-    }),
-    ShardPlace: object({
-      index: integer,
-      node: nullable(integer),
-      state: oneOf('ok', 'present', 'missing', 'damaged', 'unreachable'),
-      'reason?': text,
-      'host?': text,
-      'zone?': text,
-      'rack?': text,
+const erasureCode = named('ErasureCode', { data: z.int(), parity: z.int() });
+
+const storeInfo = named('StoreInfo', {
+  version: text.describe('Version of the gateway that answers, like uptime_s.'),
+  uptime_s: z.int(),
+  backend: z.enum(['filesystem', 'distributed']),
+  cluster_id: text,
+  region: text,
+  erasure_code: erasureCode.nullable(),
+  nodes: z.array(shardNode),
+  db: z.array(databaseReplica),
+  disks: z.array(storeDisk),
+  usage: storedAmount.nullable(),
+  repair: repair.nullable(),
+  problems: z.array(text),
+  ...risks.shape,
+});
+export type StoreInfo = Json<typeof storeInfo>;
+
+const heal = named('Heal', {
+  active: z.boolean(),
+  comparison_left: z
+    .number()
+    .nullable()
+    .describe('Share of the objects that are still to be compared with the nodes.'),
+  last_comparison: time.nullable(),
+  repair: repair,
+  protection: protection.nullish(),
+});
+export type Heal = Json<typeof heal>;
+
+const nodeScrub = named('NodeScrub', {
+  id: z.int(),
+  state: z.enum(['running', 'paused', 'idle', 'unreachable', 'unsupported']),
+  started: time.nullable(),
+  finished: time.nullable(),
+  checked_bytes: z.int().nullable(),
+  total_bytes: z.int().nullable(),
+  damaged_ranges: z.int().nullable().describe('Damaged places that the current or last scrub found.'),
+  damaged_shards: z.int().nullable().describe('Damaged shards that have not been rebuilt yet.'),
+});
+
+const scrub = named('Scrub', {
+  paused: z.boolean(),
+  bytes_per_s: z.number(),
+  interval_s: z.number(),
+  nodes: z.array(nodeScrub),
+});
+export type Scrub = Json<typeof scrub>;
+
+const shardPlace = named('ShardPlace', {
+  index: z.int(),
+  node: z.int().nullable(),
+  state: z.enum(['ok', 'present', 'missing', 'damaged', 'unreachable']),
+  reason: text.optional(),
+  host: text.optional(),
+  zone: text.optional(),
+  rack: text.optional(),
+});
+
+const partLayout = named('PartLayout', {
+  number: z.int(),
+  content_id: text,
+  size: z.int(),
+  stored_bytes: z.int(),
+  encrypted: z.boolean(),
+  compressed: z.boolean(),
+  storage: z.enum(['shards', 'inline', 'file']),
+  state: z.enum(['ok', 'unchecked', 'degraded', 'unreadable', 'missing', 'damaged']),
+  erasure_code: erasureCode.optional(),
+  may_lose: z.int().optional().describe('Further shards that may be lost. Negative if too few are left.'),
+  shards: z.array(shardPlace).optional(),
+  may_fail: mayFail.optional(),
+  crowded: z
+    .boolean()
+    .optional()
+    .describe('Whether a host, rack or zone has more of the shards than is necessary.'),
+});
+export type PartLayout = Json<typeof partLayout>;
+
+const objectLayout = named('ObjectLayout', {
+  bucket: text,
+  key: text,
+  version_id: text,
+  size: z.int(),
+  modified: time,
+  storage_class: text,
+  part_count: z.int(),
+  parts: z.array(partLayout),
+  next_part: z.int().nullable().describe('from_part of the next page; null on the last one.'),
+});
+export type ObjectLayout = Json<typeof objectLayout>;
+
+const scrubbing = {
+  status: 202,
+  answer: scrub,
+  meaning: 'The order is stored, and the nodes that answer have it.',
+} as const;
+const rebalancing = { status: 202, answer: outcome, meaning: 'The order is stored.' } as const;
+
+/** Overview, background work and the place of objects. The filesystem backend answers 501 for background work. */
+export const maintenance = {
+  'GET /info': { id: 'getInfo', summary: 'Returns an overview of the store.', answer: storeInfo },
+  'GET /heal': { id: 'getHeal', summary: 'Returns the state of repair.', answer: heal },
+  'POST /heal/start': {
+    id: 'startHeal',
+    summary: 'Compares all objects with the nodes, and rebuilds the shards that are missing.',
+    status: 202,
+    answer: named('HealStart', {
+      skipped_nodes: z
+        .array(z.int())
+        .describe('Nodes that are not up. They are compared when they are back.'),
     }),
   },
-  routes: {
-    'GET /info': {
-      id: 'getInfo',
-      summary: 'Returns an overview of the store.',
-      answers: { 200: answer('StoreInfo') },
-    },
-    'GET /heal': { id: 'getHeal', summary: 'Returns the state of repair.', answers: { 200: answer('Heal') } },
-    'POST /heal/start': {
-      id: 'startHeal',
-      summary: 'Compares all objects with the nodes, and rebuilds the shards that are missing.',
-      answers: { 202: answer('HealStart') },
-    },
-    'GET /scrub': {
-      id: 'getScrub',
-      summary: 'Returns the state of the scrub on each node.',
-      answers: { 200: answer('Scrub') },
-    },
-    'POST /scrub/start': {
-      id: 'startScrub',
-      summary: 'Ends a pause, and starts a scrub on the nodes that have none under way.',
-      answers: scrubbing,
-    },
-    'POST /scrub/pause': { id: 'pauseScrub', summary: 'Pauses scrubbing on all nodes.', answers: scrubbing },
-    'POST /scrub/resume': { id: 'resumeScrub', summary: 'Ends a pause of scrubbing.', answers: scrubbing },
-    'GET /rebalance': {
-      id: 'getRebalance',
-      summary: 'Returns the state of rebalancing.',
-      answers: { 200: answer('Rebalance') },
-    },
-    'POST /rebalance/start': {
-      id: 'startRebalance',
-      summary: 'Lets rebalancing go on.',
-      answers: rebalancing,
-    },
-    'POST /rebalance/stop': {
-      id: 'stopRebalance',
-      summary: 'Stops rebalancing. Repair goes on.',
-      answers: rebalancing,
-    },
-    'GET /usage': {
-      id: 'listUsage',
-      summary: 'Returns about how much each bucket holds.',
-      answers: { 200: answer('UsageList') },
-    },
-    'GET /buckets/{bucket}': {
-      id: 'getBucket',
-      summary: 'Returns the owner, settings and usage of a bucket.',
-      answers: { 200: answer('BucketDetails') },
-    },
-    'GET /buckets/{bucket}/usage': {
-      id: 'countFolders',
-      summary: 'Counts one page of versions by folder. A folder can be on several pages; add them up.',
-      query: { 'prefix?': text, 'marker?': marker, 'max_versions?': between(1, 10_000) },
-      answers: { 200: answer('FolderPage') },
-    },
-    'GET /buckets/{bucket}/uploads': {
-      id: 'listUploads',
-      summary: 'Lists up to 100 unfinished multipart uploads.',
-      query: { 'prefix?': text, 'marker?': marker },
-      answers: { 200: answer('UploadPage') },
-    },
-    'POST /buckets/{bucket}/uploads/clean': {
-      id: 'cleanUploads',
-      summary: 'Looks at up to 100 uploads, and aborts those that have been idle for long enough.',
-      body: json(object({ older_than_s: number, 'prefix?': text, 'marker?': marker, 'dry_run?': boolean })),
-      answers: { 200: answer('UploadPage', 'The uploads that were aborted, or would be.') },
-    },
-    'GET /buckets/{bucket}/inspect': {
-      id: 'inspectObject',
-      summary: 'Returns where up to 100 parts of an object are stored, and reads them to find damage.',
-      query: {
-        key: text,
-        'version_id?': text,
-        'from_part?': between(1, 10_000),
-        'quick?': described(oneOf('true', 'false'), 'With true, nothing is read.'),
-      },
-      answers: { 200: answer('ObjectLayout') },
-    },
+  'GET /scrub': { id: 'getScrub', summary: 'Returns the state of the scrub on each node.', answer: scrub },
+  'POST /scrub/start': {
+    id: 'startScrub',
+    summary: 'Ends a pause, and starts a scrub on the nodes that have none under way.',
+    ...scrubbing,
   },
-};
+  'POST /scrub/pause': { id: 'pauseScrub', summary: 'Pauses scrubbing on all nodes.', ...scrubbing },
+  'POST /scrub/resume': { id: 'resumeScrub', summary: 'Ends a pause of scrubbing.', ...scrubbing },
+  'GET /rebalance': { id: 'getRebalance', summary: 'Returns the state of rebalancing.', answer: rebalance },
+  'POST /rebalance/start': { id: 'startRebalance', summary: 'Lets rebalancing go on.', ...rebalancing },
+  'POST /rebalance/stop': {
+    id: 'stopRebalance',
+    summary: 'Stops rebalancing. Repair goes on.',
+    ...rebalancing,
+  },
+  'GET /buckets/{bucket}/inspect': {
+    id: 'inspectObject',
+    summary: 'Returns where up to 100 parts of an object are stored, and reads them to find damage.',
+    grants: ['s3:ListBucket'],
+    query: z.strictObject({
+      key: z.string('expected the key of an object'),
+      version_id: text.optional(),
+      from_part: wholeNumber(1, 10_000).default(1),
+      quick: z
+        .enum(['true', 'false'], 'expected true or false')
+        .default('false')
+        .describe('With true, nothing is read.'),
+    }),
+    answer: objectLayout,
+  },
+} satisfies Routes;

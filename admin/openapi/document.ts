@@ -1,20 +1,14 @@
+import { z } from 'zod';
 import { given } from '../../base/given.ts';
-import { cluster } from '../cluster/api.ts';
-import { diagnostics } from '../diagnostics/api.ts';
-import { locks } from '../locks/api.ts';
-import { maintenance } from '../maintenance/api.ts';
-import type { OpenApiDocument, Operation, Parameter, Schemas } from '../http/model.ts';
-import { answer, described, fieldsOf, object, oneOf, text, type Route } from '../http/notation.ts';
-import { objects } from '../buckets/api.ts';
-import { service } from './service.ts';
-import { users } from '../users/api.ts';
+import { subjects } from '../api.ts';
+import type { Answer, Content, OpenApiDocument, Operation, Parameter } from '../http/model.ts';
+import { named, text, type Route, type Routes } from '../http/route.ts';
+import { SchemaCollector } from './schemas.ts';
 
-const subjects = { objects, locks, users, cluster, maintenance, service, diagnostics };
-
-const sharedSchemas: Schemas = {
-  ErrorBody: object({ error: described(text, 'Stable code, such as NoSuchKey.'), message: text }),
-  Outcome: object({ status: oneOf('ok', 'done', 'accepted') }),
-};
+const errorBody = named('ErrorBody', {
+  error: text.describe('Stable code, such as NoSuchKey.'),
+  message: text,
+});
 
 const signature = { type: 'apiKey', in: 'header', name: 'Authorization' };
 const securitySchemes = {
@@ -30,12 +24,11 @@ const securitySchemes = {
 /** Returns the OpenAPI document of the admin listener. After a change, run `make sdk`. */
 export function openApiDocument(): OpenApiDocument {
   const paths: Record<string, Record<string, Operation>> = {};
-  const schemas = { ...sharedSchemas };
-  for (const [tag, subject] of Object.entries(subjects)) {
-    Object.assign(schemas, subject.schemas);
-    for (const [target, route] of Object.entries(subject.routes)) {
+  const schemas = new SchemaCollector();
+  for (const [tag, routes] of Object.entries<Routes>(subjects)) {
+    for (const [target, route] of Object.entries(routes)) {
       const [method = '', path = ''] = target.split(' ');
-      (paths[path] ??= {})[method.toLowerCase()] = operationOf(route, { path, tag });
+      (paths[path] ??= {})[method.toLowerCase()] = operationOf(route, { path, tag, schemas });
     }
   }
   return {
@@ -48,38 +41,50 @@ export function openApiDocument(): OpenApiDocument {
     },
     security: [{ basic: [] }, { sigv4: [] }],
     paths,
-    components: { schemas, securitySchemes },
+    components: { schemas: schemas.named(), securitySchemes },
   };
 }
 
 function operationOf(
   route: Route,
-  { path, tag }: { readonly path: string; readonly tag: string },
+  { path, tag, schemas }: { readonly path: string; readonly tag: string; readonly schemas: SchemaCollector },
 ): Operation {
+  const contentOf = (body: Content | z.ZodType | undefined): Content | undefined =>
+    body instanceof z.ZodType ? { 'application/json': { schema: schemas.convert(body) } } : body;
+  const parametersOf = (place: Parameter['in'], shape: z.ZodRawShape = {}): Parameter[] => {
+    const { properties = {}, required = [] } = schemas.convert(z.object(shape));
+    return Object.entries(properties).map(([name, { description, ...schema }]) => ({
+      name,
+      in: place,
+      required: required.includes(name),
+      ...given({ description }),
+      schema,
+    }));
+  };
   const inPath = Object.fromEntries([...path.matchAll(/\{(\w+)\}/g)].map(([, name = '']) => [name, text]));
+  const body = contentOf(route.body ?? route.upload);
+  const answers: NonNullable<Route['otherAnswers']> = {
+    ...(route.answer && {
+      [route.status ?? 200]: { description: route.meaning ?? 'Success.', content: route.answer },
+    }),
+    ...route.otherAnswers,
+    default: { description: 'The request was refused or failed.', content: errorBody },
+  };
   return {
     operationId: route.id,
     summary: route.summary,
     tags: [tag],
     parameters: [
-      ...parametersOf('path', { ...inPath, ...route.path }),
-      ...parametersOf('query', route.query),
-      ...parametersOf('header', route.headers),
+      ...parametersOf('path', { ...inPath, ...route.path?.shape }),
+      ...parametersOf('query', route.query?.shape),
+      ...parametersOf('header', route.headers?.shape),
     ],
-    ...given({
-      security: route.security,
-      requestBody: route.body && { required: true, content: route.body },
-    }),
-    responses: { ...route.answers, default: answer('ErrorBody', 'The request was refused or failed.') },
+    ...given({ security: route.security, requestBody: body && { required: true, content: body } }),
+    responses: Object.fromEntries(
+      Object.entries(answers).map(([status, { content, ...answer }]): [string, Answer] => [
+        status,
+        { ...answer, ...given({ content: contentOf(content) }) },
+      ]),
+    ),
   };
-}
-
-function parametersOf(place: Parameter['in'], schemas: Schemas = {}): Parameter[] {
-  return fieldsOf(schemas).map(({ name, required, schema: { description, ...schema } }) => ({
-    name,
-    in: place,
-    required,
-    ...given({ description }),
-    schema,
-  }));
 }

@@ -1,10 +1,4 @@
-/** Values as they are written in a config file, by `table.key`. */
-export type ConfigValues = Readonly<Record<string, unknown>>;
-
-/** Value in effect for each key that can change at run time. `file` stands for this process's file or the default. */
-export type ShownConfig = Readonly<
-  Record<string, { readonly value: unknown; readonly source: 'file' | 'runtime' }>
->;
+import type { ConfigValues, ShownConfig } from './api.ts';
 
 /** Reads and changes the settings that all processes of a store share. Throws the errors of `s3db/errors.ts`. */
 export interface ConfigControl {

@@ -1,31 +1,18 @@
-import { Hono } from 'hono';
-import { ControlRefusedError } from '../http/refused_error.ts';
-import type { ConfigControl, ConfigValues } from './config_control.ts';
-import type { AdminEnv } from '../options.ts';
-import { readJson } from '../http/request_body.ts';
-import { answerRestError } from '../http/rest_errors.ts';
+import type { Hono } from 'hono';
+import { Router } from '../http/router.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { settings } from './api.ts';
 
-/** `GET` and `PUT /config`: the keys of the config that can change while s3d runs. Both answer with all of them. */
-export function configRoutes(config: ConfigControl | undefined): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
-  if (config === undefined) return app;
+export function configRoutes({ config }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(settings);
+  if (config === undefined) return router;
 
-  app.get('/config', async (c) => c.json({ settings: await config.show() }));
-
-  app.put('/config', async (c) => {
-    const changes = await readJson(c);
-    if (typeof changes !== 'object' || changes === null || Array.isArray(changes)) {
-      throw new ControlRefusedError(
-        'InvalidArgument',
-        'expected a JSON object such as {"repair.rate": "20MiB/s"}',
-      );
-    }
-    await config.change(changes as ConfigValues);
+  router.serve('GET /config', async () => ({ settings: await config.show() }));
+  router.serve('PUT /config', async ({ body }, c) => {
+    await config.change(body);
     // Only accepted changes are logged: a refused one might be that of a secret.
-    c.set('subject', { config: changes });
-    return c.json({ settings: await config.show() });
+    c.set('subject', { config: body });
+    return { settings: await config.show() };
   });
-
-  app.onError(answerRestError);
-  return app;
+  return router;
 }

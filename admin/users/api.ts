@@ -1,152 +1,201 @@
-import {
-  answer,
-  between,
-  boolean,
-  described,
-  json,
-  list,
-  nullable,
-  object,
-  oneOf,
-  ref,
-  text,
-  time,
-  type Subject,
-} from '../http/notation.ts';
+import { z } from 'zod';
+import { isKeyAction, unknownAction } from '../../auth/actions.ts';
+import { isExampleKey } from '../../auth/example_keys.ts';
+import { fromPathParameter } from '../../iam/path_names.ts';
+import { named, outcome, text, type Json, type Routes } from '../http/route.ts';
 
-const policy = list(ref('PolicyGrant'));
+const action = text
+  .min(1)
+  .max(128, { abort: true })
+  .superRefine((name, context) => {
+    if (!isKeyAction(name))
+      context.addIssue({ code: 'custom', params: { explain: () => unknownAction(name) } });
+  });
+const grant = z
+  .strictObject({
+    bucket: text.min(1).max(255).describe('May contain the wildcards * and ?.'),
+    actions: z.array(action).min(1).max(100),
+  })
+  .meta({ id: 'PolicyGrant' });
+const policy = z.array(grant).max(100);
+export type Policy = Json<typeof policy>;
+
+/** A handler gets it in milliseconds since 1970. */
+const time = z.iso
+  .datetime({ offset: true, error: 'expected a time such as 2030-01-31T12:00:00Z' })
+  .transform((written) => Date.parse(written));
+const description = text.min(1).max(256);
 const terms = {
-  'expires?': time,
-  'description?': text,
-  'policy?': described(policy, "Narrows the user's rights. A key that has it is no administrator."),
+  expires: time.optional(),
+  description: description.optional(),
+  policy: policy.optional().describe("Narrows the user's rights. A key that has it is no administrator."),
 };
-const key = { access_key_id: text, disabled: boolean, created: time, ...terms };
-const userFile = { version: between(1, 1), users: list(ref('PortableUser')) };
-const warnings = described(list(text), 'What was accepted, but is probably not what was meant.');
-const path = { name: described(text, 'The names . and .. are written ~. and ~.. here.') };
-const done = { 200: answer('Outcome') };
-const newKey = { 201: answer('NewKey', 'The new key. Its secret is shown only this once.') };
+const identity = {
+  name: text.regex(/^[\w.@+=,-]{1,64}$/, 'expected 1 to 64 letters, digits and _.@+=,-'),
+  account_id: text.regex(/^[^:/*?\s]{1,128}$/, 'expected text without blanks and :/*?'),
+};
 
-/** Users and access keys that are created at run time. */
-export const users: Subject = {
-  schemas: {
-    PolicyGrant: object({
-      bucket: described(text, 'May contain the wildcards * and ?.'),
-      actions: list(text),
-    }),
-    AccessKey: object(key),
-    UserKey: object({ ...key, user: text, expired: boolean }),
-    KeyList: object({ keys: list(ref('UserKey')) }),
-    PortableKey: object({
-      access_key_id: text,
-      'secret_access_key?': text,
-      'disabled?': boolean,
-      'created?': time,
-      'expires?': nullable(time),
-      'description?': nullable(text),
-      'policy?': nullable(policy),
-    }),
-    PortableUser: object({
-      name: text,
-      account_id: text,
-      'email?': nullable(text),
-      'admin?': boolean,
-      policy,
-      'keys?': list(ref('PortableKey')),
-    }),
-    UserExport: object(userFile),
-    UserImport: object({
-      created: list(text),
-      replaced: list(text),
-      unchanged: list(text),
-      skipped_keys: described(list(text), 'Keys whose secret is neither in the request nor in the store.'),
-      dry_run: boolean,
-      'widened?': described(list(text), 'Each way in which a user or key that exists gets more access.'),
-      'warnings?': warnings,
-    }),
-    NewKey: object({ access_key_id: text, secret_access_key: text, 'warnings?': warnings }),
-    PolicyOutcome: object({ status: oneOf('done'), 'warnings?': warnings }),
-    User: object({
-      name: text,
-      account_id: text,
-      email: nullable(text),
-      admin: boolean,
-      policy,
-      keys: list(ref('AccessKey')),
-    }),
-    UserList: object({ users: list(ref('User')) }),
+const accessKey = named('AccessKey', { access_key_id: text, disabled: z.boolean(), created: time, ...terms });
+export type AccessKey = Json<typeof accessKey>;
+
+const userKey = named('UserKey', { ...accessKey.shape, user: text, expired: z.boolean() });
+export type UserKey = Json<typeof userKey>;
+
+const user = named('User', {
+  ...identity,
+  email: text.nullable(),
+  admin: z.boolean(),
+  policy,
+  keys: z.array(accessKey),
+});
+export type User = Json<typeof user>;
+
+const portableKey = z
+  .strictObject({
+    access_key_id: text.regex(/^[\w.@+-]{3,128}$/, 'expected 3 to 128 letters, digits and _.@+-'),
+    secret_access_key: text
+      .regex(/^[^\p{Cc}\p{Cs}]{8,256}$/u, 'expected 8 to 256 characters, and no control characters')
+      .optional(),
+    disabled: z.boolean().optional(),
+    created: time.optional(),
+    expires: time.nullish(),
+    description: description.nullish(),
+    policy: policy.nullish(),
+  })
+  .refine(
+    ({ access_key_id: accessKeyId, secret_access_key: secretAccessKey }) =>
+      secretAccessKey === undefined || !isExampleKey({ accessKeyId, secretAccessKey }),
+    'the secret is a default or an example that everybody knows',
+  )
+  .meta({ id: 'PortableKey' });
+export type ExportedKey = Json<typeof portableKey>;
+
+const portableUser = z
+  .strictObject({
+    ...identity,
+    email: z.email().nullish(),
+    admin: z.boolean().default(false),
+    // It has no default here: a line that is missing in a file must not give a user all rights.
+    policy,
+    keys: z.array(portableKey).default([]),
+  })
+  .meta({ id: 'PortableUser' });
+export type ParsedUser = z.output<typeof portableUser>;
+
+const userExport = named('UserExport', {
+  version: z.literal(1).meta({ type: 'integer', minimum: 1, maximum: 1 }),
+  users: z.array(portableUser).max(2000),
+});
+export type UserExport = Json<typeof userExport>;
+
+const warnings = z.array(text).optional().describe('What was accepted, but is probably not what was meant.');
+const userImport = named('UserImport', {
+  created: z.array(text),
+  replaced: z.array(text),
+  unchanged: z.array(text),
+  skipped_keys: z.array(text).describe('Keys whose secret is neither in the request nor in the store.'),
+  dry_run: z.boolean(),
+  widened: z.array(text).optional().describe('Each way in which a user or key that exists gets more access.'),
+  warnings,
+});
+export type UserImport = Json<typeof userImport>;
+
+const newKey = named('NewKey', { access_key_id: text, secret_access_key: text, warnings });
+export type NewKeyAnswer = Json<typeof newKey>;
+
+const segment = text.transform(fromPathParameter);
+const ofUser = z.object({ name: segment.describe('The names . and .. are written ~. and ~.. here.') });
+const ofKey = z.object({ id: segment });
+const makesKey = {
+  status: 201,
+  answer: newKey,
+  meaning: 'The new key. Its secret is shown only this once.',
+} as const;
+
+/** Users and access keys that are created at run time. A secret is shown with its new key, and in an export on request. */
+export const users = {
+  'GET /users': {
+    id: 'listUsers',
+    summary: 'Lists the users that were created at run time.',
+    answer: named('UserList', { users: z.array(user) }),
   },
-  routes: {
-    'GET /users': {
-      id: 'listUsers',
-      summary: 'Lists the users that were created at run time.',
-      answers: { 200: answer('UserList') },
-    },
-    'POST /users': {
-      id: 'createUser',
-      summary: 'Creates a user with one access key.',
-      body: json(
-        object({
-          name: text,
-          account_id: text,
-          'email?': text,
-          'admin?': boolean,
-          'policy?': described(policy, 'Default: all actions on the buckets of the account.'),
-        }),
-      ),
-      answers: newKey,
-    },
-    'POST /users/export': {
-      id: 'exportUsers',
-      summary: 'Returns the users with their policies and keys, and on request with the secrets.',
-      body: json(object({ 'secrets?': boolean })),
-      answers: { 200: answer('UserExport') },
-    },
-    'POST /users/import': {
-      id: 'importUsers',
-      summary:
-        'Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them.',
-      body: json(object({ ...userFile, 'overwrite?': boolean, 'dry_run?': boolean })),
-      answers: { 200: answer('UserImport') },
-    },
-    'DELETE /users/{name}': {
-      id: 'deleteUser',
-      summary: 'Deletes a user and their keys.',
-      path,
-      answers: done,
-    },
-    'POST /users/{name}/policy': {
-      id: 'setUserPolicy',
-      summary: 'Replaces the policy of a user.',
-      path,
-      body: json(object({ policy })),
-      answers: { 200: answer('PolicyOutcome') },
-    },
-    'POST /users/{name}/keys': {
-      id: 'createKey',
-      summary: 'Gives a user another key.',
-      path,
-      answers: newKey,
-    },
-    'POST /users/{name}/service-keys': {
-      id: 'createServiceKey',
-      summary: 'Gives a user a service-account key. At least one field is needed.',
-      path,
-      body: json(object(terms)),
-      answers: newKey,
-    },
-    'GET /keys': {
-      id: 'listKeys',
-      summary: 'Lists the keys that were created at run time.',
-      answers: { 200: answer('KeyList') },
-    },
-    'POST /keys/{id}/rotate': {
-      id: 'rotateKey',
-      summary: 'Creates a new key for the same user and disables this one.',
-      answers: newKey,
-    },
-    'POST /keys/{id}/disable': { id: 'disableKey', summary: 'Disables a key.', answers: done },
-    'POST /keys/{id}/enable': { id: 'enableKey', summary: 'Enables a disabled key.', answers: done },
-    'DELETE /keys/{id}': { id: 'deleteKey', summary: 'Deletes a key.', answers: done },
+  'POST /users': {
+    id: 'createUser',
+    summary: 'Creates a user with one access key.',
+    body: z.strictObject({
+      ...identity,
+      email: z.email().optional(),
+      admin: z.boolean().default(false),
+      policy: policy.optional().describe('Default: all actions on the buckets of the account.'),
+    }),
+    ...makesKey,
   },
-};
+  // This isn't a GET, so that the caller's key is read afresh and the audit log has the request.
+  'POST /users/export': {
+    id: 'exportUsers',
+    summary: 'Returns the users with their policies and keys, and on request with the secrets.',
+    body: z.strictObject({ secrets: z.boolean().default(false) }).prefault({}),
+    answer: userExport,
+  },
+  'POST /users/import': {
+    id: 'importUsers',
+    summary:
+      'Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them.',
+    body: z.strictObject({
+      ...userExport.shape,
+      overwrite: z.boolean().default(false),
+      dry_run: z.boolean().default(false),
+    }),
+    maxBodyBytes: 4 * 1024 * 1024,
+    answer: userImport,
+  },
+  'DELETE /users/{name}': {
+    id: 'deleteUser',
+    summary: 'Deletes a user and their keys.',
+    path: ofUser,
+    answer: outcome,
+  },
+  'POST /users/{name}/policy': {
+    id: 'setUserPolicy',
+    summary: 'Replaces the policy of a user.',
+    path: ofUser,
+    body: z.strictObject({ policy }),
+    answer: named('PolicyOutcome', { status: z.enum(['done']), warnings }),
+  },
+  'POST /users/{name}/keys': {
+    id: 'createKey',
+    summary: 'Gives a user another key.',
+    path: ofUser,
+    ...makesKey,
+  },
+  // Earlier versions ignore the body of the route above: they would answer it with a key that has no limits.
+  'POST /users/{name}/service-keys': {
+    id: 'createServiceKey',
+    summary: 'Gives a user a service-account key. At least one field is needed.',
+    path: ofUser,
+    body: z.strictObject(terms).refine((body) => Object.keys(body).length > 0, {
+      error: 'expected expires, description or policy',
+      when: ({ issues }) => issues.length === 0,
+    }),
+    ...makesKey,
+  },
+  'GET /keys': {
+    id: 'listKeys',
+    summary: 'Lists the keys that were created at run time.',
+    answer: named('KeyList', { keys: z.array(userKey) }),
+  },
+  'POST /keys/{id}/rotate': {
+    id: 'rotateKey',
+    summary: 'Creates a new key for the same user and disables this one.',
+    path: ofKey,
+    ...makesKey,
+  },
+  'POST /keys/{id}/disable': { id: 'disableKey', summary: 'Disables a key.', path: ofKey, answer: outcome },
+  'POST /keys/{id}/enable': {
+    id: 'enableKey',
+    summary: 'Enables a disabled key.',
+    path: ofKey,
+    answer: outcome,
+  },
+  'DELETE /keys/{id}': { id: 'deleteKey', summary: 'Deletes a key.', path: ofKey, answer: outcome },
+} satisfies Routes;

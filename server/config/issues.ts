@@ -1,19 +1,11 @@
 import type { z } from 'zod';
+import { expectedIfMissing, valueAt } from '../../base/missing_field.ts';
 import { nearest } from '../../base/nearest.ts';
 import { pastedCharacter } from '../../base/pasted_characters.ts';
 import { visibleLine } from '../../base/visible_text.ts';
 import { configSchema } from './schema.ts';
 
 type Path = readonly PropertyKey[];
-
-const typeNames: Readonly<Record<string, string>> = {
-  string: 'text in quotes',
-  number: 'a number',
-  int: 'a whole number',
-  boolean: 'true or false',
-  array: 'a list',
-  object: 'a table',
-};
 
 /**
  * Returns the problems of a config as lines: the key, what is wrong and what is allowed. Values aren't shown, because they
@@ -28,8 +20,7 @@ export function describeIssues(
 ): string[] {
   const lines = issues.flatMap((issue) => {
     const path = pathInFile(issue.path);
-    if (issue.code !== 'unrecognized_keys')
-      return `${formatPath(path)}: ${problemOf(issue, valueAt(settings, issue.path))}`;
+    if (issue.code !== 'unrecognized_keys') return `${formatPath(path)}: ${problemOf(issue, settings)}`;
     const known = knownKeys(issue.path);
     return issue.keys.map((key) => `${formatPath([...path, key])}: unknown key; ${fixForKey(key, known)}`);
   });
@@ -37,19 +28,13 @@ export function describeIssues(
   return [...new Set(lines)].map(visibleLine);
 }
 
-function problemOf(issue: z.core.$ZodIssue, value: unknown): string {
+function problemOf(issue: z.core.$ZodIssue, settings: unknown): string {
+  const expected = expectedIfMissing(issue, { input: settings, anObject: 'a table' });
+  if (expected !== undefined) return `the key is missing; ${expected}`;
   const message = `${issue.message.charAt(0).toLowerCase()}${issue.message.slice(1)}`;
-  if (value === undefined && issue.code !== 'custom')
-    return `the key is missing; ${expectation(issue, message)}`;
+  const value = valueAt(settings, issue.path);
   const pasted = typeof value === 'string' ? pastedCharacter(value) : undefined;
   return pasted === undefined ? message : `${message}; the value has ${pasted}`;
-}
-
-function expectation(issue: z.core.$ZodIssue, message: string): string {
-  const isOfLibrary = message.startsWith('invalid ');
-  if (issue.code === 'invalid_type' && isOfLibrary)
-    return `expected ${typeNames[issue.expected] ?? issue.expected}`;
-  return message.slice(Math.max(message.search(/expected/i), 0)).replace(/^E/, 'e');
 }
 
 function fixForKey(key: string, known: readonly string[]): string {
@@ -57,10 +42,6 @@ function fixForKey(key: string, known: readonly string[]): string {
   if (pasted !== undefined) return `it has ${pasted}`;
   const near = nearest(key, known);
   return near === undefined ? `the keys here are ${known.join(', ')}` : `did you mean '${near}'?`;
-}
-
-function valueAt(settings: unknown, path: Path): unknown {
-  return path.reduce((node, part) => (node as Record<PropertyKey, unknown> | undefined)?.[part], settings);
 }
 
 export function formatPath(path: Path): string {

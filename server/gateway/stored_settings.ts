@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
-import type { ConfigControl, ConfigValues, ShownConfig } from '../../admin/settings/config_control.ts';
+import type { ConfigValues, ShownConfig } from '../../admin/settings/api.ts';
+import type { ConfigControl } from '../../admin/settings/config_control.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/work_loop.ts';

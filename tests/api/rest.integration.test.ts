@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { openApiDocument } from '../../admin/openapi/document.ts';
-import { ref } from '../../admin/http/notation.ts';
 import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import { joinCredential, joinService } from '../../server/certificates/join_credential.ts';
 import { otherKeys, testRegion } from '../harness/test_config.ts';
@@ -165,7 +164,7 @@ describe('the OpenAPI document', () => {
   it.each([{ etag: 'e' }, { etag: 'e', size: '1' }, { etag: 'e', size: 1, more: 1 }])(
     'does not fit %j',
     (value) => {
-      expect(violations(value, ref('StoredObject'))).toHaveLength(1);
+      expect(violations(value, { $ref: '#/components/schemas/StoredObject' })).toHaveLength(1);
     },
   );
 

@@ -1,4 +1,6 @@
+import type { Answer, InputArgument, Line } from '../../../admin/api.ts';
 import { adminService } from '../../../admin/http/authenticate.ts';
+import { toPathSegment } from '../../../iam/path_names.ts';
 import type { Call } from '../../cli/call.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { callAdmin } from './https_call.ts';
@@ -18,6 +20,16 @@ export class AdminClient {
   /** @throws UsageError if the command's flags and environment don't lead to an address and a key */
   static async open(call: Call): Promise<AdminClient> {
     return new AdminClient(await readStoreAccess(call, 'admin'));
+  }
+
+  /**
+   * Calls a route, such as `GET /nodes`. The answer isn't validated, because a gateway of another version may have
+   * other fields.
+   * @throws UsageError with the listener's error, or if the listener can't be reached
+   */
+  async call<L extends Line>(line: L, ...[input]: InputArgument<L>): Promise<Answer<L>> {
+    const { method, path, body } = requestOf(line, input);
+    return (await this.send(method, path, body)) as Answer<L>;
   }
 
   async get<T = object>(path: string): Promise<T> {
@@ -41,6 +53,26 @@ export class AdminClient {
       throw new UsageError(`${error.message}; the key is from ${this.access.source}`, { kind: 'denied' });
     });
   }
+}
+
+type Value = string | number | boolean;
+type Parameters = Readonly<Record<string, Value | readonly Value[] | undefined>>;
+
+/** Returns the HTTP request for a route. Query parameters without a value are left out. */
+function requestOf(
+  line: Line,
+  {
+    path = {},
+    query = {},
+    body,
+  }: { readonly path?: Parameters; readonly query?: Parameters; readonly body?: object | undefined } = {},
+): { readonly method: string; readonly path: string; readonly body: object | undefined } {
+  const [method = '', pattern = ''] = line.split(' ');
+  const target = pattern.replace(/\{(\w+)\}/g, (_, name: string) => toPathSegment(String(path[name])));
+  const search = Object.entries(query).flatMap(([name, value]) =>
+    [value ?? []].flat().map((one) => `${name}=${encodeURIComponent(one)}`),
+  );
+  return { method, path: search.length === 0 ? target : `${target}?${search.join('&')}`, body };
 }
 
 /** Runs a command that makes one change: sends the request, and prints its answer or, for people, `done`. */

@@ -1,6 +1,6 @@
 import { readableSeconds } from '../../../base/durations.ts';
 import { counted } from '../../../base/counted.ts';
-import type { ShownConfig } from '../../../admin/settings/config_control.ts';
+import type { ShownConfig } from '../../../admin/settings/api.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';

@@ -1,5 +1,5 @@
 import { parse, TomlError } from 'smol-toml';
-import type { ConfigValues, ShownConfig } from '../../../admin/settings/config_control.ts';
+import type { ConfigValues } from '../../../admin/settings/api.ts';
 import { requireRuntimeKey } from '../../../server/config/settings.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';
@@ -28,12 +28,11 @@ export function unset(call: Call): Promise<void> {
 async function show(call: Call, changes: ConfigValues | undefined): Promise<void> {
   const keys = changes === undefined ? call.args : Object.keys(changes);
   keys.forEach(requireRuntimeKey);
-  const answer = await (
-    await AdminClient.open(call)
-  ).send(changes === undefined ? 'GET' : 'PUT', '/config', changes);
-  const shown = Object.entries((answer as { readonly settings: ShownConfig }).settings).filter(
-    ([key]) => keys.length === 0 || keys.includes(key),
-  );
+  const client = await AdminClient.open(call);
+  const { settings } = await (changes === undefined
+    ? client.call('GET /config')
+    : client.call('PUT /config', { body: changes }));
+  const shown = Object.entries(settings).filter(([key]) => keys.length === 0 || keys.includes(key));
   call.output.listing(
     { settings: Object.fromEntries(shown) },
     shown.map(

@@ -492,6 +492,26 @@ class Client(Transport):
         """Stops rebalancing. Repair goes on."""
         return self._json("POST", "/rebalance/stop")
 
+    def inspect_object(
+        self,
+        bucket: str,
+        key: str,
+        *,
+        version_id: str | None = None,
+        from_part: int | None = None,
+        quick: Literal["true", "false"] | None = None,
+    ) -> models.ObjectLayout:
+        """Returns where up to 100 parts of an object are stored, and reads them to find damage.
+
+        :param quick: With true, nothing is read.
+        """
+        return self._json(
+            "GET",
+            "/buckets/{bucket}/inspect",
+            path={"bucket": bucket},
+            query={"key": key, "version_id": version_id, "from_part": from_part, "quick": quick},
+        )
+
     def list_usage(self) -> models.UsageList:
         """Returns about how much each bucket holds."""
         return self._json("GET", "/usage")
@@ -555,26 +575,6 @@ class Client(Transport):
             "/buckets/{bucket}/uploads/clean",
             path={"bucket": bucket},
             fields={"older_than_s": older_than_s, "prefix": prefix, "marker": marker, "dry_run": dry_run},
-        )
-
-    def inspect_object(
-        self,
-        bucket: str,
-        key: str,
-        *,
-        version_id: str | None = None,
-        from_part: int | None = None,
-        quick: Literal["true", "false"] | None = None,
-    ) -> models.ObjectLayout:
-        """Returns where up to 100 parts of an object are stored, and reads them to find damage.
-
-        :param quick: With true, nothing is read.
-        """
-        return self._json(
-            "GET",
-            "/buckets/{bucket}/inspect",
-            path={"bucket": bucket},
-            query={"key": key, "version_id": version_id, "from_part": from_part, "quick": quick},
         )
 
     def get_health(self) -> models.Health:

@@ -1,14 +1,24 @@
 # Generated from the OpenAPI document by `make sdk`. Do not edit.
 from typing import Any, Literal, NotRequired, TypedDict
 
-ErrorBody = TypedDict("ErrorBody", {
-    # Stable code, such as NoSuchKey.
-    "error": str,
-    "message": str,
+AccessKey = TypedDict("AccessKey", {
+    "access_key_id": str,
+    "disabled": bool,
+    "created": str,
+    "expires": NotRequired[str],
+    "description": NotRequired[str],
+    # Narrows the user's rights. A key that has it is no administrator.
+    "policy": NotRequired["list[PolicyGrant]"],
 })
 
-Outcome = TypedDict("Outcome", {
-    "status": Literal["ok", "done", "accepted"],
+Audit = TypedDict("Audit", {
+    "halted": bool,
+    "reason": NotRequired[str],
+    "finished": str | None,
+    "orphans": int,
+    "deleted": int,
+    # Nodes whose orphans are deleted only after approval.
+    "asking": "list[NodeOrphans]",
 })
 
 Bucket = TypedDict("Bucket", {
@@ -19,63 +29,165 @@ Bucket = TypedDict("Bucket", {
     "owner_name": str,
 })
 
+BucketDetails = TypedDict("BucketDetails", {
+    "name": str,
+    "created": str,
+    "owner": str,
+    "owner_name": str,
+    "region": str,
+    # Whether the config makes it public.
+    "public": bool,
+    "versioning": str | None,
+    # Names of the settings that it has.
+    "settings": list[str],
+    "max_bytes": int | None,
+    "max_objects": int | None,
+    "serves_directory": bool,
+    "usage": "StoredAmount | None",
+})
+
 BucketPage = TypedDict("BucketPage", {
     "buckets": "list[Bucket]",
     # Marker of the next page; null on the last one.
     "next_marker": str | None,
 })
 
-Quota = TypedDict("Quota", {
+BucketUsage = TypedDict("BucketUsage", {
     "bucket": str,
-    "max_bytes": int | None,
-    "max_objects": int | None,
-    "used_bytes": int,
-    "used_objects": int,
+    "bytes": int,
+    "versions": int,
 })
 
-ObjectSummary = TypedDict("ObjectSummary", {
-    "key": str,
-    "size": int,
-    "etag": str,
-    "modified": str,
-    "storage_class": str,
+Cluster = TypedDict("Cluster", {
+    "cluster_id": str,
+    "db": "list[DatabaseReplica]",
+    "nodes": "list[ShardNode]",
+    # Null while the database does not answer.
+    "repair": "Repair | None",
+    "sets": NotRequired["list[ErasureSet]"],
+    "failed_disks": NotRequired["list[FailedDisk]"],
+    # Null while the database does not answer.
+    "protection": NotRequired["Protection | None"],
+    # Weaknesses of the layout.
+    "notes": NotRequired[list[str]],
+    "ring": NotRequired["Ring"],
 })
 
-ObjectPage = TypedDict("ObjectPage", {
-    "objects": "list[ObjectSummary]",
-    "prefixes": list[str],
+Config = TypedDict("Config", {
+    "settings": "dict[str, Setting]",
+})
+
+DatabaseReplica = TypedDict("DatabaseReplica", {
+    "id": int,
+    "role": Literal["leader", "follower", "candidate", "learner", "unknown"],
+    "up": bool,
+    "read_replica": NotRequired[bool],
+    "write_obstacle": NotRequired[str],
+})
+
+DiagnosticReport = TypedDict("DiagnosticReport", {
+    "config": dict[str, Any],
+    "system": dict[str, Any],
+    "status": dict[str, Any],
+    "metrics": str,
+    "log": list[dict[str, Any]],
+})
+
+Disk = TypedDict("Disk", {
+    "name": str,
+    "free_bytes": int | None,
+    "full": bool,
+})
+
+ErasureCode = TypedDict("ErasureCode", {
+    "data": int,
+    "parity": int,
+})
+
+ErasureSet = TypedDict("ErasureSet", {
+    "id": int,
+    "membership": Literal["active", "incomplete", "draining", "drained"],
+    "health": Literal["ok", "degraded", "read_only", "unavailable"],
+    "nodes": list[int],
+    "up": int,
+    "weight": float,
+    "virtual_nodes": int,
+})
+
+ErrorBody = TypedDict("ErrorBody", {
+    # Stable code, such as NoSuchKey.
+    "error": str,
+    "message": str,
+})
+
+FailedDisk = TypedDict("FailedDisk", {
+    "role": Literal["node", "db"],
+    # ID of the shard node or database replica that is out of service.
+    "id": int,
+    "host": str,
+    "path": str,
+    "state": Literal["missing", "read-only", "hanging", "failing", "opening"],
+    "reason": str,
+})
+
+FolderPage = TypedDict("FolderPage", {
+    "folders": "list[FolderUsage]",
     # Marker of the next page; null on the last one.
     "next_marker": str | None,
 })
 
-StoredObject = TypedDict("StoredObject", {
-    "etag": str,
-    "size": int,
+FolderUsage = TypedDict("FolderUsage", {
+    # A folder below the prefix, or the prefix itself for what is in no folder.
+    "prefix": str,
+    "objects": int,
+    "bytes": int,
+    "old_versions": int,
+    "old_bytes": int,
+    "delete_markers": int,
 })
 
-LockHolder = TypedDict("LockHolder", {
-    "owner": str,
-    # Fencing token: greater than that of every earlier holder.
-    "token": int,
-    "ttl_ms": int,
-    # Earliest end of the lease in log time. Do not compare it with a wall clock.
-    "expires_ms": int,
+Heal = TypedDict("Heal", {
+    "active": bool,
+    # Share of the objects that are still to be compared with the nodes.
+    "comparison_left": float | None,
+    "last_comparison": str | None,
+    "repair": "Repair",
+    "protection": NotRequired["Protection | None"],
 })
 
-LockWaiter = TypedDict("LockWaiter", {
-    "owner": str,
+HealStart = TypedDict("HealStart", {
+    # Nodes that are not up. They are compared when they are back.
+    "skipped_nodes": list[int],
 })
 
-LockStatus = TypedDict("LockStatus", {
-    "name": str,
-    "holder": "LockHolder | None",
-    "waiters": "list[LockWaiter]",
+Health = TypedDict("Health", {
+    "status": Literal["ok", "unavailable"],
+    "obstacles": NotRequired[list[str]],
+    "warnings": NotRequired[list[str]],
+    "writable": NotRequired[bool],
+    "write_obstacles": NotRequired[list[str]],
+    "disks": NotRequired["list[Disk]"],
+    "replication": NotRequired["list[ReplicaLag]"],
+    "nodes": NotRequired["list[ShardNode]"],
+    "repair": NotRequired["Repair | None"],
+    "failed_disks": NotRequired["list[FailedDisk]"],
+    # Null while the database does not answer.
+    "protection": NotRequired["Protection | None"],
+    # Weaknesses of the layout.
+    "notes": NotRequired[list[str]],
 })
 
-LockPage = TypedDict("LockPage", {
-    "locks": "list[LockStatus]",
-    # start_after of the next page.
-    "next": str | None,
+JoinConfig = TypedDict("JoinConfig", {
+    "config": dict[str, Any],
+})
+
+KeyList = TypedDict("KeyList", {
+    "keys": "list[UserKey]",
+})
+
+LeavingNode = TypedDict("LeavingNode", {
+    "node": int,
+    "why": str,
 })
 
 LockGrant = TypedDict("LockGrant", {
@@ -90,6 +202,26 @@ LockGrant = TypedDict("LockGrant", {
     "waited_ms": int,
 })
 
+LockHolder = TypedDict("LockHolder", {
+    "owner": str,
+    # Fencing token: greater than that of every earlier holder.
+    "token": int,
+    "ttl_ms": int,
+    # Earliest end of the lease in log time. Do not compare it with a wall clock.
+    "expires_ms": int,
+})
+
+LockPage = TypedDict("LockPage", {
+    "locks": "list[LockStatus]",
+    # start_after of the next page.
+    "next": str | None,
+})
+
+LockRelease = TypedDict("LockRelease", {
+    # False if there was no such holder or waiter.
+    "released": bool,
+})
+
 LockRenewal = TypedDict("LockRenewal", {
     "name": str,
     "owner": str,
@@ -100,9 +232,124 @@ LockRenewal = TypedDict("LockRenewal", {
     "expires_ms": int,
 })
 
-LockRelease = TypedDict("LockRelease", {
-    # False if there was no such holder or waiter.
-    "released": bool,
+LockStatus = TypedDict("LockStatus", {
+    "name": str,
+    "holder": "LockHolder | None",
+    "waiters": "list[LockWaiter]",
+})
+
+LockWaiter = TypedDict("LockWaiter", {
+    "owner": str,
+})
+
+MayFail = TypedDict("MayFail", {
+    # A lower bound, like the alternatives below. -1 if too much may have failed.
+    "nodes": int,
+    "hosts": int,
+    "racks": NotRequired[int],
+    "zones": NotRequired[int],
+    # Absent with PostgreSQL.
+    "databases": NotRequired[int],
+})
+
+Moving = TypedDict("Moving", {
+    "position": float,
+    "leaving": "list[LeavingNode]",
+    "transfers": "list[Transfer]",
+})
+
+NewKey = TypedDict("NewKey", {
+    "access_key_id": str,
+    "secret_access_key": str,
+    # What was accepted, but is probably not what was meant.
+    "warnings": NotRequired[list[str]],
+})
+
+NodeList = TypedDict("NodeList", {
+    "nodes": "list[ShardNode]",
+    # Null while the database does not answer.
+    "repair": "Repair | None",
+    "sets": NotRequired["list[ErasureSet]"],
+    "failed_disks": NotRequired["list[FailedDisk]"],
+    # Null while the database does not answer.
+    "protection": NotRequired["Protection | None"],
+    # Weaknesses of the layout.
+    "notes": NotRequired[list[str]],
+})
+
+NodeOrphans = TypedDict("NodeOrphans", {
+    "node": int,
+    "orphans": int,
+    "shards": int,
+})
+
+NodeScrub = TypedDict("NodeScrub", {
+    "id": int,
+    "state": Literal["running", "paused", "idle", "unreachable", "unsupported"],
+    "started": str | None,
+    "finished": str | None,
+    "checked_bytes": int | None,
+    "total_bytes": int | None,
+    # Damaged places that the current or last scrub found.
+    "damaged_ranges": int | None,
+    # Damaged shards that have not been rebuilt yet.
+    "damaged_shards": int | None,
+})
+
+ObjectLayout = TypedDict("ObjectLayout", {
+    "bucket": str,
+    "key": str,
+    "version_id": str,
+    "size": int,
+    "modified": str,
+    "storage_class": str,
+    "part_count": int,
+    "parts": "list[PartLayout]",
+    # from_part of the next page; null on the last one.
+    "next_part": int | None,
+})
+
+ObjectPage = TypedDict("ObjectPage", {
+    "objects": "list[ObjectSummary]",
+    "prefixes": list[str],
+    # Marker of the next page; null on the last one.
+    "next_marker": str | None,
+})
+
+ObjectSummary = TypedDict("ObjectSummary", {
+    "key": str,
+    "size": int,
+    "etag": str,
+    "modified": str,
+    "storage_class": str,
+})
+
+Outcome = TypedDict("Outcome", {
+    "status": Literal["ok", "done", "accepted"],
+})
+
+PartLayout = TypedDict("PartLayout", {
+    "number": int,
+    "content_id": str,
+    "size": int,
+    "stored_bytes": int,
+    "encrypted": bool,
+    "compressed": bool,
+    "storage": Literal["shards", "inline", "file"],
+    "state": Literal["ok", "unchecked", "degraded", "unreadable", "missing", "damaged"],
+    "erasure_code": NotRequired["ErasureCode"],
+    # Further shards that may be lost. Negative if too few are left.
+    "may_lose": NotRequired[int],
+    "shards": NotRequired["list[ShardPlace]"],
+    "may_fail": NotRequired["MayFail"],
+    # Whether a host, rack or zone has more of the shards than is necessary.
+    "crowded": NotRequired[bool],
+})
+
+Partition = TypedDict("Partition", {
+    "set": int | None,
+    "share": float,
+    "holders": list[int],
 })
 
 PolicyGrant = TypedDict("PolicyGrant", {
@@ -111,30 +358,10 @@ PolicyGrant = TypedDict("PolicyGrant", {
     "actions": list[str],
 })
 
-AccessKey = TypedDict("AccessKey", {
-    "access_key_id": str,
-    "disabled": bool,
-    "created": str,
-    "expires": NotRequired[str],
-    "description": NotRequired[str],
-    # Narrows the user's rights. A key that has it is no administrator.
-    "policy": NotRequired["list[PolicyGrant]"],
-})
-
-UserKey = TypedDict("UserKey", {
-    "access_key_id": str,
-    "disabled": bool,
-    "created": str,
-    "expires": NotRequired[str],
-    "description": NotRequired[str],
-    # Narrows the user's rights. A key that has it is no administrator.
-    "policy": NotRequired["list[PolicyGrant]"],
-    "user": str,
-    "expired": bool,
-})
-
-KeyList = TypedDict("KeyList", {
-    "keys": "list[UserKey]",
+PolicyOutcome = TypedDict("PolicyOutcome", {
+    "status": Literal["done"],
+    # What was accepted, but is probably not what was meant.
+    "warnings": NotRequired[list[str]],
 })
 
 PortableKey = TypedDict("PortableKey", {
@@ -156,110 +383,6 @@ PortableUser = TypedDict("PortableUser", {
     "keys": NotRequired["list[PortableKey]"],
 })
 
-UserExport = TypedDict("UserExport", {
-    "version": int,
-    "users": "list[PortableUser]",
-})
-
-UserImport = TypedDict("UserImport", {
-    "created": list[str],
-    "replaced": list[str],
-    "unchanged": list[str],
-    # Keys whose secret is neither in the request nor in the store.
-    "skipped_keys": list[str],
-    "dry_run": bool,
-    # Each way in which a user or key that exists gets more access.
-    "widened": NotRequired[list[str]],
-    # What was accepted, but is probably not what was meant.
-    "warnings": NotRequired[list[str]],
-})
-
-NewKey = TypedDict("NewKey", {
-    "access_key_id": str,
-    "secret_access_key": str,
-    # What was accepted, but is probably not what was meant.
-    "warnings": NotRequired[list[str]],
-})
-
-PolicyOutcome = TypedDict("PolicyOutcome", {
-    "status": Literal["done"],
-    # What was accepted, but is probably not what was meant.
-    "warnings": NotRequired[list[str]],
-})
-
-User = TypedDict("User", {
-    "name": str,
-    "account_id": str,
-    "email": str | None,
-    "admin": bool,
-    "policy": "list[PolicyGrant]",
-    "keys": "list[AccessKey]",
-})
-
-UserList = TypedDict("UserList", {
-    "users": "list[User]",
-})
-
-Cluster = TypedDict("Cluster", {
-    "cluster_id": str,
-    "db": "list[DatabaseReplica]",
-    "nodes": "list[ShardNode]",
-    # Null while the database does not answer.
-    "repair": "Repair | None",
-    "sets": NotRequired["list[ErasureSet]"],
-    "failed_disks": NotRequired["list[FailedDisk]"],
-    # Null while the database does not answer.
-    "protection": NotRequired["Protection | None"],
-    # Weaknesses of the layout.
-    "notes": NotRequired[list[str]],
-    "ring": NotRequired["Ring"],
-})
-
-NodeList = TypedDict("NodeList", {
-    "nodes": "list[ShardNode]",
-    # Null while the database does not answer.
-    "repair": "Repair | None",
-    "sets": NotRequired["list[ErasureSet]"],
-    "failed_disks": NotRequired["list[FailedDisk]"],
-    # Null while the database does not answer.
-    "protection": NotRequired["Protection | None"],
-    # Weaknesses of the layout.
-    "notes": NotRequired[list[str]],
-})
-
-DatabaseReplica = TypedDict("DatabaseReplica", {
-    "id": int,
-    "role": Literal["leader", "follower", "candidate", "learner", "unknown"],
-    "up": bool,
-    "read_replica": NotRequired[bool],
-    "write_obstacle": NotRequired[str],
-})
-
-ShardNode = TypedDict("ShardNode", {
-    "id": int,
-    "state": Literal["up", "suspect", "down", "removed"],
-    "used_bytes": int | None,
-    "free_bytes": int | None,
-    "shards": int | None,
-    "host": str,
-    "port": int,
-    "weight": float,
-    "membership": Literal["active", "draining", "drained", "removing", "removed"],
-    "set": NotRequired[int],
-    "zone": NotRequired[str],
-    "rack": NotRequired[str],
-})
-
-FailedDisk = TypedDict("FailedDisk", {
-    "role": Literal["node", "db"],
-    # ID of the shard node or database replica that is out of service.
-    "id": int,
-    "host": str,
-    "path": str,
-    "state": Literal["missing", "read-only", "hanging", "failing", "opening"],
-    "reason": str,
-})
-
 Protection = TypedDict("Protection", {
     # What may fail now with all objects readable.
     "may_fail": "MayFail",
@@ -275,28 +398,18 @@ Protection = TypedDict("Protection", {
     "unverified": list[str],
 })
 
-MayFail = TypedDict("MayFail", {
-    # A lower bound, like the alternatives below. -1 if too much may have failed.
-    "nodes": int,
-    "hosts": int,
-    "racks": NotRequired[int],
-    "zones": NotRequired[int],
-    # Absent with PostgreSQL.
-    "databases": NotRequired[int],
+Quota = TypedDict("Quota", {
+    "bucket": str,
+    "max_bytes": int | None,
+    "max_objects": int | None,
+    "used_bytes": int,
+    "used_objects": int,
 })
 
-Repair = TypedDict("Repair", {
-    # Number of objects with missing shards.
-    "objects": int,
-    "bytes": float,
-    "eta_s": float,
-    # Entry i counts those objects that can lose i more shards.
-    "by_spare": list[int],
-    "reasons": list[str],
-    # Reasons why more objects may be affected than are known yet.
-    "comparing": NotRequired[list[str]],
-    "rebalance": "Rebalance",
-    "audit": "Audit",
+Readiness = TypedDict("Readiness", {
+    "status": Literal["ok", "unavailable"],
+    "obstacles": NotRequired[list[str]],
+    "warnings": NotRequired[list[str]],
 })
 
 Rebalance = TypedDict("Rebalance", {
@@ -318,273 +431,22 @@ Rebalance = TypedDict("Rebalance", {
     "full_nodes": NotRequired[list[int]],
 })
 
-Audit = TypedDict("Audit", {
-    "halted": bool,
-    "reason": NotRequired[str],
-    "finished": str | None,
-    "orphans": int,
-    "deleted": int,
-    # Nodes whose orphans are deleted only after approval.
-    "asking": "list[NodeOrphans]",
+RecentLog = TypedDict("RecentLog", {
+    "entries": list[dict[str, Any]],
 })
 
-NodeOrphans = TypedDict("NodeOrphans", {
-    "node": int,
-    "orphans": int,
-    "shards": int,
-})
-
-Ring = TypedDict("Ring", {
-    "placement": Literal["ring", "sets"],
-    "set_size": int | None,
-    "members_version": int,
-    "virtual_nodes": int,
-    # False if the partitions are estimated from a sample.
-    "exact": bool,
-    "partition_count": int,
-    # The largest partitions.
-    "partitions": "list[Partition]",
-    "moving": "Moving | None",
-})
-
-Partition = TypedDict("Partition", {
-    "set": int | None,
-    "share": float,
-    "holders": list[int],
-})
-
-Moving = TypedDict("Moving", {
-    "position": float,
-    "leaving": "list[LeavingNode]",
-    "transfers": "list[Transfer]",
-})
-
-LeavingNode = TypedDict("LeavingNode", {
-    "node": int,
-    "why": str,
-})
-
-Transfer = TypedDict("Transfer", {
-    "from": int | None,
-    "to": int,
-    "shards": int,
-})
-
-ErasureSet = TypedDict("ErasureSet", {
-    "id": int,
-    "membership": Literal["active", "incomplete", "draining", "drained"],
-    "health": Literal["ok", "degraded", "read_only", "unavailable"],
-    "nodes": list[int],
-    "up": int,
-    "weight": float,
-    "virtual_nodes": int,
-})
-
-JoinConfig = TypedDict("JoinConfig", {
-    "config": dict[str, Any],
-})
-
-StoreInfo = TypedDict("StoreInfo", {
-    # Version of the gateway that answers, like uptime_s.
-    "version": str,
-    "uptime_s": int,
-    "backend": Literal["filesystem", "distributed"],
-    "cluster_id": str,
-    "region": str,
-    "erasure_code": "ErasureCode | None",
-    "nodes": "list[ShardNode]",
-    "db": "list[DatabaseReplica]",
-    "disks": "list[StoreDisk]",
-    "usage": "StoredAmount | None",
-    "repair": "Repair | None",
-    "problems": list[str],
-    "failed_disks": NotRequired["list[FailedDisk]"],
-    # Null while the database does not answer.
-    "protection": NotRequired["Protection | None"],
-    # Weaknesses of the layout.
-    "notes": NotRequired[list[str]],
-})
-
-ErasureCode = TypedDict("ErasureCode", {
-    "data": int,
-    "parity": int,
-})
-
-StoreDisk = TypedDict("StoreDisk", {
-    "name": str,
-    "free_bytes": int | None,
-    "full": bool,
-})
-
-StoredAmount = TypedDict("StoredAmount", {
-    "bytes": int,
-    "versions": int,
-})
-
-Heal = TypedDict("Heal", {
-    "active": bool,
-    # Share of the objects that are still to be compared with the nodes.
-    "comparison_left": float | None,
-    "last_comparison": str | None,
-    "repair": "Repair",
-    "protection": NotRequired["Protection | None"],
-})
-
-HealStart = TypedDict("HealStart", {
-    # Nodes that are not up. They are compared when they are back.
-    "skipped_nodes": list[int],
-})
-
-Scrub = TypedDict("Scrub", {
-    "paused": bool,
-    "bytes_per_s": float,
-    "interval_s": float,
-    "nodes": "list[NodeScrub]",
-})
-
-NodeScrub = TypedDict("NodeScrub", {
-    "id": int,
-    "state": Literal["running", "paused", "idle", "unreachable", "unsupported"],
-    "started": str | None,
-    "finished": str | None,
-    "checked_bytes": int | None,
-    "total_bytes": int | None,
-    # Damaged places that the current or last scrub found.
-    "damaged_ranges": int | None,
-    # Damaged shards that have not been rebuilt yet.
-    "damaged_shards": int | None,
-})
-
-UsageList = TypedDict("UsageList", {
-    "buckets": "list[BucketUsage]",
-    # Buckets that serve a directory. Their usage is not counted.
-    "served_directories": list[str],
-})
-
-BucketUsage = TypedDict("BucketUsage", {
-    "bucket": str,
-    "bytes": int,
-    "versions": int,
-})
-
-BucketDetails = TypedDict("BucketDetails", {
-    "name": str,
-    "created": str,
-    "owner": str,
-    "owner_name": str,
-    "region": str,
-    # Whether the config makes it public.
-    "public": bool,
-    "versioning": str | None,
-    # Names of the settings that it has.
-    "settings": list[str],
-    "max_bytes": int | None,
-    "max_objects": int | None,
-    "serves_directory": bool,
-    "usage": "StoredAmount | None",
-})
-
-FolderPage = TypedDict("FolderPage", {
-    "folders": "list[FolderUsage]",
-    # Marker of the next page; null on the last one.
-    "next_marker": str | None,
-})
-
-FolderUsage = TypedDict("FolderUsage", {
-    # A folder below the prefix, or the prefix itself for what is in no folder.
-    "prefix": str,
+Repair = TypedDict("Repair", {
+    # Number of objects with missing shards.
     "objects": int,
-    "bytes": int,
-    "old_versions": int,
-    "old_bytes": int,
-    "delete_markers": int,
-})
-
-UploadPage = TypedDict("UploadPage", {
-    "uploads": "list[UnfinishedUpload]",
-    # Marker of the next page; null on the last one.
-    "next_marker": str | None,
-})
-
-UnfinishedUpload = TypedDict("UnfinishedUpload", {
-    "key": str,
-    "upload_id": str,
-    "initiator": str,
-    "started": str,
-    "last_active": str,
-    "idle_s": int,
-    "parts": int,
-    "bytes": int,
-})
-
-ObjectLayout = TypedDict("ObjectLayout", {
-    "bucket": str,
-    "key": str,
-    "version_id": str,
-    "size": int,
-    "modified": str,
-    "storage_class": str,
-    "part_count": int,
-    "parts": "list[PartLayout]",
-    # from_part of the next page; null on the last one.
-    "next_part": int | None,
-})
-
-PartLayout = TypedDict("PartLayout", {
-    "number": int,
-    "content_id": str,
-    "size": int,
-    "stored_bytes": int,
-    "encrypted": bool,
-    "compressed": bool,
-    "storage": Literal["shards", "inline", "file"],
-    "state": Literal["ok", "unchecked", "degraded", "unreadable", "missing", "damaged"],
-    "erasure_code": NotRequired["ErasureCode"],
-    # Further shards that may be lost. Negative if too few are left.
-    "may_lose": NotRequired[int],
-    "shards": NotRequired["list[ShardPlace]"],
-    "may_fail": NotRequired["MayFail"],
-    # Whether a host, rack or zone has more of the shards than is necessary.
-    "crowded": NotRequired[bool],
-})
-
-ShardPlace = TypedDict("ShardPlace", {
-    "index": int,
-    "node": int | None,
-    "state": Literal["ok", "present", "missing", "damaged", "unreachable"],
-    "reason": NotRequired[str],
-    "host": NotRequired[str],
-    "zone": NotRequired[str],
-    "rack": NotRequired[str],
-})
-
-Readiness = TypedDict("Readiness", {
-    "status": Literal["ok", "unavailable"],
-    "obstacles": NotRequired[list[str]],
-    "warnings": NotRequired[list[str]],
-})
-
-Health = TypedDict("Health", {
-    "status": Literal["ok", "unavailable"],
-    "obstacles": NotRequired[list[str]],
-    "warnings": NotRequired[list[str]],
-    "writable": NotRequired[bool],
-    "write_obstacles": NotRequired[list[str]],
-    "disks": NotRequired["list[Disk]"],
-    "replication": NotRequired["list[ReplicaLag]"],
-    "nodes": NotRequired["list[ShardNode]"],
-    "repair": NotRequired["Repair | None"],
-    "failed_disks": NotRequired["list[FailedDisk]"],
-    # Null while the database does not answer.
-    "protection": NotRequired["Protection | None"],
-    # Weaknesses of the layout.
-    "notes": NotRequired[list[str]],
-})
-
-Disk = TypedDict("Disk", {
-    "name": str,
-    "free_bytes": int | None,
-    "full": bool,
+    "bytes": float,
+    "eta_s": float,
+    # Entry i counts those objects that can lose i more shards.
+    "by_spare": list[int],
+    "reasons": list[str],
+    # Reasons why more objects may be affected than are known yet.
+    "comparing": NotRequired[list[str]],
+    "rebalance": "Rebalance",
+    "audit": "Audit",
 })
 
 ReplicaLag = TypedDict("ReplicaLag", {
@@ -594,14 +456,15 @@ ReplicaLag = TypedDict("ReplicaLag", {
     "lag_entries": int | None,
 })
 
-Setting = TypedDict("Setting", {
-    # As in a config file.
-    "value": Any,
-    "source": Literal["file", "runtime"],
-})
-
-Config = TypedDict("Config", {
-    "settings": "dict[str, Setting]",
+RequestGroup = TypedDict("RequestGroup", {
+    # Null for the requests beyond 1000 groups.
+    "name": str | None,
+    "requests": int,
+    "errors": int,
+    "received_bytes": int,
+    "sent_bytes": int,
+    # Numbers of requests by the upper bound of their duration.
+    "latency_ms": dict[str, int],
 })
 
 RequestRecord = TypedDict("RequestRecord", {
@@ -625,17 +488,6 @@ RequestRecord = TypedDict("RequestRecord", {
     "trace_id": NotRequired[str],
 })
 
-RequestGroup = TypedDict("RequestGroup", {
-    # Null for the requests beyond 1000 groups.
-    "name": str | None,
-    "requests": int,
-    "errors": int,
-    "received_bytes": int,
-    "sent_bytes": int,
-    # Numbers of requests by the upper bound of their duration.
-    "latency_ms": dict[str, int],
-})
-
 RequestTotals = TypedDict("RequestTotals", {
     "interval_ms": int,
     "groups": "list[RequestGroup]",
@@ -643,14 +495,162 @@ RequestTotals = TypedDict("RequestTotals", {
     "running": "list[RequestRecord]",
 })
 
-RecentLog = TypedDict("RecentLog", {
-    "entries": list[dict[str, Any]],
+Ring = TypedDict("Ring", {
+    "placement": Literal["ring", "sets"],
+    "set_size": int | None,
+    "members_version": int,
+    "virtual_nodes": int,
+    # False if the partitions are estimated from a sample.
+    "exact": bool,
+    "partition_count": int,
+    # The largest partitions.
+    "partitions": "list[Partition]",
+    "moving": "Moving | None",
 })
 
-DiagnosticReport = TypedDict("DiagnosticReport", {
-    "config": dict[str, Any],
-    "system": dict[str, Any],
-    "status": dict[str, Any],
-    "metrics": str,
-    "log": list[dict[str, Any]],
+Scrub = TypedDict("Scrub", {
+    "paused": bool,
+    "bytes_per_s": float,
+    "interval_s": float,
+    "nodes": "list[NodeScrub]",
+})
+
+Setting = TypedDict("Setting", {
+    # As in a config file.
+    "value": Any,
+    "source": Literal["file", "runtime"],
+})
+
+ShardNode = TypedDict("ShardNode", {
+    "id": int,
+    "state": Literal["up", "suspect", "down", "removed"],
+    "used_bytes": int | None,
+    "free_bytes": int | None,
+    "shards": int | None,
+    "host": str,
+    "port": int,
+    "weight": float,
+    "membership": Literal["active", "draining", "drained", "removing", "removed"],
+    "set": NotRequired[int],
+    "zone": NotRequired[str],
+    "rack": NotRequired[str],
+})
+
+ShardPlace = TypedDict("ShardPlace", {
+    "index": int,
+    "node": int | None,
+    "state": Literal["ok", "present", "missing", "damaged", "unreachable"],
+    "reason": NotRequired[str],
+    "host": NotRequired[str],
+    "zone": NotRequired[str],
+    "rack": NotRequired[str],
+})
+
+StoreDisk = TypedDict("StoreDisk", {
+    "name": str,
+    "free_bytes": int | None,
+    "full": bool,
+})
+
+StoreInfo = TypedDict("StoreInfo", {
+    # Version of the gateway that answers, like uptime_s.
+    "version": str,
+    "uptime_s": int,
+    "backend": Literal["filesystem", "distributed"],
+    "cluster_id": str,
+    "region": str,
+    "erasure_code": "ErasureCode | None",
+    "nodes": "list[ShardNode]",
+    "db": "list[DatabaseReplica]",
+    "disks": "list[StoreDisk]",
+    "usage": "StoredAmount | None",
+    "repair": "Repair | None",
+    "problems": list[str],
+    "failed_disks": NotRequired["list[FailedDisk]"],
+    # Null while the database does not answer.
+    "protection": NotRequired["Protection | None"],
+    # Weaknesses of the layout.
+    "notes": NotRequired[list[str]],
+})
+
+StoredAmount = TypedDict("StoredAmount", {
+    "bytes": int,
+    "versions": int,
+})
+
+StoredObject = TypedDict("StoredObject", {
+    "etag": str,
+    "size": int,
+})
+
+Transfer = TypedDict("Transfer", {
+    "from": int | None,
+    "to": int,
+    "shards": int,
+})
+
+UnfinishedUpload = TypedDict("UnfinishedUpload", {
+    "key": str,
+    "upload_id": str,
+    "initiator": str,
+    "started": str,
+    "last_active": str,
+    "idle_s": int,
+    "parts": int,
+    "bytes": int,
+})
+
+UploadPage = TypedDict("UploadPage", {
+    "uploads": "list[UnfinishedUpload]",
+    # Marker of the next page; null on the last one.
+    "next_marker": str | None,
+})
+
+UsageList = TypedDict("UsageList", {
+    "buckets": "list[BucketUsage]",
+    # Buckets that serve a directory. Their usage is not counted.
+    "served_directories": list[str],
+})
+
+User = TypedDict("User", {
+    "name": str,
+    "account_id": str,
+    "email": str | None,
+    "admin": bool,
+    "policy": "list[PolicyGrant]",
+    "keys": "list[AccessKey]",
+})
+
+UserExport = TypedDict("UserExport", {
+    "version": int,
+    "users": "list[PortableUser]",
+})
+
+UserImport = TypedDict("UserImport", {
+    "created": list[str],
+    "replaced": list[str],
+    "unchanged": list[str],
+    # Keys whose secret is neither in the request nor in the store.
+    "skipped_keys": list[str],
+    "dry_run": bool,
+    # Each way in which a user or key that exists gets more access.
+    "widened": NotRequired[list[str]],
+    # What was accepted, but is probably not what was meant.
+    "warnings": NotRequired[list[str]],
+})
+
+UserKey = TypedDict("UserKey", {
+    "access_key_id": str,
+    "disabled": bool,
+    "created": str,
+    "expires": NotRequired[str],
+    "description": NotRequired[str],
+    # Narrows the user's rights. A key that has it is no administrator.
+    "policy": NotRequired["list[PolicyGrant]"],
+    "user": str,
+    "expired": bool,
+})
+
+UserList = TypedDict("UserList", {
+    "users": "list[User]",
 })

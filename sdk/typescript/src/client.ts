@@ -2,14 +2,24 @@
 import type { Download, ObjectInfo, Upload } from './bodies.ts';
 import { Transport, type CallOptions, type ClientOptions } from './transport.ts';
 
-export interface ErrorBody {
-  /** Stable code, such as NoSuchKey. */
-  error: string;
-  message: string;
+export interface AccessKey {
+  access_key_id: string;
+  disabled: boolean;
+  created: string;
+  expires?: string | undefined;
+  description?: string | undefined;
+  /** Narrows the user's rights. A key that has it is no administrator. */
+  policy?: PolicyGrant[] | undefined;
 }
 
-export interface Outcome {
-  status: 'ok' | 'done' | 'accepted';
+export interface Audit {
+  halted: boolean;
+  reason?: string | undefined;
+  finished: string | null;
+  orphans: number;
+  deleted: number;
+  /** Nodes whose orphans are deleted only after approval. */
+  asking: NodeOrphans[];
 }
 
 export interface Bucket {
@@ -20,63 +30,165 @@ export interface Bucket {
   owner_name: string;
 }
 
+export interface BucketDetails {
+  name: string;
+  created: string;
+  owner: string;
+  owner_name: string;
+  region: string;
+  /** Whether the config makes it public. */
+  public: boolean;
+  versioning: string | null;
+  /** Names of the settings that it has. */
+  settings: string[];
+  max_bytes: number | null;
+  max_objects: number | null;
+  serves_directory: boolean;
+  usage: StoredAmount | null;
+}
+
 export interface BucketPage {
   buckets: Bucket[];
   /** Marker of the next page; null on the last one. */
   next_marker: string | null;
 }
 
-export interface Quota {
+export interface BucketUsage {
   bucket: string;
-  max_bytes: number | null;
-  max_objects: number | null;
-  used_bytes: number;
-  used_objects: number;
+  bytes: number;
+  versions: number;
 }
 
-export interface ObjectSummary {
-  key: string;
-  size: number;
-  etag: string;
-  modified: string;
-  storage_class: string;
+export interface Cluster {
+  cluster_id: string;
+  db: DatabaseReplica[];
+  nodes: ShardNode[];
+  /** Null while the database does not answer. */
+  repair: Repair | null;
+  sets?: ErasureSet[] | undefined;
+  failed_disks?: FailedDisk[] | undefined;
+  /** Null while the database does not answer. */
+  protection?: Protection | null | undefined;
+  /** Weaknesses of the layout. */
+  notes?: string[] | undefined;
+  ring?: Ring | undefined;
 }
 
-export interface ObjectPage {
-  objects: ObjectSummary[];
-  prefixes: string[];
+export interface Config {
+  settings: Record<string, Setting>;
+}
+
+export interface DatabaseReplica {
+  id: number;
+  role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
+  up: boolean;
+  read_replica?: boolean | undefined;
+  write_obstacle?: string | undefined;
+}
+
+export interface DiagnosticReport {
+  config: Record<string, unknown>;
+  system: Record<string, unknown>;
+  status: Record<string, unknown>;
+  metrics: string;
+  log: Record<string, unknown>[];
+}
+
+export interface Disk {
+  name: string;
+  free_bytes: number | null;
+  full: boolean;
+}
+
+export interface ErasureCode {
+  data: number;
+  parity: number;
+}
+
+export interface ErasureSet {
+  id: number;
+  membership: 'active' | 'incomplete' | 'draining' | 'drained';
+  health: 'ok' | 'degraded' | 'read_only' | 'unavailable';
+  nodes: number[];
+  up: number;
+  weight: number;
+  virtual_nodes: number;
+}
+
+export interface ErrorBody {
+  /** Stable code, such as NoSuchKey. */
+  error: string;
+  message: string;
+}
+
+export interface FailedDisk {
+  role: 'node' | 'db';
+  /** ID of the shard node or database replica that is out of service. */
+  id: number;
+  host: string;
+  path: string;
+  state: 'missing' | 'read-only' | 'hanging' | 'failing' | 'opening';
+  reason: string;
+}
+
+export interface FolderPage {
+  folders: FolderUsage[];
   /** Marker of the next page; null on the last one. */
   next_marker: string | null;
 }
 
-export interface StoredObject {
-  etag: string;
-  size: number;
+export interface FolderUsage {
+  /** A folder below the prefix, or the prefix itself for what is in no folder. */
+  prefix: string;
+  objects: number;
+  bytes: number;
+  old_versions: number;
+  old_bytes: number;
+  delete_markers: number;
 }
 
-export interface LockHolder {
-  owner: string;
-  /** Fencing token: greater than that of every earlier holder. */
-  token: number;
-  ttl_ms: number;
-  /** Earliest end of the lease in log time. Do not compare it with a wall clock. */
-  expires_ms: number;
+export interface Heal {
+  active: boolean;
+  /** Share of the objects that are still to be compared with the nodes. */
+  comparison_left: number | null;
+  last_comparison: string | null;
+  repair: Repair;
+  protection?: Protection | null | undefined;
 }
 
-export interface LockWaiter {
-  owner: string;
+export interface HealStart {
+  /** Nodes that are not up. They are compared when they are back. */
+  skipped_nodes: number[];
 }
 
-export interface LockStatus {
-  name: string;
-  holder: LockHolder | null;
-  waiters: LockWaiter[];
+export interface Health {
+  status: 'ok' | 'unavailable';
+  obstacles?: string[] | undefined;
+  warnings?: string[] | undefined;
+  writable?: boolean | undefined;
+  write_obstacles?: string[] | undefined;
+  disks?: Disk[] | undefined;
+  replication?: ReplicaLag[] | undefined;
+  nodes?: ShardNode[] | undefined;
+  repair?: Repair | null | undefined;
+  failed_disks?: FailedDisk[] | undefined;
+  /** Null while the database does not answer. */
+  protection?: Protection | null | undefined;
+  /** Weaknesses of the layout. */
+  notes?: string[] | undefined;
 }
 
-export interface LockPage {
-  locks: LockStatus[];
-  /** start_after of the next page. */
-  next: string | null;
+export interface JoinConfig {
+  config: Record<string, unknown>;
+}
+
+export interface KeyList {
+  keys: UserKey[];
+}
+
+export interface LeavingNode {
+  node: number;
+  why: string;
 }
 
 export interface LockGrant {
@@ -91,6 +203,26 @@ export interface LockGrant {
   waited_ms: number;
 }
 
+export interface LockHolder {
+  owner: string;
+  /** Fencing token: greater than that of every earlier holder. */
+  token: number;
+  ttl_ms: number;
+  /** Earliest end of the lease in log time. Do not compare it with a wall clock. */
+  expires_ms: number;
+}
+
+export interface LockPage {
+  locks: LockStatus[];
+  /** start_after of the next page. */
+  next: string | null;
+}
+
+export interface LockRelease {
+  /** False if there was no such holder or waiter. */
+  released: boolean;
+}
+
 export interface LockRenewal {
   name: string;
   owner: string;
@@ -101,9 +233,124 @@ export interface LockRenewal {
   expires_ms: number;
 }
 
-export interface LockRelease {
-  /** False if there was no such holder or waiter. */
-  released: boolean;
+export interface LockStatus {
+  name: string;
+  holder: LockHolder | null;
+  waiters: LockWaiter[];
+}
+
+export interface LockWaiter {
+  owner: string;
+}
+
+export interface MayFail {
+  /** A lower bound, like the alternatives below. -1 if too much may have failed. */
+  nodes: number;
+  hosts: number;
+  racks?: number | undefined;
+  zones?: number | undefined;
+  /** Absent with PostgreSQL. */
+  databases?: number | undefined;
+}
+
+export interface Moving {
+  position: number;
+  leaving: LeavingNode[];
+  transfers: Transfer[];
+}
+
+export interface NewKey {
+  access_key_id: string;
+  secret_access_key: string;
+  /** What was accepted, but is probably not what was meant. */
+  warnings?: string[] | undefined;
+}
+
+export interface NodeList {
+  nodes: ShardNode[];
+  /** Null while the database does not answer. */
+  repair: Repair | null;
+  sets?: ErasureSet[] | undefined;
+  failed_disks?: FailedDisk[] | undefined;
+  /** Null while the database does not answer. */
+  protection?: Protection | null | undefined;
+  /** Weaknesses of the layout. */
+  notes?: string[] | undefined;
+}
+
+export interface NodeOrphans {
+  node: number;
+  orphans: number;
+  shards: number;
+}
+
+export interface NodeScrub {
+  id: number;
+  state: 'running' | 'paused' | 'idle' | 'unreachable' | 'unsupported';
+  started: string | null;
+  finished: string | null;
+  checked_bytes: number | null;
+  total_bytes: number | null;
+  /** Damaged places that the current or last scrub found. */
+  damaged_ranges: number | null;
+  /** Damaged shards that have not been rebuilt yet. */
+  damaged_shards: number | null;
+}
+
+export interface ObjectLayout {
+  bucket: string;
+  key: string;
+  version_id: string;
+  size: number;
+  modified: string;
+  storage_class: string;
+  part_count: number;
+  parts: PartLayout[];
+  /** from_part of the next page; null on the last one. */
+  next_part: number | null;
+}
+
+export interface ObjectPage {
+  objects: ObjectSummary[];
+  prefixes: string[];
+  /** Marker of the next page; null on the last one. */
+  next_marker: string | null;
+}
+
+export interface ObjectSummary {
+  key: string;
+  size: number;
+  etag: string;
+  modified: string;
+  storage_class: string;
+}
+
+export interface Outcome {
+  status: 'ok' | 'done' | 'accepted';
+}
+
+export interface PartLayout {
+  number: number;
+  content_id: string;
+  size: number;
+  stored_bytes: number;
+  encrypted: boolean;
+  compressed: boolean;
+  storage: 'shards' | 'inline' | 'file';
+  state: 'ok' | 'unchecked' | 'degraded' | 'unreadable' | 'missing' | 'damaged';
+  erasure_code?: ErasureCode | undefined;
+  /** Further shards that may be lost. Negative if too few are left. */
+  may_lose?: number | undefined;
+  shards?: ShardPlace[] | undefined;
+  may_fail?: MayFail | undefined;
+  /** Whether a host, rack or zone has more of the shards than is necessary. */
+  crowded?: boolean | undefined;
+}
+
+export interface Partition {
+  set: number | null;
+  share: number;
+  holders: number[];
 }
 
 export interface PolicyGrant {
@@ -112,30 +359,10 @@ export interface PolicyGrant {
   actions: string[];
 }
 
-export interface AccessKey {
-  access_key_id: string;
-  disabled: boolean;
-  created: string;
-  expires?: string | undefined;
-  description?: string | undefined;
-  /** Narrows the user's rights. A key that has it is no administrator. */
-  policy?: PolicyGrant[] | undefined;
-}
-
-export interface UserKey {
-  access_key_id: string;
-  disabled: boolean;
-  created: string;
-  expires?: string | undefined;
-  description?: string | undefined;
-  /** Narrows the user's rights. A key that has it is no administrator. */
-  policy?: PolicyGrant[] | undefined;
-  user: string;
-  expired: boolean;
-}
-
-export interface KeyList {
-  keys: UserKey[];
+export interface PolicyOutcome {
+  status: 'done';
+  /** What was accepted, but is probably not what was meant. */
+  warnings?: string[] | undefined;
 }
 
 export interface PortableKey {
@@ -157,110 +384,6 @@ export interface PortableUser {
   keys?: PortableKey[] | undefined;
 }
 
-export interface UserExport {
-  version: number;
-  users: PortableUser[];
-}
-
-export interface UserImport {
-  created: string[];
-  replaced: string[];
-  unchanged: string[];
-  /** Keys whose secret is neither in the request nor in the store. */
-  skipped_keys: string[];
-  dry_run: boolean;
-  /** Each way in which a user or key that exists gets more access. */
-  widened?: string[] | undefined;
-  /** What was accepted, but is probably not what was meant. */
-  warnings?: string[] | undefined;
-}
-
-export interface NewKey {
-  access_key_id: string;
-  secret_access_key: string;
-  /** What was accepted, but is probably not what was meant. */
-  warnings?: string[] | undefined;
-}
-
-export interface PolicyOutcome {
-  status: 'done';
-  /** What was accepted, but is probably not what was meant. */
-  warnings?: string[] | undefined;
-}
-
-export interface User {
-  name: string;
-  account_id: string;
-  email: string | null;
-  admin: boolean;
-  policy: PolicyGrant[];
-  keys: AccessKey[];
-}
-
-export interface UserList {
-  users: User[];
-}
-
-export interface Cluster {
-  cluster_id: string;
-  db: DatabaseReplica[];
-  nodes: ShardNode[];
-  /** Null while the database does not answer. */
-  repair: Repair | null;
-  sets?: ErasureSet[] | undefined;
-  failed_disks?: FailedDisk[] | undefined;
-  /** Null while the database does not answer. */
-  protection?: Protection | null | undefined;
-  /** Weaknesses of the layout. */
-  notes?: string[] | undefined;
-  ring?: Ring | undefined;
-}
-
-export interface NodeList {
-  nodes: ShardNode[];
-  /** Null while the database does not answer. */
-  repair: Repair | null;
-  sets?: ErasureSet[] | undefined;
-  failed_disks?: FailedDisk[] | undefined;
-  /** Null while the database does not answer. */
-  protection?: Protection | null | undefined;
-  /** Weaknesses of the layout. */
-  notes?: string[] | undefined;
-}
-
-export interface DatabaseReplica {
-  id: number;
-  role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
-  up: boolean;
-  read_replica?: boolean | undefined;
-  write_obstacle?: string | undefined;
-}
-
-export interface ShardNode {
-  id: number;
-  state: 'up' | 'suspect' | 'down' | 'removed';
-  used_bytes: number | null;
-  free_bytes: number | null;
-  shards: number | null;
-  host: string;
-  port: number;
-  weight: number;
-  membership: 'active' | 'draining' | 'drained' | 'removing' | 'removed';
-  set?: number | undefined;
-  zone?: string | undefined;
-  rack?: string | undefined;
-}
-
-export interface FailedDisk {
-  role: 'node' | 'db';
-  /** ID of the shard node or database replica that is out of service. */
-  id: number;
-  host: string;
-  path: string;
-  state: 'missing' | 'read-only' | 'hanging' | 'failing' | 'opening';
-  reason: string;
-}
-
 export interface Protection {
   /** What may fail now with all objects readable. */
   may_fail: MayFail;
@@ -276,28 +399,18 @@ export interface Protection {
   unverified: string[];
 }
 
-export interface MayFail {
-  /** A lower bound, like the alternatives below. -1 if too much may have failed. */
-  nodes: number;
-  hosts: number;
-  racks?: number | undefined;
-  zones?: number | undefined;
-  /** Absent with PostgreSQL. */
-  databases?: number | undefined;
+export interface Quota {
+  bucket: string;
+  max_bytes: number | null;
+  max_objects: number | null;
+  used_bytes: number;
+  used_objects: number;
 }
 
-export interface Repair {
-  /** Number of objects with missing shards. */
-  objects: number;
-  bytes: number;
-  eta_s: number;
-  /** Entry i counts those objects that can lose i more shards. */
-  by_spare: number[];
-  reasons: string[];
-  /** Reasons why more objects may be affected than are known yet. */
-  comparing?: string[] | undefined;
-  rebalance: Rebalance;
-  audit: Audit;
+export interface Readiness {
+  status: 'ok' | 'unavailable';
+  obstacles?: string[] | undefined;
+  warnings?: string[] | undefined;
 }
 
 export interface Rebalance {
@@ -319,273 +432,22 @@ export interface Rebalance {
   full_nodes?: number[] | undefined;
 }
 
-export interface Audit {
-  halted: boolean;
-  reason?: string | undefined;
-  finished: string | null;
-  orphans: number;
-  deleted: number;
-  /** Nodes whose orphans are deleted only after approval. */
-  asking: NodeOrphans[];
+export interface RecentLog {
+  entries: Record<string, unknown>[];
 }
 
-export interface NodeOrphans {
-  node: number;
-  orphans: number;
-  shards: number;
-}
-
-export interface Ring {
-  placement: 'ring' | 'sets';
-  set_size: number | null;
-  members_version: number;
-  virtual_nodes: number;
-  /** False if the partitions are estimated from a sample. */
-  exact: boolean;
-  partition_count: number;
-  /** The largest partitions. */
-  partitions: Partition[];
-  moving: Moving | null;
-}
-
-export interface Partition {
-  set: number | null;
-  share: number;
-  holders: number[];
-}
-
-export interface Moving {
-  position: number;
-  leaving: LeavingNode[];
-  transfers: Transfer[];
-}
-
-export interface LeavingNode {
-  node: number;
-  why: string;
-}
-
-export interface Transfer {
-  from: number | null;
-  to: number;
-  shards: number;
-}
-
-export interface ErasureSet {
-  id: number;
-  membership: 'active' | 'incomplete' | 'draining' | 'drained';
-  health: 'ok' | 'degraded' | 'read_only' | 'unavailable';
-  nodes: number[];
-  up: number;
-  weight: number;
-  virtual_nodes: number;
-}
-
-export interface JoinConfig {
-  config: Record<string, unknown>;
-}
-
-export interface StoreInfo {
-  /** Version of the gateway that answers, like uptime_s. */
-  version: string;
-  uptime_s: number;
-  backend: 'filesystem' | 'distributed';
-  cluster_id: string;
-  region: string;
-  erasure_code: ErasureCode | null;
-  nodes: ShardNode[];
-  db: DatabaseReplica[];
-  disks: StoreDisk[];
-  usage: StoredAmount | null;
-  repair: Repair | null;
-  problems: string[];
-  failed_disks?: FailedDisk[] | undefined;
-  /** Null while the database does not answer. */
-  protection?: Protection | null | undefined;
-  /** Weaknesses of the layout. */
-  notes?: string[] | undefined;
-}
-
-export interface ErasureCode {
-  data: number;
-  parity: number;
-}
-
-export interface StoreDisk {
-  name: string;
-  free_bytes: number | null;
-  full: boolean;
-}
-
-export interface StoredAmount {
-  bytes: number;
-  versions: number;
-}
-
-export interface Heal {
-  active: boolean;
-  /** Share of the objects that are still to be compared with the nodes. */
-  comparison_left: number | null;
-  last_comparison: string | null;
-  repair: Repair;
-  protection?: Protection | null | undefined;
-}
-
-export interface HealStart {
-  /** Nodes that are not up. They are compared when they are back. */
-  skipped_nodes: number[];
-}
-
-export interface Scrub {
-  paused: boolean;
-  bytes_per_s: number;
-  interval_s: number;
-  nodes: NodeScrub[];
-}
-
-export interface NodeScrub {
-  id: number;
-  state: 'running' | 'paused' | 'idle' | 'unreachable' | 'unsupported';
-  started: string | null;
-  finished: string | null;
-  checked_bytes: number | null;
-  total_bytes: number | null;
-  /** Damaged places that the current or last scrub found. */
-  damaged_ranges: number | null;
-  /** Damaged shards that have not been rebuilt yet. */
-  damaged_shards: number | null;
-}
-
-export interface UsageList {
-  buckets: BucketUsage[];
-  /** Buckets that serve a directory. Their usage is not counted. */
-  served_directories: string[];
-}
-
-export interface BucketUsage {
-  bucket: string;
-  bytes: number;
-  versions: number;
-}
-
-export interface BucketDetails {
-  name: string;
-  created: string;
-  owner: string;
-  owner_name: string;
-  region: string;
-  /** Whether the config makes it public. */
-  public: boolean;
-  versioning: string | null;
-  /** Names of the settings that it has. */
-  settings: string[];
-  max_bytes: number | null;
-  max_objects: number | null;
-  serves_directory: boolean;
-  usage: StoredAmount | null;
-}
-
-export interface FolderPage {
-  folders: FolderUsage[];
-  /** Marker of the next page; null on the last one. */
-  next_marker: string | null;
-}
-
-export interface FolderUsage {
-  /** A folder below the prefix, or the prefix itself for what is in no folder. */
-  prefix: string;
+export interface Repair {
+  /** Number of objects with missing shards. */
   objects: number;
   bytes: number;
-  old_versions: number;
-  old_bytes: number;
-  delete_markers: number;
-}
-
-export interface UploadPage {
-  uploads: UnfinishedUpload[];
-  /** Marker of the next page; null on the last one. */
-  next_marker: string | null;
-}
-
-export interface UnfinishedUpload {
-  key: string;
-  upload_id: string;
-  initiator: string;
-  started: string;
-  last_active: string;
-  idle_s: number;
-  parts: number;
-  bytes: number;
-}
-
-export interface ObjectLayout {
-  bucket: string;
-  key: string;
-  version_id: string;
-  size: number;
-  modified: string;
-  storage_class: string;
-  part_count: number;
-  parts: PartLayout[];
-  /** from_part of the next page; null on the last one. */
-  next_part: number | null;
-}
-
-export interface PartLayout {
-  number: number;
-  content_id: string;
-  size: number;
-  stored_bytes: number;
-  encrypted: boolean;
-  compressed: boolean;
-  storage: 'shards' | 'inline' | 'file';
-  state: 'ok' | 'unchecked' | 'degraded' | 'unreadable' | 'missing' | 'damaged';
-  erasure_code?: ErasureCode | undefined;
-  /** Further shards that may be lost. Negative if too few are left. */
-  may_lose?: number | undefined;
-  shards?: ShardPlace[] | undefined;
-  may_fail?: MayFail | undefined;
-  /** Whether a host, rack or zone has more of the shards than is necessary. */
-  crowded?: boolean | undefined;
-}
-
-export interface ShardPlace {
-  index: number;
-  node: number | null;
-  state: 'ok' | 'present' | 'missing' | 'damaged' | 'unreachable';
-  reason?: string | undefined;
-  host?: string | undefined;
-  zone?: string | undefined;
-  rack?: string | undefined;
-}
-
-export interface Readiness {
-  status: 'ok' | 'unavailable';
-  obstacles?: string[] | undefined;
-  warnings?: string[] | undefined;
-}
-
-export interface Health {
-  status: 'ok' | 'unavailable';
-  obstacles?: string[] | undefined;
-  warnings?: string[] | undefined;
-  writable?: boolean | undefined;
-  write_obstacles?: string[] | undefined;
-  disks?: Disk[] | undefined;
-  replication?: ReplicaLag[] | undefined;
-  nodes?: ShardNode[] | undefined;
-  repair?: Repair | null | undefined;
-  failed_disks?: FailedDisk[] | undefined;
-  /** Null while the database does not answer. */
-  protection?: Protection | null | undefined;
-  /** Weaknesses of the layout. */
-  notes?: string[] | undefined;
-}
-
-export interface Disk {
-  name: string;
-  free_bytes: number | null;
-  full: boolean;
+  eta_s: number;
+  /** Entry i counts those objects that can lose i more shards. */
+  by_spare: number[];
+  reasons: string[];
+  /** Reasons why more objects may be affected than are known yet. */
+  comparing?: string[] | undefined;
+  rebalance: Rebalance;
+  audit: Audit;
 }
 
 export interface ReplicaLag {
@@ -595,14 +457,15 @@ export interface ReplicaLag {
   lag_entries: number | null;
 }
 
-export interface Setting {
-  /** As in a config file. */
-  value: unknown;
-  source: 'file' | 'runtime';
-}
-
-export interface Config {
-  settings: Record<string, Setting>;
+export interface RequestGroup {
+  /** Null for the requests beyond 1000 groups. */
+  name: string | null;
+  requests: number;
+  errors: number;
+  received_bytes: number;
+  sent_bytes: number;
+  /** Numbers of requests by the upper bound of their duration. */
+  latency_ms: Record<string, number>;
 }
 
 export interface RequestRecord {
@@ -626,17 +489,6 @@ export interface RequestRecord {
   trace_id?: string | undefined;
 }
 
-export interface RequestGroup {
-  /** Null for the requests beyond 1000 groups. */
-  name: string | null;
-  requests: number;
-  errors: number;
-  received_bytes: number;
-  sent_bytes: number;
-  /** Numbers of requests by the upper bound of their duration. */
-  latency_ms: Record<string, number>;
-}
-
 export interface RequestTotals {
   interval_ms: number;
   groups: RequestGroup[];
@@ -644,16 +496,164 @@ export interface RequestTotals {
   running: RequestRecord[];
 }
 
-export interface RecentLog {
-  entries: Record<string, unknown>[];
+export interface Ring {
+  placement: 'ring' | 'sets';
+  set_size: number | null;
+  members_version: number;
+  virtual_nodes: number;
+  /** False if the partitions are estimated from a sample. */
+  exact: boolean;
+  partition_count: number;
+  /** The largest partitions. */
+  partitions: Partition[];
+  moving: Moving | null;
 }
 
-export interface DiagnosticReport {
-  config: Record<string, unknown>;
-  system: Record<string, unknown>;
-  status: Record<string, unknown>;
-  metrics: string;
-  log: Record<string, unknown>[];
+export interface Scrub {
+  paused: boolean;
+  bytes_per_s: number;
+  interval_s: number;
+  nodes: NodeScrub[];
+}
+
+export interface Setting {
+  /** As in a config file. */
+  value: unknown;
+  source: 'file' | 'runtime';
+}
+
+export interface ShardNode {
+  id: number;
+  state: 'up' | 'suspect' | 'down' | 'removed';
+  used_bytes: number | null;
+  free_bytes: number | null;
+  shards: number | null;
+  host: string;
+  port: number;
+  weight: number;
+  membership: 'active' | 'draining' | 'drained' | 'removing' | 'removed';
+  set?: number | undefined;
+  zone?: string | undefined;
+  rack?: string | undefined;
+}
+
+export interface ShardPlace {
+  index: number;
+  node: number | null;
+  state: 'ok' | 'present' | 'missing' | 'damaged' | 'unreachable';
+  reason?: string | undefined;
+  host?: string | undefined;
+  zone?: string | undefined;
+  rack?: string | undefined;
+}
+
+export interface StoreDisk {
+  name: string;
+  free_bytes: number | null;
+  full: boolean;
+}
+
+export interface StoreInfo {
+  /** Version of the gateway that answers, like uptime_s. */
+  version: string;
+  uptime_s: number;
+  backend: 'filesystem' | 'distributed';
+  cluster_id: string;
+  region: string;
+  erasure_code: ErasureCode | null;
+  nodes: ShardNode[];
+  db: DatabaseReplica[];
+  disks: StoreDisk[];
+  usage: StoredAmount | null;
+  repair: Repair | null;
+  problems: string[];
+  failed_disks?: FailedDisk[] | undefined;
+  /** Null while the database does not answer. */
+  protection?: Protection | null | undefined;
+  /** Weaknesses of the layout. */
+  notes?: string[] | undefined;
+}
+
+export interface StoredAmount {
+  bytes: number;
+  versions: number;
+}
+
+export interface StoredObject {
+  etag: string;
+  size: number;
+}
+
+export interface Transfer {
+  from: number | null;
+  to: number;
+  shards: number;
+}
+
+export interface UnfinishedUpload {
+  key: string;
+  upload_id: string;
+  initiator: string;
+  started: string;
+  last_active: string;
+  idle_s: number;
+  parts: number;
+  bytes: number;
+}
+
+export interface UploadPage {
+  uploads: UnfinishedUpload[];
+  /** Marker of the next page; null on the last one. */
+  next_marker: string | null;
+}
+
+export interface UsageList {
+  buckets: BucketUsage[];
+  /** Buckets that serve a directory. Their usage is not counted. */
+  served_directories: string[];
+}
+
+export interface User {
+  name: string;
+  account_id: string;
+  email: string | null;
+  admin: boolean;
+  policy: PolicyGrant[];
+  keys: AccessKey[];
+}
+
+export interface UserExport {
+  version: number;
+  users: PortableUser[];
+}
+
+export interface UserImport {
+  created: string[];
+  replaced: string[];
+  unchanged: string[];
+  /** Keys whose secret is neither in the request nor in the store. */
+  skipped_keys: string[];
+  dry_run: boolean;
+  /** Each way in which a user or key that exists gets more access. */
+  widened?: string[] | undefined;
+  /** What was accepted, but is probably not what was meant. */
+  warnings?: string[] | undefined;
+}
+
+export interface UserKey {
+  access_key_id: string;
+  disabled: boolean;
+  created: string;
+  expires?: string | undefined;
+  description?: string | undefined;
+  /** Narrows the user's rights. A key that has it is no administrator. */
+  policy?: PolicyGrant[] | undefined;
+  user: string;
+  expired: boolean;
+}
+
+export interface UserList {
+  users: User[];
 }
 
 /** Client of an admin listener. Its methods reject with an ApiError or a TransportError, and never retry. */
@@ -1351,6 +1351,32 @@ export class Client {
     return this.#transport.json({ method: 'POST', route: '/rebalance/stop', options });
   }
 
+  /** Returns where up to 100 parts of an object are stored, and reads them to find damage. */
+  inspectObject(
+    request: {
+      bucket: string;
+      key: string;
+      version_id?: string | undefined;
+      from_part?: number | undefined;
+      /** With true, nothing is read. */
+      quick?: 'true' | 'false' | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<ObjectLayout> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/buckets/{bucket}/inspect',
+      path: { bucket: request.bucket },
+      query: {
+        key: request.key,
+        version_id: request.version_id,
+        from_part: request.from_part,
+        quick: request.quick,
+      },
+      options,
+    });
+  }
+
   /** Returns about how much each bucket holds. */
   listUsage(options?: CallOptions): Promise<UsageList> {
     return this.#transport.json({ method: 'GET', route: '/usage', options });
@@ -1426,32 +1452,6 @@ export class Client {
         prefix: request.prefix,
         marker: request.marker,
         dry_run: request.dry_run,
-      },
-      options,
-    });
-  }
-
-  /** Returns where up to 100 parts of an object are stored, and reads them to find damage. */
-  inspectObject(
-    request: {
-      bucket: string;
-      key: string;
-      version_id?: string | undefined;
-      from_part?: number | undefined;
-      /** With true, nothing is read. */
-      quick?: 'true' | 'false' | undefined;
-    },
-    options?: CallOptions,
-  ): Promise<ObjectLayout> {
-    return this.#transport.json({
-      method: 'GET',
-      route: '/buckets/{bucket}/inspect',
-      path: { bucket: request.bucket },
-      query: {
-        key: request.key,
-        version_id: request.version_id,
-        from_part: request.from_part,
-        quick: request.quick,
       },
       options,
     });

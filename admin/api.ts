@@ -1,0 +1,47 @@
+/** All routes of the admin listener. Commands import only the types, so that they load no schema. */
+import { objects, usage } from './buckets/api.ts';
+import { cluster, health } from './cluster/api.ts';
+import { diagnostics } from './diagnostics/api.ts';
+import { anyObject, type AnswerOf, type Json, type PathNames, type Routes } from './http/route.ts';
+import { locks } from './locks/api.ts';
+import { maintenance } from './maintenance/api.ts';
+import { settings } from './settings/api.ts';
+import { users } from './users/api.ts';
+
+const document = {
+  'GET /openapi.json': { id: 'getOpenapi', summary: 'Returns the OpenAPI document.', answer: anyObject() },
+} satisfies Routes;
+
+/** Routes by their tag in the OpenAPI document. */
+export const subjects = {
+  objects,
+  locks,
+  users,
+  cluster,
+  maintenance: { ...maintenance, ...usage },
+  service: { ...health, ...settings, ...document },
+  diagnostics,
+};
+
+type Subject = (typeof subjects)[keyof typeof subjects];
+type LinesOf<S> = S extends unknown ? keyof S : never;
+type RouteOf<L extends Line> = Extract<Subject, Record<L, unknown>>[L];
+
+/** Method and path of a route, such as `GET /nodes`. */
+export type Line = LinesOf<Subject>;
+
+/** What a route answers. */
+export type Answer<L extends Line> = L extends unknown ? AnswerOf<RouteOf<L>> : never;
+
+/** What a client sends to a route. Parameters may also be given as text, which the gateway checks. */
+export type Input<L extends Line> = L extends unknown
+  ? ([PathNames<L>] extends [never] ? object : { readonly path: Record<PathNames<L>, string | number> }) &
+      (RouteOf<L> extends { readonly query: infer Query }
+        ? { readonly query?: OrText<Json<Query>> }
+        : object) &
+      (RouteOf<L> extends { readonly body: infer Body } ? { readonly body: Json<Body> } : object)
+  : never;
+type OrText<Query> = { [Name in keyof Query]: Query[Name] | string };
+
+/** The argument of a call after its line, which may be left out if the route needs nothing. */
+export type InputArgument<L extends Line> = object extends Input<L> ? [input?: Input<L>] : [input: Input<L>];

@@ -1,0 +1,81 @@
+import type { ErrorHandler } from 'hono';
+import type { ContentfulStatusCode as Status } from 'hono/utils/http-status';
+import { AuthError } from '../../auth/errors.ts';
+import { BackendError, type BackendErrorCode } from '../../backend/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { SealedSecretError } from '../../iam/sealed_secret.ts';
+import { UserRefusedError } from '../../iam/user_refusals.ts';
+import { S3Error } from '../../s3/errors.ts';
+import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import type { AdminEnv } from '../options.ts';
+import { loggedPath } from './login.ts';
+import { ControlRefusedError } from './refused_error.ts';
+
+/** A refusal whose status doesn't follow from its code. */
+export class HttpError extends Error {
+  override readonly name = 'HttpError';
+  readonly code: string;
+  readonly status: Status;
+
+  constructor(message: string, { code, status }: Pick<HttpError, 'code' | 'status'>) {
+    super(message);
+    this.code = code;
+    this.status = status;
+  }
+}
+
+const backendStatuses = {
+  AccessDenied: 403,
+  NoSuchBucket: 404,
+  NoSuchKey: 404,
+  NoSuchUpload: 404,
+  NoSuchVersion: 404,
+  BucketAlreadyExists: 409,
+  BucketAlreadyOwnedByYou: 409,
+  BucketNotEmpty: 409,
+  OperationAborted: 409,
+  ConditionalRequestConflict: 409,
+  PreconditionFailed: 412,
+  InternalError: 500,
+  NotImplemented: 501,
+  ServiceUnavailable: 503,
+  SlowDown: 503,
+} satisfies Partial<Record<BackendErrorCode, Status>>;
+
+/** The errors that clients are told about: the class, its usual status, and the codes that have another. */
+const table: readonly (readonly [
+  type: new (...args: never[]) => Error & { readonly code: string },
+  usual: Status,
+  others: Readonly<Record<string, Status>>,
+])[] = [
+  [BackendError, 400, backendStatuses],
+  [AuthError, 400, { NotImplemented: 501 }],
+  [S3Error, 400, { NotImplemented: 501 }],
+  [ControlRefusedError, 409, { InvalidArgument: 400, EntityTooLarge: 400 }],
+  [UserRefusedError, 409, { InvalidArgument: 400, NoSuchUser: 404, NoSuchKey: 404 }],
+];
+
+/** Returns the handler that answers the errors of all routes. The reason for an unexpected one is only in the log. */
+export function answerErrors(logger: Pick<Logger, 'error'>): ErrorHandler<AdminEnv> {
+  return (error, c) => {
+    const { status, code, message } = answerOf(error);
+    if (status === 500) logger.error({ err: error, path: loggedPath(c) }, 'admin request failed');
+    return c.json({ error: code, message }, status);
+  };
+}
+
+function answerOf(error: Error): Pick<HttpError, 'status' | 'code' | 'message'> {
+  const { message } = error;
+  for (const [type, usual, others] of table) {
+    if (error instanceof type) return { status: others[error.code] ?? usual, code: error.code, message };
+  }
+  if (error instanceof HttpError) return error;
+  if (error instanceof SealedSecretError) return { status: 409, code: 'InvalidSecret', message };
+  if (error instanceof UnavailableError || error instanceof UnknownOutcomeError)
+    return {
+      status: 503,
+      code: 'ServiceUnavailable',
+      message: `the metadata database does not answer: ${message}`,
+    };
+  return { status: 500, code: 'InternalError', message: 'the request failed; see the log for the reason' };
+}
