@@ -79,7 +79,7 @@ recipes: $(WASM) ## docs/use/clients.md and docs/use/migrate.md as printed; ONLY
 	node tests/recipes/run.ts --backend $(BACKEND) --only '$(ONLY)'
 
 .PHONY: upgrade-check
-upgrade-check: $(WASM) ## upgrade a cluster of an earlier version under load and roll it back: FROM=REVISION or FOLDER (minutes; not part of CI)
+upgrade-check: $(WASM) ## upgrade a cluster of an earlier version under load and roll it back: FROM=RELEASE, REVISION or FOLDER (minutes; not part of CI)
 	node tests/upgrade/run.ts --from '$(FROM)' --transport $(TRANSPORT)
 
 e2e-large: $(WASM) ## files of up to 1 GB by every client (minutes; not part of CI)
