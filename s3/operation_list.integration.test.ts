@@ -5,6 +5,7 @@ import { quietLogger } from '../base/testing/quiet_logger.ts';
 import { routes } from './routes.ts';
 import { serveS3 } from './server.ts';
 import { alice, openHarness, region } from './testing/harness.ts';
+import { generalNotes, operationNotes } from './testing/operation_notes.ts';
 
 const routed = new Set(routes.map(({ operation }) => operation.name));
 const inSdk = Object.keys(aws).flatMap((name) => /^([A-Z]\w+)Command$/.exec(name)?.[1] ?? []);
@@ -35,17 +36,23 @@ function stateOf(name: string): string {
 
 test('the page lists the state of each operation', async () => {
   const names = [...new Set([...inSdk, ...routed])].sort();
+  expect(Object.keys(operationNotes).filter((name) => !routed.has(name))).toEqual([]);
   await expect(`# S3 operations
 
 <!-- s3/operation_list.integration.test.ts generates this page from the routes. -->
 
 These are all operations of the AWS SDK for JavaScript, and uploads from HTML forms. Both backends have the same ones.
-[limits.md](limits.md#s3) lists the details in which s3d differs from S3, and [conformance.md](conformance.md) has the results of
-public test suites.
+[Conformance](conformance.md) has the results of public test suites.
 
-| operation | state |
-|---|---|
-${names.map((name) => `| ${name} | ${stateOf(name)} |`).join('\n')}
+## Differences from S3
+
+${generalNotes.map((note) => `- ${note}`).join('\n')}
+
+## Operations
+
+| operation | state | differences |
+|---|---|---|
+${names.map((name) => `| ${name} | ${stateOf(name)} | ${operationNotes[name] ?? ''} |`).join('\n')}
 `).toMatchFileSnapshot('../docs/reference/s3.md');
 });
 

@@ -54,7 +54,7 @@ export function commandReference(commands: readonly Syntax[]): string {
   return [
     '# Command reference\n',
     '<!-- Generated from cmd/commands/*/table.ts by: vitest run cmd/commands/manual.test.ts --update -->\n',
-    '[cli.md](cli.md) describes how commands find the store, and the flags that they all share.\n',
+    '[The command line](cli.md) describes how commands find the store, and the flags that they all share.\n',
     ...sections,
   ].join('\n');
 }

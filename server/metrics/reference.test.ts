@@ -48,7 +48,7 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
 
 const introduction = `# Metrics
 
-This page is generated from the metrics that s3d registers. [../operate/monitor.md](../operate/monitor.md) says how to collect them.
+This page is generated from the metrics that s3d registers. [Monitoring](../operate/monitor.md) says how to collect them.
 
 - A metric whose value is unknown is absent, such as the repair queue while the database is down.
 - A metric whose meaning says "Deprecated" keeps its name and type. \`/metrics?deprecated=false\` leaves it out.

@@ -1,14 +1,15 @@
 /**
- * Compares docs/reference/conformance.md with the outcomes of the last runs in artifacts/conformance/<backend>.txt:
+ * Compares reasons.toml with the outcomes of the last runs in artifacts/conformance/<backend>.txt:
  *
  *   node tests/conformance/check.ts
  *
- * Each case that failed or was skipped on a backend must be in one row of the document's tables. Each case in the
- * tables must have failed or been skipped on some backend. The figures must be those of the runs. Otherwise the exit
+ * Each case that failed or was skipped on a backend must have one reason. Each case with a
+ * reason must have failed or been skipped on some backend. The figures must be those of the runs. Otherwise the exit
  * code is 1.
  */
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { listedCases, reasons } from './reasons.ts';
 
 const backends = ['filesystem', 'distributed', 'postgres'] as const;
 const outcomes = ['passed', 'failed', 'skipped'] as const;
@@ -18,11 +19,8 @@ interface RunOutcomes {
   readonly cases: ReadonlyMap<string, string>;
 }
 
-const documentFile = 'docs/reference/conformance.md';
-// The last section is about other suites.
-const [document = ''] = (await readFile(documentFile, 'utf8')).split("## MinIO's SDKs");
 const runs = await readRuns();
-const differences = [...wrongCases(listedCases(document), runs), ...runs.flatMap(wrongFigures)];
+const differences = [...wrongCases(listedCases, runs), ...runs.flatMap(wrongFigures)];
 for (const difference of differences) process.stdout.write(`${difference}\n`);
 if (runs.length === 0) process.stdout.write('there are no outcomes: run the suite first\n');
 process.exitCode = differences.length > 0 || runs.length === 0 ? 1 : 0;
@@ -46,26 +44,14 @@ async function readRuns(): Promise<readonly RunOutcomes[]> {
   return found;
 }
 
-/** Returns how often each case occurs in the tables. */
-function listedCases(text: string): ReadonlyMap<string, number> {
-  const listed = new Map<string, number>();
-  for (const line of text.split('\n')) {
-    if (!line.startsWith('|')) continue;
-    for (const [, name = ''] of line.matchAll(/`(test_[^`]+)`/g))
-      listed.set(name, (listed.get(name) ?? 0) + 1);
-  }
-  return listed;
-}
-
-function wrongCases(listed: ReadonlyMap<string, number>, of: readonly RunOutcomes[]): string[] {
+function wrongCases(listed: readonly string[], of: readonly RunOutcomes[]): string[] {
   const wrong: string[] = [];
-  for (const [name, times] of listed) {
-    if (times > 1) wrong.push(`listed ${times} times: ${name}`);
+  for (const name of listed) {
     if (of.every(({ cases }) => cases.get(name) === 'passed')) wrong.push(`listed, but passes: ${name}`);
   }
   for (const { backend, cases } of of) {
     for (const [name, outcome] of cases) {
-      if (outcome !== 'passed' && !listed.has(name))
+      if (outcome !== 'passed' && !listed.includes(name))
         wrong.push(`${outcome} on ${backend}, not listed: ${name}`);
     }
   }
@@ -73,14 +59,13 @@ function wrongCases(listed: ReadonlyMap<string, number>, of: readonly RunOutcome
 }
 
 /**
- * Returns the figures of a backend that differ from the document: its name, and the number of cases with each outcome.
+ * Returns the figures of a backend that differ from the recorded ones: its name, and the number of cases with each outcome.
  */
 function wrongFigures({ backend, cases }: RunOutcomes): string[] {
   const counted = outcomes.map((outcome) => [...cases.values()].filter((one) => one === outcome).length);
-  const row = document.split('\n').find((line) => line.startsWith(`| ${backend} |`));
-  const given = (row ?? '').split('|').slice(2, 5).map(Number);
+  const given = outcomes.map((outcome) => reasons.outcomes[backend]?.[outcome]);
   if (given.join() === counted.join()) return [];
   return [
-    `${backend}: ${outcomes.map((outcome, i) => `${counted[i]} ${outcome}`).join(', ')}; ${documentFile} says otherwise`,
+    `${backend}: ${outcomes.map((outcome, i) => `${counted[i]} ${outcome}`).join(', ')}; reasons.toml says otherwise`,
   ];
 }

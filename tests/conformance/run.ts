@@ -8,7 +8,7 @@
  * test_headers.py run. Each case's outcome goes to artifacts/conformance/<backend>.xml (JUnit; `-alone.xml` for those
  * that run by themselves) and, one line a case, to <backend>.txt; exit code 0 says that the suite ran, not that all
  * cases passed. `--again` runs only what failed in the last run, as a busy machine makes cases fail by their time limits,
- * and writes down what comes of it instead; pytest arguments run a choice and write no <backend>.txt. `check.ts` holds docs/reference/conformance.md against the outcomes.
+ * and writes down what comes of it instead; pytest arguments run a choice and write no <backend>.txt. `check.ts` holds reasons.toml against the outcomes.
  */
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findBrokenReferences } from './references.ts';
+import { findBrokenPageNames, findBrokenReferences, findUnlistedPages } from './references.ts';
 
 function check(text: string): string[] {
   const texts: Readonly<Record<string, string>> = {
@@ -31,4 +31,29 @@ test('each of the others is named with its line', () => {
     "4: wal/*.md doesn't exist",
     '5: the link ../../README.md leads to nothing',
   ]);
+});
+
+const texts: Readonly<Record<string, string>> = {
+  'docs/SUMMARY.md': '- [Keys](use/keys.md)',
+  'docs/use/keys.md': '# Keys\n\n## New keys\n',
+  'docs/use/forgotten.md': '',
+  'wal/FORMAT.md': '',
+  'good.ts':
+    '// docs/use/keys.md, "New keys"; use/keys.md#new-keys; ../FORMAT.md; notes.md; https://a.example/GONE.md',
+  'alerts.yml': 'see docs/use/key.md\nsee KEYS.md\ndocs/use/keys.md, "Old keys" or use/keys.md#old',
+};
+const manual = { files: Object.keys(texts), read: (file: string) => texts[file] ?? '' };
+
+test('pages and headings that messages and comments name must exist', () => {
+  expect(findBrokenPageNames('good.ts', manual)).toEqual([]);
+  expect(findBrokenPageNames('alerts.yml', manual)).toEqual([
+    { line: 1, text: 'docs/use/key.md leads to nothing' },
+    { line: 2, text: 'KEYS.md leads to nothing' },
+    { line: 3, text: 'docs/use/keys.md, "Old keys" leads to nothing' },
+    { line: 3, text: 'use/keys.md#old leads to nothing' },
+  ]);
+});
+
+test('a page that the table of contents lacks is found', () => {
+  expect(findUnlistedPages(manual)).toEqual(['docs/use/forgotten.md']);
 });

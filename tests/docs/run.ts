@@ -1,7 +1,7 @@
 /**
  * `make docs-check` runs the commands and examples of README.md and docs/LIBRARY.md as printed, in a fresh clone of
- * HEAD. It also checks that the files and headings that Markdown pages reference exist. `markdown.ts` describes how to
- * skip a block.
+ * HEAD. It also checks links, names of pages and the table of contents. `markdown.ts` describes how to skip
+ * a block.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import { cloneWithDependencies, userEnvironment } from './clone.ts';
 import { findBlocks, type Block } from './markdown.ts';
 import { openPrivateNetwork } from './network.ts';
-import { findBrokenReferences } from './references.ts';
+import { findAllBroken, readRepository } from './repository.ts';
 import { CommandError, ShellSession, splitCommands } from './shell_session.ts';
 import { prepareProject, typeChecks } from './typescript_program.ts';
 
@@ -42,7 +42,8 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => 
 const changed = execFileSync('git', ['status', '--porcelain'], { cwd: checkout, encoding: 'utf8' });
 if (changed !== '') print('there are changes that are not committed: they are not checked');
 cloneWithDependencies(checkout, clone);
-checkReferences();
+failures.push(...findAllBroken(readRepository(clone)));
+print('links, names of pages and the table of contents: checked');
 const network = await openPrivateNetwork();
 if (network === undefined) print('no private network here: the ports that README.md names must be free');
 const shell = { env, ...(network === undefined ? {} : { prefix: network.prefix }) };
@@ -54,20 +55,6 @@ try {
 for (const failure of failures) print(`\n${failure}`);
 print(failures.length === 0 ? 'the documentation does what it says' : `\n${failures.length} failed`);
 process.exitCode = failures.length === 0 ? 0 : 1;
-
-function checkReferences(): void {
-  const list = execFileSync('git', ['ls-files', '-z'], { cwd: clone, encoding: 'utf8' });
-  const files = list.split('\0').filter((path) => path !== '');
-  const read = (file: string): string => readFileSync(join(clone, file), 'utf8');
-  // The changelog also names files of older versions.
-  const documents = files.filter((path) => path.endsWith('.md') && path !== 'CHANGELOG.md');
-  for (const document of documents) {
-    for (const { line, text } of findBrokenReferences(document, { files, read })) {
-      failures.push(`${document}:${line}: ${text}`);
-    }
-  }
-  print(`links and paths of ${documents.length} files: checked`);
-}
 
 async function checkBlocks(): Promise<void> {
   await attempt('tests/docs/library_program.ts', checkDeclarations);
