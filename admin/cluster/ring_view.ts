@@ -1,4 +1,4 @@
-/** Division of the hash ring among the shard nodes. docs/deploy/topology.md explains the terms. */
+/** Division of the hash ring among the shard nodes. RING.md explains the terms. */
 export interface RingView {
   /** Number of nodes in a complete erasure set. Undefined for the free ring. */
   readonly setSize: number | undefined;

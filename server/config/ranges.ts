@@ -1,6 +1,6 @@
 import { UsageError } from '../errors.ts';
 
-/** Expands ranges such as `node{0...4}` in a parsed config, before it is validated. docs/DISCOVERY.md has the rules. */
+/** Expands ranges such as `node{0...4}` in a parsed config, before it is validated. docs/deploy/cluster.md has the rules. */
 
 type Table = Readonly<Record<string, unknown>>;
 

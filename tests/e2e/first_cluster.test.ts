@@ -7,9 +7,12 @@ import { findBlocks } from '../docs/markdown.ts';
 import { SshHosts } from '../docs/ssh_hosts.ts';
 
 const names = ['node1', 'node2', 'node3', 'node4', 'node5'];
+// The page has three hosts. With five, two can be lost.
 const [fiveCommands = '', afterwards = ''] = findBlocks(readFileSync('docs/deploy/cluster.md', 'utf8'))
   .filter(({ language }) => language === 'sh')
-  .map(({ text }) => text);
+  .map(({ text }) =>
+    text.replaceAll(/node1([, ])node2\1node3/g, (_, between: string) => names.join(between)),
+  );
 const withKeys = 'eval "$(s3d env)"\n';
 
 let hosts: SshHosts;

@@ -1,6 +1,6 @@
 /**
  * Minimal reproductions of what `@fails-components/webtransport` 1.6.8 cannot do over HTTP/2, without the driver. If one
- * fails, the library has improved: remove the workaround, and the entry in docs/reference/limits.md.
+ * fails, the library has improved: remove the workaround, and the entry in transport/PROTOCOL.md.
  */
 import { execFile } from 'node:child_process';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
