@@ -112,7 +112,7 @@ export async function loadIdentity(
 }
 
 /**
- * Recovers the newest segment, so that everything in it is durable; see "Opening" in FORMAT.md. Returns undefined if
+ * Recovers the newest segment, so that everything in it is durable; see "Opening a log" in FORMAT.md. Returns undefined if
  * the creation of the segment was interrupted; its file is renamed then.
  */
 export async function recoverNewest(
@@ -278,7 +278,7 @@ async function survey(
   return { header, damaged, records, internal, durable, sealedAt, sequenceAt };
 }
 
-/** Writes the existing bytes again, so that the next fdatasync really covers them; see FORMAT.md, "Opening", step 4. */
+/** Writes the existing bytes again, so that the next fdatasync really covers them; see FORMAT.md, "Opening a log", step 4. */
 async function rewrite(file: File, range: { readonly from: number; readonly to: number }): Promise<number> {
   const buffer = Buffer.allocUnsafe(Math.min(COPY_BYTES, range.to - range.from));
   for (let at = range.from; at < range.to; at += COPY_BYTES) {
