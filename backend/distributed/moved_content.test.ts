@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { alice, anyone, bytesOf, patternOf, put, region } from '../../tests/contract/requests.ts';
-import { systemClock } from '../../base/clock.ts';
+import { steadyClock } from '../../base/testing/steady_clock.ts';
 import { openEngine, type Engine } from '../engine/engine.ts';
 import { currentKey } from '../engine/rows/row_keys.ts';
 import { decodeContent, decodeVersion, encodeContent } from '../engine/rows/rows.ts';
@@ -36,7 +36,7 @@ describe('content that moves while it is read', () => {
       rs: { data: 2, parity: 1 },
       nodes: () => members,
       state,
-      clock: systemClock,
+      clock: steadyClock,
       logger: quietLogger,
       randomBytes,
       holder: 'test',

@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { wallClockPasses } from '../../base/testing/wall_clock.ts';
 import { ConditionFailedError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import {
   alice,
@@ -44,7 +45,7 @@ async function rowsOf(table: 'objects' | 'versions' | 'multipart' | 'parts' | 's
 
 /** Waits until new garbage is due, then collects it. */
 async function collect(by: Engine = engine): Promise<void> {
-  await new Promise((resolve) => setTimeout(resolve, 3));
+  await wallClockPasses(1);
   expect(await by.collectGarbage()).toBe(true);
 }
 
@@ -384,11 +385,16 @@ describe('a read', () => {
     const rival = await fixture.another();
     const eve = { id: '999', displayName: 'eve' };
     let swapped = false;
+    const reads = vi.spyOn(fixture.state.inner, 'get');
     // After the object's row is read and before the bucket's row is, the bucket gets a new owner.
     fixture.state.onGet = async (table) => {
       if (table !== 'buckets' || swapped) return;
       swapped = true;
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await expect
+        .poll(
+          () => reads.mock.settledResults[reads.mock.calls.findIndex(([read]) => read === 'objects')]?.type,
+        )
+        .toBe('fulfilled');
       await rival.deleteObject({ bucket, key: 'k', authorize: anyone });
       await rival.deleteBucket({ bucket, authorize: anyone });
       await rival.createBucket({ bucket, owner: eve, region });
@@ -682,7 +688,7 @@ describe('garbage', () => {
       let left = cut;
       fixture.state.onBatch = (_batch, apply) =>
         left-- > 0 ? apply() : Promise.reject(new UnavailableError('down'));
-      await new Promise((resolve) => setTimeout(resolve, 3));
+      await wallClockPasses(1);
       await engine.collectGarbage().catch((error: unknown) => expect(error).toBeInstanceOf(UnavailableError));
       fixture.state.onBatch = (_batch, apply) => apply();
       await collect();

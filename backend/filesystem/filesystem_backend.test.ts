@@ -1,3 +1,4 @@
+import { wallClockPasses } from '../../base/testing/wall_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { cp, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -137,7 +138,7 @@ describe('the filesystem backend', () => {
     });
     expect(await haltedBy()).toContain('the content directory served newer metadata than this, up to 20');
     await backend.deleteObject({ bucket, key: 'k', authorize: anyone });
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    await wallClockPasses(1);
     await backend.collectGarbage();
     await restart(async () => {
       await rm(state!, { recursive: true });
@@ -180,7 +181,7 @@ describe('the filesystem backend', () => {
     await put(backend, where, 'one');
     await put(backend, where, 'two');
     await backend.deleteObject({ ...where, authorize: anyone });
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    await wallClockPasses(1);
     await backend.collectGarbage();
     expect(await contentFiles()).toEqual([]);
   });

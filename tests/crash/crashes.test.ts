@@ -3,11 +3,11 @@ import { searchCrashes } from './search.ts';
 
 it(
   'nothing acknowledged is lost or served wrong, whichever call the machine stops at',
-  { timeout: 120_000 },
+  { timeout: 600_000 },
   async () => {
     const { crashes } = await searchCrashes({
       points: 1500,
-      seconds: 60,
+      seconds: Infinity,
       seed: 1000,
       step: 1,
       only: undefined,

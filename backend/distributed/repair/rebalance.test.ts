@@ -1,9 +1,10 @@
+import { steadyClock } from '../../../base/testing/steady_clock.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { hash, randomBytes } from 'node:crypto';
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { systemClock } from '../../../base/clock.ts';
+import { sleep, systemClock } from '../../../base/clock.ts';
 import { deletedKey } from '../../engine/rows/row_keys.ts';
 import { encodeContent, encodeDeleted } from '../../engine/rows/rows.ts';
 import { EngineContentIndex } from '../content_index.ts';
@@ -243,7 +244,7 @@ describe('a node that is drained', () => {
     const worker = rebalancer();
     for (let i = 0; i < 20; i += 1) {
       expect(await worker.turn({ signal, keep, turnMs: 1000 })).toBe('waiting');
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await sleep(10, { clock: steadyClock });
     }
     expect(emptied).toEqual([]);
     body.resolve(undefined);

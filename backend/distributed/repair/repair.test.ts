@@ -487,11 +487,14 @@ describe('RepairScanner', () => {
     const ids = await Promise.all(sizes.map((size) => commit(randomBytes(size))));
     await commit(new Uint8Array(0));
     const before = shardCount(cluster);
-    const worker = work({ scanner: scanner() });
+    const scanning = scanner();
+    const worker = work({ scanner: scanning });
     await expect.poll(() => cluster.state.exists('state', Buffer.from('repair-scan'))).toBe(true);
     const node = cluster.nodes[1]!;
     node.current = 'down';
-    await new Promise((resolve) => setTimeout(resolve, 200));
+    // Each turn of the scanner begins by noting which nodes are up.
+    const turns = vi.spyOn(scanning, 'scanIfDue');
+    await expect.poll(() => turns.mock.calls.length).toBeGreaterThan(0);
     node.shards.clear();
     node.current = 'up';
     await expect.poll(() => shardCount(cluster)).toBe(before);

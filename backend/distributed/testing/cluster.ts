@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 
-import { systemClock } from '../../../base/clock.ts';
+import { steadyClock } from '../../../base/testing/steady_clock.ts';
 import type { DataStore, ReadContentOptions, WriteContentOptions, WrittenContent } from '../../data_store.ts';
 import { DistributedDataStore } from '../data_store.ts';
 import type { DistributedDataStoreOptions } from '../data_store.ts';
@@ -10,7 +10,7 @@ import { decodeRepairRow, repairPrefix } from '../repair/repair_rows.ts';
 import { MemoryNode } from './memory_node.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
 
-/** Time limits that are short enough for tests and long enough for a busy machine. */
+/** Time limits that are short enough for tests. By `steadyClock`, a busy machine doesn't reach them. */
 export const quickTiming: Partial<Timing> = {
   suspectGraceMs: 60,
   stallMs: 400,
@@ -45,7 +45,7 @@ export async function openCluster(
     rs,
     nodes: () => nodes,
     state,
-    clock: systemClock,
+    clock: steadyClock,
     logger: { debug: log, info: log, warn: log, error: log },
     randomBytes,
     holder: 'test',

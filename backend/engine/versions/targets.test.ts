@@ -25,7 +25,8 @@ describe('reading a target', () => {
     const where = { bucket: 'b', key: 'k', authorize: anyone };
     await expect(fixture.engine.headObject(where)).rejects.toMatchObject({ code: 'ServiceUnavailable' });
     await expect(fixture.engine.deleteObject(where)).rejects.toMatchObject({ code: 'ServiceUnavailable' });
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    // Node.js reports unhandled rejections before the next turn of the event loop.
+    await new Promise(setImmediate);
     expect(unhandled).toEqual([]);
   });
 

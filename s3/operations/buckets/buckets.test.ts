@@ -270,9 +270,13 @@ describe('access', () => {
   it('is refused with SlowDown when too much is going on', async () => {
     const s3 = await harness({ limits: { maxInFlight: 1 } });
     const gate = Promise.withResolvers<undefined>();
-    s3.backend.before = () => gate.promise;
+    const entered = Promise.withResolvers<undefined>();
+    s3.backend.before = () => {
+      entered.resolve(undefined);
+      return gate.promise;
+    };
     const first = s3.send({ target: '/b' });
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    await entered.promise;
     const second = await s3.send({ target: '/b' });
     expect([second.status, second.headers.get('retry-after')]).toEqual([503, '1']);
     expect(await second.text()).toContain('<Code>SlowDown</Code>');
