@@ -10,6 +10,7 @@ SEED ?=
 BACKEND ?= filesystem
 CAMPAIGN_MINUTES ?= 5
 CAMPAIGN_OPTIONS ?=
+CRASH_OPTIONS ?=
 MINUTES ?= 10
 SECONDS ?= 2
 MODE ?=
@@ -19,7 +20,7 @@ ONLY ?=
 INSTALLED := node_modules/.package-lock.json
 
 .DEFAULT_GOAL := help
-.PHONY: help run cluster test check e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
+.PHONY: help run cluster test integration check check-wasm check-source clients e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
 .PHONY: sim-driver sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
 .PHONY: bench bench-content bench-faults bench-garbage bench-idle bench-keys bench-memory bench-million bench-peers bench-policy
 .PHONY: bench-s3db bench-soak bench-sources bench-storage bench-strangers
@@ -48,12 +49,20 @@ run: $(WASM) ## one process: five shard nodes, a database, S3 on https://127.0.0
 cluster: $(WASM) ## eight processes on this machine from cluster.toml (or CLUSTER_CONFIG)
 	node tests/harness/run.ts $(CLUSTER_CONFIG)
 
-test: $(WASM) ## unit, contract and simulator tests; SEED=n gives the property tests other inputs
-	$(addprefix S3D_TEST_SEED=,$(SEED)) vitest run
+test: $(WASM) ## unit, contract and simulator tests, without processes or sockets; SEED=n gives the property tests other inputs
+	$(addprefix S3D_TEST_SEED=,$(SEED)) vitest run --project 'unit*'
 
-check: $(WASM) sbom ## types, lint, format, import boundaries, dead code, compiled WebAssembly, licences
+integration: $(WASM) ## tests with sockets, processes and real timeouts; it skips a few until 'make clients' has run
+	PATH="$(CURDIR)/artifacts/clients/venv/bin:$$PATH" $(addprefix S3D_TEST_SEED=,$(SEED)) vitest run --project integration
+
+check: check-wasm check-source ## types, lint, format, import boundaries, dead code, compiled WebAssembly, licences
+
+# This part rewrites files that tests load, so CI runs it before them.
+check-wasm: $(INSTALLED)
 	@$(MAKE) --silent $(addprefix -W ,$(wildcard backend/checksums/assembly/*.ts backend/distributed/erasure/assembly/*.ts)) $(WASM)
 	git diff --exit-code --stat -- $(WASM) # compiled again from its sources; 'git add' what has changed
+
+check-source: sbom
 	tsc -p tsconfig.json
 	tsc -p console
 	eslint . --max-warnings 0
@@ -67,6 +76,9 @@ site: $(INSTALLED) ## the guide as a static site in artifacts/site; needs mdbook
 
 sbom: $(INSTALLED) ## check the licences of all dependencies, and write artifacts/sbom.cdx.json
 	node packaging/sbom.ts
+
+clients: $(INSTALLED) ## install the programs that tests and campaigns use, from PyPI, Debian and conda-forge (needs root)
+	node tests/e2e/install_clients.ts
 
 e2e: $(WASM) ## real processes and real clients (aws-cli, boto3, AWS SDK, rclone)
 	vitest run --config tests/e2e/vitest.config.ts
@@ -86,7 +98,7 @@ e2e-large: $(WASM) ## files of up to 1 GB by every client (minutes; not part of 
 	vitest run --config tests/e2e-large/vitest.config.ts
 
 crash-points: $(WASM) ## stop a simulated machine at every write and sync of log and shard store
-	node tests/crash/run.ts
+	node tests/crash/run.ts $(CRASH_OPTIONS)
 
 crash-mutants: $(WASM) ## the same with every known bug, each of which must be found
 	node tests/crash/run.ts --mutants

@@ -1,22 +1,45 @@
+import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { allowedSkips } from './tests/skipped/allowed.ts';
 import { SkippedTests } from './tests/skipped/reporter.ts';
+import { filesOf, needsOwnWorker } from './tests/tiers/tiers.ts';
 
-/** Unit and contract tests. What needs real clients or many processes lives in tests/e2e and runs by `make e2e`. */
+const common = {
+  setupFiles: ['tests/fuzz/seed.ts'],
+  pool: 'forks',
+  // These only end what hangs. They are long, so that no test fails because the machine is busy.
+  testTimeout: 120_000,
+  hookTimeout: 120_000,
+  expect: { poll: { timeout: 60_000 } },
+};
+const unit = {
+  ...common,
+  setupFiles: [...common.setupFiles, 'tests/tiers/unit_setup.ts'],
+  // One worker more than cores uses the time that the others wait for the disk.
+  maxWorkers: Math.min(availableParallelism() + 1, 8),
+};
+const unitFiles = filesOf('unit');
+
+/** The tiers of `make test` and `make integration`. That of `make e2e` is in tests/e2e/vitest.config.ts. */
 export default defineConfig({
   test: {
-    include: [
-      '{cmd,server,admin,iam,console,s3,auth,backend,s3db,shards,transport,wal,base,packaging,sdk,tests}/**/*.test.ts',
-    ],
-    exclude: ['tests/e2e/**', 'tests/e2e-large/**', 'node_modules/**', 'dist/**'],
     reporters: ['default', new SkippedTests(allowedSkips)],
-    setupFiles: ['tests/fuzz/seed.ts'],
-    pool: 'forks',
-    // Many tests wait for processes and timers, so three files at once keep two cores busy.
-    maxWorkers: 3,
-    // These only end what hangs. They are long, so that no test fails because the machine is busy.
-    testTimeout: 120_000,
-    hookTimeout: 120_000,
-    expect: { poll: { timeout: 60_000 } },
+    projects: [
+      // Workers are reused, so that each loads and compiles the source once.
+      {
+        test: { ...unit, name: 'unit', include: unitFiles.filter((f) => !needsOwnWorker(f)), isolate: false },
+      },
+      { test: { ...unit, name: 'unit-alone', include: unitFiles.filter(needsOwnWorker) } },
+      {
+        test: {
+          ...common,
+          name: 'integration',
+          include: filesOf('integration'),
+          // Many of these tests wait for processes and timers, so three files at once keep two cores busy.
+          maxWorkers: 3,
+          sequence: { groupOrder: 1 },
+        },
+      },
+    ],
   },
 });

@@ -1,11 +1,6 @@
-import { execFile } from 'node:child_process';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { promisify } from 'node:util';
 import { postgresPrograms } from '../harness/postgres_server.ts';
-import { installDebian, isOnPath } from './programs.ts';
-
-const run = promisify(execFile);
+import { install, installConda, installDebian, isOnPath } from './programs.ts';
 
 /** Folder with the installed Python clients. It is kept between runs. */
 export const venv = resolve('artifacts/clients/venv');
@@ -28,18 +23,22 @@ export default async function installClients(): Promise<void> {
 }
 
 export async function installPython(): Promise<void> {
-  const wanted = await readFile('tests/e2e/requirements.txt', 'utf8');
-  const stamp = join(venv, 'requirements.txt');
-  const installed = await readFile(stamp, 'utf8').catch(() => '');
-  if (installed === wanted) return;
-  await mkdir(resolve('artifacts/clients'), { recursive: true });
-  await run('python3', ['-m', 'venv', '--clear', venv]);
-  await run(join(venv, 'bin/pip'), [
-    'install',
-    '--quiet',
-    '--disable-pip-version-check',
-    '-r',
-    'tests/e2e/requirements.txt',
+  // The copy of the requirements is made last, so it marks a complete installation.
+  const script = `cmp -s "$2" "$1/requirements.txt" || {
+    python3 -m venv --clear "$1" &&
+    "$1/bin/pip" install --quiet --disable-pip-version-check -r "$2" &&
+    cp "$2" "$1/requirements.txt"
+  }`;
+  await install('sh', '-c', script, 'sh', venv, 'tests/e2e/requirements.txt');
+}
+
+// `make clients` also installs what single tests and campaigns would install when they start, so that they don't wait.
+if (import.meta.main) {
+  await installClients();
+  await installDebian([
+    ...['build-essential', 'debhelper', 'systemd', 'curl', 'iproute2', 'procps', 'prometheus'],
+    ...['nginx-light', 'haproxy', 'caddy', 'pgbouncer', 'patroni', 'python3-etcd', 'etcd-server'],
   ]);
-  await writeFile(stamp, wanted);
+  await installConda('helm', 'kubernetes-helm');
+  for (const program of ['docker-compose', 'mdbook', 'traefik']) await installConda(program);
 }

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 const run = promisify(execFile);
 
 /** Runs a package manager, one at a time, because test files may ask for programs at the same moment. */
-async function install(...command: string[]): Promise<void> {
+export async function install(...command: string[]): Promise<void> {
   await run('flock', [join(tmpdir(), 's3d-test-programs.lock'), ...command], {
     env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
   });

@@ -1,23 +1,37 @@
 import { defineConfig } from 'vitest/config';
 import { SkippedTests } from '../skipped/reporter.ts';
+import { filesOf, root } from '../tiers/tiers.ts';
 
-/** Runs real processes and clients, one test file at a time, because each starts its own cluster. */
+/** These kill or stall processes under load and expect the others to answer in time, so nothing runs beside them. */
+const faultTests = ['discovery', 'disks', 'failures', 'first_cluster', 'membership', 'postgres/faults'].map(
+  (name) => `tests/e2e/${name}.test.ts`,
+);
+const common = {
+  root,
+  setupFiles: ['tests/fuzz/seed.ts'],
+  testTimeout: 240_000,
+  hookTimeout: 240_000,
+  expect: { poll: { timeout: 60_000 } },
+};
+const others = filesOf('e2e').filter((file) => !faultTests.includes(file));
+
+/** Runs real processes and clients. Each file starts its own cluster. */
 export default defineConfig({
   test: {
-    include: [
-      'tests/e2e/**/*.test.ts',
-      // `make test` skips the parts of these that need nats-server or aws-cli, if they aren't installed.
-      'backend/notifications/destinations/nats.integration.test.ts',
-      'tests/integration/server/certificate_acceptance.test.ts',
-      'tests/integration/cmd/init.test.ts',
-    ],
     reporters: ['default', new SkippedTests([])],
     globalSetup: ['tests/e2e/install_clients.ts'],
-    setupFiles: ['tests/fuzz/seed.ts'],
-    fileParallelism: false,
-    testTimeout: 240_000,
-    hookTimeout: 240_000,
-    expect: { poll: { timeout: 60_000 } },
-    bail: 0,
+    projects: [
+      { extends: false, test: { ...common, name: 'e2e', include: others, maxWorkers: 2 } },
+      {
+        extends: false,
+        test: {
+          ...common,
+          name: 'e2e-faults',
+          include: faultTests,
+          maxWorkers: 1,
+          sequence: { groupOrder: 1 },
+        },
+      },
+    ],
   },
 });

@@ -1,0 +1,124 @@
+# Runs the stages that .ci/run declares, each as soon as it may, with its output in artifacts/ci/NAME.log.
+# Needs bash and Linux.
+logs=artifacts/ci
+names=()
+declare -A after commands results started groups running
+
+# stage NAME 'EARLIER STAGES' COMMAND...
+stage() {
+  names+=("$1")
+  after[$1]=$2
+  commands[$1]=$(printf '%q ' "${@:3}")
+}
+
+# run_stages [-k] exits with 1 if a stage fails. With -k, a failure holds back the others only if it is the first stage.
+run_stages() {
+  local name pid status failed=
+  rm -rf $logs
+  mkdir -p $logs
+  trap report EXIT
+  trap 'exit 1' INT TERM HUP
+  start_ready
+  while [ ${#running[@]} -gt 0 ]; do
+    # `wait -n` can miss a job that ended before it was called.
+    until pid=$(ended_stage); do sleep 1; done
+    status=0
+    wait "$pid" || status=$?
+    name=${running[$pid]}
+    unset "running[$pid]"
+    end_processes "$name"
+    if [ $status = 0 ]; then results[$name]=passed; else results[$name]=FAILED failed=1; fi
+    say "$name: ${results[$name]}"
+    if [ $status = 0 ]; then
+      cat "$logs/$name.log"
+    elif [ "${1:-}" != -k ] || [ "$name" = "${names[0]}" ]; then
+      break
+    fi
+    start_ready
+  done
+  # A stage that waits for an unknown one has never started.
+  [ -z "$failed" ] && [ ${#results[@]} = ${#names[@]} ] || exit 1
+}
+
+ended_stage() {
+  local pid
+  for pid in "${!running[@]}"; do kill -0 "$pid" 2> /dev/null || { echo "$pid" && return; }; done
+  return 1
+}
+
+start_ready() {
+  local name earlier
+  for name in "${names[@]}"; do
+    [ -z "${started[$name]:-}" ] || continue
+    for earlier in ${after[$name]}; do [ -n "${results[$earlier]:-}" ] || continue 2; done
+    say "$name: started"
+    started[$name]=$SECONDS
+    # Job control gives the stage a process group of its own.
+    set -m
+    (
+      set +em
+      # The shell outlives the command when the stage is stopped, so that its times are written.
+      trap : TERM
+      export S3D_CI_STAGE=$$/$name TIMEFORMAT='%0R %0U %0S'
+      { time eval "${commands[$name]}" &> "$logs/$name.log"; } 2> "$logs/$name.time"
+    ) < /dev/null &
+    set +m
+    groups[$name]=$!
+    running[$!]=$name
+  done
+}
+
+# Prints the IDs of a stage's process group, and of the processes that have left it but still have its environment.
+processes_of() {
+  if kill -0 -- "-${groups[$1]}" 2> /dev/null; then echo "-${groups[$1]}"; fi
+  grep -lszxF "S3D_CI_STAGE=$$/$1" /proc/[0-9]*/environ | cut -d / -f 3 || true
+}
+
+# Ends what is left of a stage. SIGTERM comes first, so that tests can remove their mounts and networks.
+end_processes() {
+  local signal left
+  for signal in TERM 0 0 0 0 0 0 0 0 0 KILL; do
+    left=$(processes_of "$1")
+    [ -n "$left" ] || return 0
+    kill -s $signal -- $left 2> /dev/null || true
+    sleep 1
+  done
+}
+
+# Stops the stages that still run, and prints the logs of those that failed and the table of all.
+report() {
+  local name wall user system total=0 row='%-18s %-8s %7s %7s %7s\n'
+  trap '' INT TERM HUP
+  for name in "${running[@]}"; do
+    end_processes "$name"
+    results[$name]=stopped
+    say "$name: stopped; the end of its log:"
+    tail -n 20 "$logs/$name.log"
+  done
+  for name in "${names[@]}"; do
+    [ "${results[$name]:-}" = FAILED ] || continue
+    say "$name: FAILED: ${commands[$name]}"
+    cat "$logs/$name.log"
+  done
+  printf "\n$row" stage result start wall CPU
+  for name in "${names[@]}"; do
+    if [ -s "$logs/$name.time" ]; then
+      read -r wall user system < "$logs/$name.time"
+      total=$((total + user + system))
+      printf "$row" "$name" "${results[$name]:-stopped}" $(minutes "${started[$name]}" "$wall" $((user + system)))
+    else
+      printf "$row" "$name" "${results[$name]:-not run}" - - -
+    fi
+  done
+  printf "$row" total '' '' $(minutes $SECONDS $total)
+}
+
+say() {
+  echo "=== $(minutes $SECONDS) $1"
+}
+
+# Prints each number of seconds as M:SS.
+minutes() {
+  local seconds
+  for seconds; do printf '%d:%02d\n' $((seconds / 60)) $((seconds % 60)); done
+}
