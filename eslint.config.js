@@ -11,8 +11,8 @@ const levelPackages = ['level', 'classic-level', 'abstract-level'].map((name) =>
 /** `level` is for LevelStore, and for its tests and its bench. Snapshots that others take make LevelDB lose rows. */
 const usersOfLevel = [
   'base/level/level_store.ts',
-  'base/level/level_store.test.ts',
-  'base/level/level_memory.test.ts',
+  'base/level/level_store.integration.test.ts',
+  'base/level/level_memory.integration.test.ts',
   'base/level/testing/level_power_loss.ts',
   'base/level/testing/plain_level.ts',
   'tests/bench/micro/level.ts',

@@ -195,7 +195,7 @@ export const mutants: readonly Mutant[] = [
     file: 'base/level/level_store.ts',
     find: `if (await this.#memory.mayMove()) await Promise.allSettled(this.#olderReads);`,
     replace: `await this.#memory.mayMove();`,
-    only: 'base/level/level_store.test.ts',
+    only: 'base/level/level_store.integration.test.ts',
   },
   {
     name: 'an iterator keeps its snapshot',
@@ -203,7 +203,7 @@ export const mutants: readonly Mutant[] = [
     file: 'base/level/level_store.ts',
     find: `void snapshot.close();`,
     replace: ``,
-    only: 'base/level/level_store.test.ts',
+    only: 'base/level/level_store.integration.test.ts',
   },
   {
     name: 'shard nodes forget which metadata they served',
