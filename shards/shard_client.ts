@@ -1,3 +1,4 @@
+import { readWhole } from '../base/read_whole.ts';
 import { given } from '../base/given.ts';
 import type {
   ByteRange,
@@ -12,7 +13,6 @@ import type {
   ShardStorage,
   StorageUsage,
 } from './shard_storage.ts';
-import { readWhole } from '../transport/bodies.ts';
 import { TransportError } from '../transport/errors.ts';
 import { fromRemote } from './remote_errors.ts';
 import {

@@ -3,21 +3,6 @@ export async function* bodyOf(bytes: Uint8Array): AsyncGenerator<Uint8Array, voi
   yield bytes;
 }
 
-/** Returns all bytes of a body, as a copy. Rejects with `limit.error` if there are more than `limit.bytes`. */
-export async function readWhole(
-  body: AsyncIterable<Uint8Array>,
-  limit: { readonly bytes: number; readonly error: () => Error },
-): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [];
-  let length = 0;
-  for await (const piece of body) {
-    length += piece.length;
-    if (length > limit.bytes) throw limit.error();
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces);
-}
-
 /** Reads the rest of a body and discards it, which frees its flow-control credit. */
 export async function discard(body: AsyncIterable<Uint8Array>): Promise<void> {
   const pieces = body[Symbol.asyncIterator]();

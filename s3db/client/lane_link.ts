@@ -1,7 +1,8 @@
+import { readWhole } from '../../base/read_whole.ts';
 import { given } from '../../base/given.ts';
 import { activeSpans, joinSpans, withSpans, type Spans } from '../../base/tracing.ts';
 import { TransportError } from '../../transport/errors.ts';
-import { bodyOf, readWhole } from '../../transport/bodies.ts';
+import { bodyOf } from '../../transport/bodies.ts';
 import type { Peer } from '../../transport/transport.ts';
 import { decodePage } from '../wire/binary_page.ts';
 import { CallBatcher } from './call_batcher.ts';

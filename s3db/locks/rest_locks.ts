@@ -1,8 +1,5 @@
-import { createHash, randomUUID } from 'node:crypto';
-import { request as requestHttp, type IncomingMessage } from 'node:http';
-import { request as requestHttps } from 'node:https';
-import { json } from 'node:stream/consumers';
-import aws4 from 'aws4';
+import { randomUUID } from 'node:crypto';
+import { readAnswer, sendSigned } from '../../auth/signed_call.ts';
 import { given } from '../../base/given.ts';
 import { InvalidRequestError, UnavailableError, UnknownOutcomeError } from '../errors.ts';
 import type {
@@ -118,32 +115,24 @@ export class RestLocks implements LockApi {
 
   async #send(url: URL, call: Call): Promise<unknown> {
     const { service = 's3d-admin', region, accessKeyId, secretAccessKey, ca, servername } = this.#options;
-    const { method, path, waitMs = 0, timeoutMs = defaultTimeoutMs } = call;
-    const body = call.body === undefined ? '' : JSON.stringify(call.body);
-    const unsigned = {
-      'content-type': 'application/json',
-      'x-amz-content-sha256': createHash('sha256').update(body).digest('hex'),
-    };
-    const { headers } = aws4.sign(
-      { host: url.host, method, path, service, region, body, headers: unsigned },
-      { accessKeyId, secretAccessKey },
-    );
+    const access = { url, service, region, accessKeyId, secretAccessKey, ca, servername };
+    const { method, path, body, waitMs = 0, timeoutMs = defaultTimeoutMs } = call;
     const timeout = AbortSignal.timeout(Math.ceil(waitMs + timeoutMs));
     const signal = call.signal === undefined ? timeout : AbortSignal.any([timeout, call.signal]);
-    const send = url.protocol === 'https:' ? requestHttps : requestHttp;
-    const lost = (cause: unknown): never => {
+    const lost = (cause: unknown): Error => {
       const { code, message } = cause as NodeJS.ErrnoException;
       const text = `${url.origin} gave no answer: ${timeout.aborted ? 'timed out' : message}`;
-      throw code === 'ECONNREFUSED'
+      return code === 'ECONNREFUSED'
         ? new UnavailableError(text, { cause })
         : new UnknownOutcomeError(text, { cause });
     };
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      send(url, { method, path, headers, signal, ...given({ ca, servername }) }, resolve)
-        .on('error', reject)
-        .end(body);
-    }).catch(lost);
-    const answer = await json(response).catch(lost);
+    const response = await sendSigned(
+      { ...access, method, path, body, signal, silenceMs: null, keepAlive: true },
+      { read: (opened) => opened, lost },
+    );
+    const answer = await readAnswer(response)
+      .then((text): unknown => JSON.parse(text))
+      .catch((error: unknown) => Promise.reject(lost(error)));
     if (response.statusCode !== 200) throw errorOfAnswer(response.statusCode ?? 0, answer ?? {});
     return answer;
   }

@@ -1,5 +1,6 @@
+import { readWhole } from '../../base/read_whole.ts';
 import { TransportError } from '../../transport/errors.ts';
-import { bodyOf, discard, readWhole } from '../../transport/bodies.ts';
+import { bodyOf, discard } from '../../transport/bodies.ts';
 import type { Handler, Peer } from '../../transport/transport.ts';
 import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
 import { LeadershipLostError, NotLeaderError } from '../driver/driver_errors.ts';

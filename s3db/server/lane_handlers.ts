@@ -1,6 +1,7 @@
+import { readWhole } from '../../base/read_whole.ts';
 import { maxGatheredRows } from '../gathered_reads.ts';
 import { TransportError } from '../../transport/errors.ts';
-import { bodyOf, readWhole } from '../../transport/bodies.ts';
+import { bodyOf } from '../../transport/bodies.ts';
 import type { Handler, Handlers } from '../../transport/transport.ts';
 import { MalformedBytesError } from '../../base/byte_codec.ts';
 import { decodeBatch, UnknownCommandError } from '../wire/command.ts';

@@ -1,9 +1,7 @@
-import { request as requestHttp, type IncomingMessage } from 'node:http';
-import { request as requestHttps } from 'node:https';
-import aws4 from 'aws4';
+import type { IncomingMessage } from 'node:http';
+import { AnswerTooLongError, maxAnswerBytes, readAnswer, sendSigned } from '../../../auth/signed_call.ts';
 import { adminService } from '../../../admin/http/authenticate.ts';
 import { formatAddress, portOfUrl } from '../../../base/address.ts';
-import { given } from '../../../base/given.ts';
 import type { Call } from '../../cli/call.ts';
 import { kindOfStatus, UsageError } from '../../../server/errors.ts';
 import { unreachable } from '../client/https_call.ts';
@@ -19,10 +17,6 @@ interface Request {
   /** A status from 400 that is an answer and no error. */
   readonly alsoStatus?: number;
 }
-
-const silenceMs = 30_000;
-const recheckMs = 1000;
-const maxAnswerLength = 64 * 1024 ** 2;
 
 /** The admin listener of one gateway. Unlike `AdminClient`, it reads streams. Its errors are UsageErrors that name it. */
 export class Gateway {
@@ -59,50 +53,32 @@ export class Gateway {
     let rest = '';
     for await (const chunk of this.#chunks(await this.#open(path, request))) {
       const lines = (rest + chunk).split('\n');
-      rest = this.#bounded(lines.pop() ?? '');
+      rest = lines.pop() ?? '';
+      if (rest.length > maxAnswerBytes) throw this.#failure(new AnswerTooLongError());
       for (const line of lines) yield this.#parse(line) as T;
     }
   }
 
   async #open(path: string, { query = {}, signal, alsoStatus }: Request): Promise<IncomingMessage> {
-    const { region, accessKeyId, secretAccessKey, ca, source } = this.#access;
+    const { url } = this;
     const search = Object.entries(query)
       .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]))
       .join('&');
-    const signed = aws4.sign(
-      {
-        host: this.url.host,
-        path: search === '' ? path : `${path}?${search}`,
-        service: adminService,
-        region,
-      },
-      { accessKeyId, secretAccessKey },
+    const target = search === '' ? path : `${path}?${search}`;
+    const response = await sendSigned(
+      { ...this.#access, url, method: 'GET', path: target, service: adminService, signal },
+      { read: (opened) => opened, lost: (cause) => this.#failure(cause) },
     );
-    const options = { path: signed.path, headers: signed.headers, timeout: silenceMs, agent: false };
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const send = this.url.protocol === 'https:' ? requestHttps : requestHttp;
-      const outgoing = send(this.url, { ...options, ...given({ ca, signal }) }, resolve);
-      outgoing.on('error', (error) => reject(unreachable(this.url, error)));
-      outgoing.once('socket', (socket) => {
-        socket.on('timeout', () => {
-          // This process may have been the silent one, while a pager blocked its output. Then bytes wait to be read.
-          const { bytesRead } = socket;
-          setTimeout(() => {
-            if (socket.bytesRead === bytesRead) outgoing.destroy(new Error(`no answer in ${silenceMs} ms`));
-          }, recheckMs).unref();
-        });
-      });
-      outgoing.end();
-    });
     const status = response.statusCode ?? 0;
     if (status < 400 || status === alsoStatus) return response;
     const text = await this.#text(response);
     const { message = 'the answer is not that of an admin listener' } = text.startsWith('{')
       ? (this.#parse(text) as { message?: string })
       : {};
-    const hint = { 401: `; the key is from ${source}`, 404: '; this gateway may run an older version' }[
-      status
-    ];
+    const hint = {
+      401: `; the key is from ${this.#access.source}`,
+      404: '; this gateway may run an older version',
+    }[status];
     throw new UsageError(`${this.name}: ${message} (${status})${hint ?? ''}`, { kind: kindOfStatus(status) });
   }
 
@@ -110,20 +86,17 @@ export class Gateway {
     try {
       yield* response.setEncoding('utf8');
     } catch (error) {
-      throw unreachable(this.url, error);
+      throw this.#failure(error);
     }
   }
 
-  async #text(response: IncomingMessage): Promise<string> {
-    let text = '';
-    for await (const chunk of this.#chunks(response)) text = this.#bounded(text + chunk);
-    return text;
+  #text(response: IncomingMessage): Promise<string> {
+    return readAnswer(response).catch((error: unknown) => Promise.reject(this.#failure(error)));
   }
 
-  #bounded(text: string): string {
-    if (text.length > maxAnswerLength)
-      throw new UsageError(`${this.name}: the answer is too long`, { kind: 'failure' });
-    return text;
+  #failure(cause: unknown): UsageError {
+    if (!(cause instanceof AnswerTooLongError)) return unreachable(this.url, cause);
+    return new UsageError(`${this.name}: ${cause.message}`, { kind: 'failure' });
   }
 
   #parse(text: string): unknown {

@@ -1,0 +1,97 @@
+import { request as requestHttp, type IncomingMessage } from 'node:http';
+import { request as requestHttps } from 'node:https';
+import aws4 from 'aws4';
+import { given } from '../base/given.ts';
+import { readWhole } from '../base/read_whole.ts';
+import { sha256Hex } from './signature.ts';
+
+/** One request to an admin listener or a database replica. Requests to S3 go through `s3/client/`. */
+export interface SignedCall {
+  readonly url: URL;
+  readonly method: string;
+  /** Path and query, percent-encoded. */
+  readonly path: string;
+  /** Object that is sent as JSON. */
+  readonly body?: object | undefined;
+  readonly service: string;
+  readonly region: string;
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  /** Trusted CA certificates as PEM. No others are trusted. Undefined for those of the system. */
+  readonly ca?: string | Buffer | undefined;
+  /** Name to ask for in the TLS handshake. Default: the URL's host. With '', a listener shows its host's own certificate. */
+  readonly servername?: string | undefined;
+  /** Whether the connection stays open for later calls. */
+  readonly keepAlive?: boolean;
+  readonly signal?: AbortSignal | undefined;
+  /** Time without a byte after which the call fails. Null if `signal` has a deadline instead. Default 30 s. */
+  readonly silenceMs?: number | null;
+}
+
+interface Handlers<T> {
+  readonly read: (response: IncomingMessage) => T | Promise<T>;
+  /** Returns the error to throw when the connection fails before `read` has ended. */
+  readonly lost: (cause: Error) => Error;
+}
+
+export const maxAnswerBytes = 64 * 1024 ** 2;
+const recheckMs = 1000;
+
+/** Thrown for an answer of more than `maxAnswerBytes`. */
+export class AnswerTooLongError extends Error {
+  override readonly name = 'AnswerTooLongError';
+  override readonly message = 'the answer is too long';
+}
+
+/** Signs a request with SigV4 and sends it once. Returns what `read` makes of the answer, whatever its status. */
+export function sendSigned<T>(call: SignedCall, { read, lost }: Handlers<T>): Promise<T> {
+  const { url, method, path, service, region, accessKeyId, secretAccessKey, ca, servername, signal } = call;
+  const { keepAlive = false, silenceMs = 30_000 } = call;
+  const body = call.body === undefined ? '' : JSON.stringify(call.body);
+  // The library adds the hash only for S3.
+  const unsigned = {
+    'x-amz-content-sha256': sha256Hex(body),
+    ...(body === '' ? {} : { 'content-type': 'application/json' }),
+  };
+  const { headers } = aws4.sign(
+    { host: url.host, method, path, service, region, body, headers: unsigned },
+    { accessKeyId, secretAccessKey },
+  );
+  const options = given({
+    ca,
+    servername,
+    signal,
+    timeout: silenceMs ?? undefined,
+    agent: keepAlive ? undefined : false,
+  });
+  return new Promise((resolve, reject) => {
+    const outgoing = (url.protocol === 'https:' ? requestHttps : requestHttp)(url, {
+      method,
+      path,
+      headers,
+      ...options,
+    });
+    outgoing.on('response', (response) => void Promise.resolve(response).then(read).then(resolve, reject));
+    outgoing.on('error', (error) => reject(lost(error)));
+    outgoing.once('socket', (socket) => {
+      if (silenceMs === null) return;
+      socket.on('timeout', () => {
+        // This process may have been the silent one, while a pager blocked its output. Then bytes wait to be read.
+        const { bytesRead } = socket;
+        setTimeout(() => {
+          if (socket.bytesRead === bytesRead) outgoing.destroy(new Error(`no answer in ${silenceMs} ms`));
+        }, recheckMs).unref();
+      });
+    });
+    outgoing.end(body);
+  });
+}
+
+/**
+ * Reads a whole answer as text.
+ * @throws AnswerTooLongError, or the error of the connection
+ */
+export async function readAnswer(response: IncomingMessage): Promise<string> {
+  const bytes = await readWhole(response, { bytes: maxAnswerBytes, error: () => new AnswerTooLongError() });
+  return new TextDecoder().decode(bytes);
+}
