@@ -29,7 +29,7 @@ const floors = {
   ],
   s3: [
     ...['xml', 'http', 'access', 'request', 'access_log', 'cors', 'middleware', 'lifecycle', 'website'],
-    ...['operations', 'watch'],
+    ...['operations', 'watch', 'client'],
   ],
   's3/operations': ['bucket_settings', 'buckets', 'objects', 'uploads'],
   cmd: ['cli', 'commands'],

@@ -7,7 +7,7 @@ import { forwardedHeaders } from '../http/s3_entrance.ts';
 import { objectFields, required, validated, type RouteOptions } from './requests.ts';
 import { proofOf } from '../http/session_proof.ts';
 import type { Session } from '../http/sessions.ts';
-import { signedHeaders } from './signing.ts';
+import { signedHeaders } from '../../s3/client/signing.ts';
 
 /** Host of forwarded requests. The browser's own might be mistaken for the name of a bucket or a website. */
 const host = 'console.invalid';

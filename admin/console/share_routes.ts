@@ -4,7 +4,7 @@ import { auditAction, clientOf } from '../http/login.ts';
 import type { AdminEnv } from '../options.ts';
 import { ConsoleError, jsonBody, objectFields, required, smallBody, type RouteOptions } from './requests.ts';
 import { proofOf } from '../http/session_proof.ts';
-import { presignedUrl } from './signing.ts';
+import { presignedUrl } from '../../s3/client/signing.ts';
 
 const expiryRule = 'expected 1 to 604800 seconds (7 days)';
 const shareBody = z.strictObject({

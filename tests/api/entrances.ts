@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { signedHeaders } from '../../admin/console/signing.ts';
+import { signedHeaders } from '../../s3/client/signing.ts';
 import { formatBasicIso } from '../../auth/timestamp.ts';
 import { rawRequest, type RawAnswer } from '../harness/raw_request.ts';
 import { testKeys, testRegion } from '../harness/test_config.ts';

@@ -12,7 +12,7 @@ import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { BucketClient } from '../../cmd/commands/export/bucket_client.ts';
+import { BucketClient } from '../../s3/client/bucket_client.ts';
 import { headerValue } from '../../s3/request/header_text.ts';
 import { runS3d } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';

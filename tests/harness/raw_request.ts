@@ -1,7 +1,7 @@
 import { request as requestHttp, type IncomingHttpHeaders } from 'node:http';
 import { request as requestHttps, type RequestOptions } from 'node:https';
 import { buffer } from 'node:stream/consumers';
-import { signedHeaders } from '../../admin/console/signing.ts';
+import { signedHeaders } from '../../s3/client/signing.ts';
 import { testKeys, testRegion } from './test_config.ts';
 
 export interface RawRequest {

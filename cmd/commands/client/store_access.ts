@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { BucketAccess } from '../../../s3/client/bucket_client.ts';
 import { formatAddress, loopbackOf, portOfUrl } from '../../../base/address.ts';
 import { readIfPresent } from '../../../server/certificates/files.ts';
 import type { Call } from '../../cli/call.ts';
@@ -9,15 +10,8 @@ import { readProfile } from './aws_profile.ts';
 
 type Listener = 's3' | 'admin';
 
-/** Where a running store listens, and how requests to it are signed. */
-export interface StoreAccess {
-  /** At least one. */
-  readonly urls: readonly string[];
-  /** Trusted authorities as PEM. Undefined for those of the system. */
-  readonly ca: string | undefined;
-  readonly region: string;
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
+/** Access to one of the listeners of a running store. */
+export interface StoreAccess extends BucketAccess {
   /** Where the key is from, for error messages. */
   readonly source: string;
 }

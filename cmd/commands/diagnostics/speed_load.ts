@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
+import { RequestError } from '../../../s3/client/errors.ts';
+import {} from '../../../s3/client/errors.ts';
 import { countLatency, percentileMs, type LatencyHistogram } from '../../../base/latency_histogram.ts';
-import type { BucketClient } from '../export/bucket_client.ts';
+import type { BucketClient } from '../../../s3/client/bucket_client.ts';
 import { TransferError } from '../export/errors.ts';
 
 export interface LoadLimits {
@@ -84,7 +86,8 @@ export class SpeedLoad {
           offset += chunk.length;
         }
       } catch (error) {
-        throw error instanceof TransferError ? error : client.noAnswer(call, error);
+        if (error instanceof TransferError || error instanceof RequestError) throw error;
+        throw client.noAnswer(call, error);
       }
       if (offset !== expected.length) throw wrong();
     });

@@ -1,12 +1,13 @@
 import { hash, randomBytes } from 'node:crypto';
+import { RequestError } from '../../../s3/client/errors.ts';
 import { readableMs } from '../../../base/durations.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { element, parent, root } from '../../../s3/xml/write.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { exitCodes, UsageError, type FailureKind } from '../../../server/errors.ts';
-import { BucketClient } from '../export/bucket_client.ts';
-import { RequestError, TransferError } from '../export/errors.ts';
+import { BucketClient } from '../../../s3/client/bucket_client.ts';
+import { TransferError } from '../export/errors.ts';
 import { readStoreAccess } from '../client/store_access.ts';
 import { milliseconds, wholeNumber } from './arguments.ts';
 import { keyOf, SpeedLoad, type LoadLimits, type PhaseResult } from './speed_load.ts';
@@ -53,7 +54,8 @@ export async function speedtest(call: Call): Promise<number> {
     const get = await load.get();
     if (!stop.signal.aborted) printResult(call, { limits, put, get });
   } catch (error) {
-    throw error instanceof TransferError ? new UsageError(error.message, { kind: kindOf(error) }) : error;
+    if (!(error instanceof TransferError || error instanceof RequestError)) throw error;
+    throw new UsageError(error.message, { kind: kindOf(error) });
   } finally {
     if (mayExist) isRemoved = await removeBucket(call, { client, objects: load.begunObjects });
     for (const signal of Object.keys(signals)) process.off(signal, interrupt);
@@ -117,7 +119,7 @@ async function removeBucket(
   }
 }
 
-function kindOf(error: TransferError): FailureKind {
+function kindOf(error: Error): FailureKind {
   if (!(error instanceof RequestError)) return 'failure';
   if (error.code === 'NoAnswer') return 'unreachable';
   if (['AccessDenied', 'InvalidAccessKeyId', 'SignatureDoesNotMatch'].includes(error.code)) return 'denied';

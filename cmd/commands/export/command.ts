@@ -4,7 +4,7 @@ import type { Call } from '../../cli/call.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import { readStoreAccess } from '../client/store_access.ts';
 import { ArchiveReader } from './archive_reader.ts';
-import { BucketClient } from './bucket_client.ts';
+import { BucketClient } from '../../../s3/client/bucket_client.ts';
 import { exportBucket } from './export_bucket.ts';
 import { streamOutput, withFileOutput, type ExportOutput } from './export_output.ts';
 import { importBucket } from './import_bucket.ts';

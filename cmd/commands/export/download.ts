@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { decodeHeaderText } from '../../../s3/request/header_text.ts';
-import type { BucketCall, BucketClient } from './bucket_client.ts';
+import type { BucketCall, BucketClient } from '../../../s3/client/bucket_client.ts';
 import { TransferError } from './errors.ts';
 import { preservedHeaders, type RecordOf } from './records.ts';
 

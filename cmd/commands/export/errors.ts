@@ -7,22 +7,3 @@ export class TransferError extends Error {
 export class ArchiveError extends TransferError {
   override readonly name = 'ArchiveError';
 }
-
-/** Thrown for a failed S3 request. */
-export class RequestError extends TransferError {
-  override readonly name = 'RequestError';
-  /** S3's error code, or `NoAnswer`. */
-  readonly code: string;
-  /** Whether another attempt may succeed. The failed one may have been applied. */
-  readonly isTransient: boolean;
-  constructor(message: string, details: { readonly code: string; readonly isTransient: boolean }) {
-    super(message);
-    this.code = details.code;
-    this.isTransient = details.isTransient;
-  }
-}
-
-/** Returns whether a request failed because the setting that it asks for isn't set, or doesn't exist in that store. */
-export function isAbsent(error: unknown): boolean {
-  return error instanceof RequestError && /^NoSuch|NotFound|^NotImplemented$/.test(error.code);
-}

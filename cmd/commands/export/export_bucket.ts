@@ -1,9 +1,10 @@
+import { RequestError } from '../../../s3/client/errors.ts';
 import { hasCode } from '../../../base/files/system_errors.ts';
 import { given } from '../../../base/given.ts';
 import { ArchiveWriter } from './archive_writer.ts';
-import type { BucketClient } from './bucket_client.ts';
+import type { BucketClient } from '../../../s3/client/bucket_client.ts';
 import { download, readAttributes } from './download.ts';
-import { RequestError, TransferError } from './errors.ts';
+import { TransferError } from './errors.ts';
 import type { ExportOutput } from './export_output.ts';
 import { leftOutOf } from './left_out.ts';
 import { hasObjectLock, mayReadLock, lockOf } from './locks.ts';

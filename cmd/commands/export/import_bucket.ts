@@ -1,7 +1,7 @@
 import { hasCode } from '../../../base/files/system_errors.ts';
 import { element, root } from '../../../s3/xml/write.ts';
 import type { ArchiveReader } from './archive_reader.ts';
-import type { BucketClient } from './bucket_client.ts';
+import type { BucketClient } from '../../../s3/client/bucket_client.ts';
 import { ArchiveError, TransferError } from './errors.ts';
 import { KeyImport, withoutEncryption } from './key_import.ts';
 import { hasObjectLock, inForce } from './locks.ts';

@@ -1,5 +1,5 @@
-import type { BucketClient } from './bucket_client.ts';
-import { isAbsent, RequestError } from './errors.ts';
+import { isAbsent, RequestError } from '../../../s3/client/errors.ts';
+import type { BucketClient } from '../../../s3/client/bucket_client.ts';
 
 /** What a bucket can have and an archive can't: its name, its sub-resource, and what the answer contains if it is there. */
 const probes: readonly (readonly [name: string, subresource: string, sign: RegExp])[] = [

@@ -3,7 +3,7 @@ import { buffer } from 'node:stream/consumers';
 import { headerValue } from '../../../s3/request/header_text.ts';
 import { element, parent, root } from '../../../s3/xml/write.ts';
 import type { ArchivedObject } from './archive_reader.ts';
-import type { BucketCall, BucketClient } from './bucket_client.ts';
+import type { BucketCall, BucketClient } from '../../../s3/client/bucket_client.ts';
 import { lockHeaders } from './locks.ts';
 
 const minPartBytes = 8 * 1024 * 1024;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { decodeForm } from '../../../s3/http/percent.ts';
 import { readXml } from '../../../s3/xml/read.ts';
-import type { BucketClient } from './bucket_client.ts';
+import type { BucketClient } from '../../../s3/client/bucket_client.ts';
 
 /** A version or delete marker in a listing. */
 export interface ListedVersion {

@@ -1,14 +1,24 @@
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { text as readText } from 'node:stream/consumers';
-import { canonicalHeader, canonicalPath, canonicalQuery, wireBytes } from '../../../auth/canonical.ts';
-import { algorithm, deriveSigningKey, scopeText, sha256Hex, signHex } from '../../../auth/signature.ts';
-import { sleep } from '../../../base/clock.ts';
-import { given } from '../../../base/given.ts';
-import { encodeForListing } from '../../../s3/http/percent.ts';
-import { readXml, type XmlElement } from '../../../s3/xml/read.ts';
-import type { StoreAccess } from '../client/store_access.ts';
+import { canonicalHeader, canonicalPath, canonicalQuery, wireBytes } from '../../auth/canonical.ts';
+import { algorithm, deriveSigningKey, scopeText, sha256Hex, signHex } from '../../auth/signature.ts';
+import { sleep } from '../../base/clock.ts';
+import { given } from '../../base/given.ts';
+import { encodeForListing } from '../http/percent.ts';
+import { readXml, type XmlElement } from '../xml/read.ts';
 import { RequestError } from './errors.ts';
+
+/** Where a store listens, and how requests to it are signed. */
+export interface BucketAccess {
+  /** At least one. */
+  readonly urls: readonly string[];
+  /** Trusted authorities as PEM. Undefined for those of the system. */
+  readonly ca: string | undefined;
+  readonly region: string;
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+}
 
 export interface BucketCall {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
@@ -25,10 +35,10 @@ const backoffsMs = [250, 500, 1000, 2000, 4000, 8000];
 /** Sends signed S3 requests for one bucket. Paths are never normalized, so keys such as `../a` stay as they are. */
 export class BucketClient {
   readonly bucket: string;
-  readonly #access: Omit<StoreAccess, 'source'>;
+  readonly #access: BucketAccess;
   #failures = 0;
 
-  constructor(access: Omit<StoreAccess, 'source'>, bucket: string) {
+  constructor(access: BucketAccess, bucket: string) {
     this.bucket = bucket;
     this.#access = access;
   }

@@ -13,7 +13,7 @@ import {
   type SigningScope,
 } from '../../auth/signature.ts';
 import { formatBasicIso } from '../../auth/timestamp.ts';
-import { splitTarget } from '../../s3/http/target.ts';
+import { splitTarget } from '../http/target.ts';
 
 const unsignedPayload = 'UNSIGNED-PAYLOAD';
 
