@@ -46,10 +46,13 @@ const maxKeysPerCredential = 16;
  * Cache of signing keys by credential object. When a credential is replaced or removed, its keys are dropped with the
  * object. So a signing key of an old secret is never used for the new one.
  */
-const derivedKeys = new WeakMap<Credential, Map<string, KeyObject>>();
+const derivedKeys = new WeakMap<object, Map<string, KeyObject>>();
 
 /** Returns the signing key of a credential for a scope, from the cache if possible. */
-export function signingKeyFor(credential: Credential, scope: SigningScope): SigningKey {
+export function signingKeyFor(
+  credential: Pick<Credential, 'secretAccessKey'>,
+  scope: SigningScope,
+): SigningKey {
   let keys = derivedKeys.get(credential);
   if (keys === undefined) {
     keys = new Map();

@@ -2,7 +2,7 @@
 export async function readWhole(
   body: AsyncIterable<Uint8Array>,
   limit: { readonly bytes: number; readonly error: () => Error },
-): Promise<Uint8Array> {
+): Promise<Buffer> {
   const pieces: Uint8Array[] = [];
   let length = 0;
   for await (const piece of body) {

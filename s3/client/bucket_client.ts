@@ -1,13 +1,13 @@
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
-import { text as readText } from 'node:stream/consumers';
-import { canonicalHeader, canonicalPath, canonicalQuery, wireBytes } from '../../auth/canonical.ts';
-import { algorithm, deriveSigningKey, scopeText, sha256Hex, signHex } from '../../auth/signature.ts';
+import { sha256Hex } from '../../auth/signature.ts';
 import { sleep } from '../../base/clock.ts';
 import { given } from '../../base/given.ts';
+import { readWhole } from '../../base/read_whole.ts';
 import { encodeForListing } from '../http/percent.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';
 import { RequestError } from './errors.ts';
+import { signedHeaders } from './signing.ts';
 
 /** Where a store listens, and how requests to it are signed. */
 export interface BucketAccess {
@@ -26,21 +26,36 @@ export interface BucketCall {
   readonly query?: Readonly<Record<string, string | undefined>>;
   /** Names in lower case; values with one character per byte. */
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Buffer;
+  readonly body?: Uint8Array;
+  /** Ends the request as a connection that failed. Without it, only silence does. */
+  readonly signal?: AbortSignal;
+}
+
+interface BucketOptions extends BucketAccess {
+  /** Pause before each repetition of a request. */
+  readonly retryPausesMs?: readonly number[];
+}
+
+export interface BucketAnswer {
+  readonly status: number;
+  readonly headers: IncomingMessage['headers'];
+  readonly body: Buffer;
 }
 
 const idleMs = 120_000;
-const backoffsMs = [250, 500, 1000, 2000, 4000, 8000];
+const defaultPausesMs = [250, 500, 1000, 2000, 4000, 8000];
+/** Limit for an answer that is read whole. It is more than a listing, or the largest file of a database's archive. */
+const answerLimit = { bytes: 64 * 1024 ** 2, error: () => new Error('the answer is too long') };
 
 /** Sends signed S3 requests for one bucket. Paths are never normalized, so keys such as `../a` stay as they are. */
 export class BucketClient {
   readonly bucket: string;
-  readonly #access: BucketAccess;
+  readonly #options: BucketOptions;
   #failures = 0;
 
-  constructor(access: BucketAccess, bucket: string) {
+  constructor(options: BucketOptions, bucket: string) {
     this.bucket = bucket;
-    this.#access = access;
+    this.#options = options;
   }
 
   /** Runs a step, and repeats it after transient failures. */
@@ -56,10 +71,10 @@ export class BucketClient {
 
   /** Waits before the next attempt, which goes to the next gateway. Throws the error if there should be none. */
   async backOff(error: unknown, attempt: number): Promise<void> {
-    const backoffMs = backoffsMs[attempt];
-    if (!(error instanceof RequestError && error.isTransient) || backoffMs === undefined) throw error;
+    const pauseMs = (this.#options.retryPausesMs ?? defaultPausesMs)[attempt];
+    if (!(error instanceof RequestError && error.isTransient) || pauseMs === undefined) throw error;
     this.#failures++;
-    await sleep(backoffMs);
+    await sleep(pauseMs);
   }
 
   /** Sends a request that may be repeated, and parses the answer. */
@@ -75,11 +90,12 @@ export class BucketClient {
   async send(
     call: BucketCall,
   ): Promise<{ readonly headers: IncomingMessage['headers']; readonly text: string }> {
-    const response = await this.open(call);
-    const text = await this.#text(call, response);
+    const { status, headers, body } = await this.exchange(call);
+    const text = new TextDecoder().decode(body);
+    if (status >= 300) throw this.#refusal(call, { status, text });
     // A slow CompleteMultipartUpload has sent its status 200 before it fails.
     if (text.includes('<Error>')) throw this.#refusal(call, { status: 500, text });
-    return { headers: response.headers, text };
+    return { headers, text };
   }
 
   /**
@@ -87,29 +103,51 @@ export class BucketClient {
    * @throws RequestError
    */
   async open(call: BucketCall): Promise<IncomingMessage> {
-    const { urls, ca } = this.#access;
+    const response = await this.#request(call);
+    const status = response.statusCode ?? 0;
+    if (status < 300) return response;
+    throw this.#refusal(call, { status, text: new TextDecoder().decode(await this.#read(call, response)) });
+  }
+
+  /**
+   * Sends a request once, and returns the whole answer, whatever its status and its bytes.
+   * @throws RequestError with the code `NoAnswer`
+   */
+  async exchange(call: BucketCall): Promise<BucketAnswer> {
+    const response = await this.#request(call);
+    return {
+      status: response.statusCode ?? 0,
+      headers: response.headers,
+      body: await this.#read(call, response),
+    };
+  }
+
+  /** Returns the error for a connection that failed. */
+  noAnswer(call: BucketCall, error: unknown): RequestError {
+    const cause: unknown = call.signal?.aborted === true ? call.signal.reason : error;
+    const message = `${this.#describe(call)} got no complete answer: ${String(cause)}`;
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    return new RequestError(message, { code: 'NoAnswer', isTransient: true, reason });
+  }
+
+  #request(call: BucketCall): Promise<IncomingMessage> {
+    const { urls, ca } = this.#options;
+    const { method, signal } = call;
     const url = new URL(urls[this.#failures % urls.length] ?? '');
-    const options = { method: call.method, timeout: idleMs, ...this.#sign(call, url), ...given({ ca }) };
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const options = { method, timeout: idleMs, ...this.#sign(call, url), ...given({ ca, signal }) };
+    return new Promise((resolve, reject) => {
       const request = (url.protocol === 'https:' ? requestHttps : requestHttp)(url, options, resolve);
       request.on('timeout', () => request.destroy(new Error(`silent for ${idleMs / 1000} s`)));
       request.on('error', (error) => reject(this.noAnswer(call, error)));
       if (call.body !== undefined) request.write(call.body);
       request.end();
     });
-    const status = response.statusCode ?? 0;
-    if (status < 300) return response;
-    throw this.#refusal(call, { status, text: await this.#text(call, response) });
   }
 
-  /** Returns the error for a connection that failed. */
-  noAnswer(call: BucketCall, cause: unknown): RequestError {
-    const message = `${this.#describe(call)} got no complete answer: ${String(cause)}`;
-    return new RequestError(message, { code: 'NoAnswer', isTransient: true });
-  }
-
-  #text(call: BucketCall, response: IncomingMessage): Promise<string> {
-    return readText(response).catch((error: unknown) => Promise.reject(this.noAnswer(call, error)));
+  #read(call: BucketCall, response: IncomingMessage): Promise<Buffer> {
+    return readWhole(response, answerLimit).catch((error: unknown) =>
+      Promise.reject(this.noAnswer(call, error)),
+    );
   }
 
   #refusal(call: BucketCall, { status, text }: { status: number; text: string }): RequestError {
@@ -123,36 +161,19 @@ export class BucketClient {
     return `${method} of ${key === undefined ? '' : `${JSON.stringify(key)} in `}bucket ${this.bucket}`;
   }
 
-  /** Signs without the library aws4, which gets the signature wrong for header values that aren't ASCII. */
   #sign(call: BucketCall, url: URL): { path: string; headers: Record<string, string> } {
-    const { region, accessKeyId, secretAccessKey } = this.#access;
     const path = `/${this.bucket}${call.key === undefined ? '' : `/${encodeForListing(call.key)}`}`;
     const query = Object.entries(call.query ?? {})
       .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]))
       .join('&');
-    const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
-    const bodyHash = sha256Hex(call.body ?? '');
-    const headers = { ...call.headers, host: url.host, 'x-amz-date': time, 'x-amz-content-sha256': bodyHash };
-    const sorted = Object.entries(headers).sort(([a], [b]) => (a < b ? -1 : 1));
-    const names = sorted.map(([name]) => name).join(';');
-    const canonical = [
-      call.method,
-      canonicalPath(path, 's3'),
-      canonicalQuery(query, { omitSignature: false }),
-      ...sorted.map(([name, value]) => canonicalHeader(name, [value])),
-      '',
-      names,
-      bodyHash,
-    ].join('\n');
-    const scope = { date: time.slice(0, 8), region, service: 's3' };
-    const toSign = [algorithm, time, scopeText(scope), sha256Hex(wireBytes(canonical))].join('\n');
-    const signature = signHex(deriveSigningKey(secretAccessKey, scope), toSign);
-    const authorization = `${algorithm} Credential=${accessKeyId}/${scopeText(scope)}, SignedHeaders=${names}, Signature=${signature}`;
+    const target = query === '' ? path : `${path}?${query}`;
+    const headers = { ...call.headers, host: url.host, 'x-amz-content-sha256': sha256Hex(call.body ?? '') };
+    const signer = { credential: this.#options, region: this.#options.region, nowMs: Date.now() };
     // node:http re-encodes Content-Disposition if it knows the length by then, so the length comes last, and not from end().
     const length = given({ 'content-length': call.body?.length.toString() });
     return {
-      path: query === '' ? path : `${path}?${query}`,
-      headers: { ...headers, authorization, ...length },
+      path: target,
+      headers: { ...signedHeaders({ method: call.method, target, headers }, signer), ...length },
     };
   }
 }

@@ -5,10 +5,16 @@ export class RequestError extends Error {
   readonly code: string;
   /** Whether another attempt may succeed. The failed one may have been applied. */
   readonly isTransient: boolean;
-  constructor(message: string, details: { readonly code: string; readonly isTransient: boolean }) {
+  /** For `NoAnswer`, the message of the connection's error. */
+  readonly reason: string | undefined;
+  constructor(
+    message: string,
+    details: { readonly code: string; readonly isTransient: boolean; readonly reason?: string },
+  ) {
     super(message);
     this.code = details.code;
     this.isTransient = details.isTransient;
+    this.reason = details.reason;
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Signs S3 requests for a session. It uses the verifier's canonical forms rather than `aws4`, which rewrites the target
- * that it signs.
+ * Signs S3 requests. It uses the verifier's canonical forms rather than `aws4`, which rewrites the target that it signs
+ * and gets the signature wrong for header values that aren't ASCII.
  */
 import { canonicalHeader, canonicalPath, canonicalQuery, wireBytes } from '../../auth/canonical.ts';
 import type { Credential } from '../../auth/credentials.ts';
@@ -18,7 +18,7 @@ import { splitTarget } from '../http/target.ts';
 const unsignedPayload = 'UNSIGNED-PAYLOAD';
 
 export interface Signer {
-  readonly credential: Credential;
+  readonly credential: Pick<Credential, 'accessKeyId' | 'secretAccessKey'>;
   readonly region: string;
   readonly nowMs: number;
 }
