@@ -41,6 +41,7 @@ const floors = {
     'locks',
     'users',
     'maintenance',
+    'jobs',
     'diagnostics',
     'openapi',
     'console',

@@ -3,6 +3,7 @@ import { objects, usage } from './buckets/api.ts';
 import { cluster, health } from './cluster/api.ts';
 import { diagnostics } from './diagnostics/api.ts';
 import { anyObject, type AnswerOf, type Json, type PathNames, type Routes } from './http/route.ts';
+import { jobs } from './jobs/api.ts';
 import { locks } from './locks/api.ts';
 import { maintenance } from './maintenance/api.ts';
 import { settings } from './settings/api.ts';
@@ -18,7 +19,7 @@ export const subjects = {
   locks,
   users,
   cluster,
-  maintenance: { ...maintenance, ...usage },
+  maintenance: { ...maintenance, ...jobs, ...usage },
   service: { ...health, ...settings, ...document },
   diagnostics,
 };

@@ -8,6 +8,7 @@ import { diagnosticsRoutes } from './diagnostics/routes.ts';
 import { healthRoutes } from './cluster/health_routes.ts';
 import { describeNode, describePlacement, describeRepair, describeRisks } from './cluster/descriptions.ts';
 import { knownRepair } from './cluster/known_repair.ts';
+import { jobRoutes } from './jobs/routes.ts';
 import { joinRoutes } from './cluster/join_routes.ts';
 import { adminLockRoutes } from './locks/routes.ts';
 import { adminLogin } from './http/login.ts';
@@ -47,6 +48,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', consoleRoutes(options));
   app.route('/', nodeRoutes(options));
   app.route('/', quotaRoutes(options));
+  app.route('/', jobRoutes(options));
   app.route('/', configRoutes(options));
   app.route('/', diagnosticsRoutes(options));
   app.route('/', adminLockRoutes(options));

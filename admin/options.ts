@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import type { Registry } from 'prom-client';
+import type { JobControl } from './jobs/ports.ts';
 import type { AccountDirectory, Credential } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
@@ -29,6 +30,8 @@ export interface AdminOptions {
   readonly users?: UserStore | undefined;
   /** Overview, background work, usage and inspection. If absent, there are no routes for them. */
   readonly maintenance?: Maintenance | undefined;
+  /** Background jobs. If absent, there are no routes for them. */
+  readonly jobs?: JobControl | undefined;
   /** Settings that can change at run time. If absent, there are no routes for them. */
   readonly config?: ConfigControl | undefined;
   /** Sessions and S3 access of the web console. If absent, there are no routes under `/console`. */

@@ -1,3 +1,4 @@
+import type { Job } from '../base/job.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import { WorkLoop } from '../base/work_loop.ts';
@@ -7,7 +8,7 @@ export interface LeasedLoopOptions extends LeaseOptions {
   /** Name of the work, for the error message after the loop was closed. */
   readonly name: string;
   /** Does one run. Resolves with false if it could not complete its work. */
-  readonly turn: (run: LeasedRun) => Promise<boolean> | Promise<void>;
+  readonly turn: (run: LeasedRun) => Promise<unknown>;
   /**
    * Pause after a run and between two attempts to get the lease. A function computes it from the duration of the run.
    */
@@ -28,6 +29,8 @@ export interface LeasedLoopOptions extends LeaseOptions {
    * taken before the run.
    */
   readonly takesLeaseItself?: boolean;
+  /** Jobs that run under this lease. `turn` does each of them with `leasedRound`. */
+  readonly jobs?: readonly Job[];
   readonly clock?: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 }
@@ -63,6 +66,7 @@ export class LeasedLoop {
     this.#lease = new Lease(options);
     this.#loop = new WorkLoop({
       name,
+      jobs: options.jobs,
       turn: async () => {
         const waitMs = (await dueInMs?.()) ?? 0;
         if (waitMs > 0) return waitMs;
@@ -111,16 +115,38 @@ export class LeasedLoop {
   }
 
   async #run(): Promise<boolean> {
-    const { turn, takesLeaseItself = false } = this.#options;
+    const { turn, takesLeaseItself = false, jobs = [] } = this.#options;
     const { signal } = this.#loop;
     const keep = async (): Promise<boolean> => {
-      const isMine = await this.#lease.keep();
+      const isMine = await this.#lease.keep().catch((error: unknown) => {
+        for (const job of jobs) job.failed(error);
+        throw error;
+      });
       this.#isHeldElsewhere = !isMine;
+      for (const job of jobs) job.isStandby = !isMine;
       return isMine;
     };
+    if (takesLeaseItself) for (const job of jobs) job.isStandby = false;
     if (signal.aborted || !(takesLeaseItself || (await keep()))) return false;
     return (await turn({ signal, keep })) !== false;
   }
+}
+
+/**
+ * Does one round of a job under a lease. To the work, a pause looks like the loss of the lease, so it ends at its next
+ * `keep`. The lease itself stays, because other jobs may share it.
+ * @returns false if the job is paused, and otherwise the result of the work
+ */
+export async function leasedRound<T>(
+  job: Job,
+  run: LeasedRun,
+  work: (run: LeasedRun) => Promise<T>,
+): Promise<T | false> {
+  if (job.isPaused) return false;
+  // Work that has skipped a step must not go on with the next one, however short the pause was.
+  let wasPaused = false;
+  const keep = async (): Promise<boolean> => !(wasPaused ||= job.isPaused) && run.keep();
+  return job.round(() => work({ signal: run.signal, keep }));
 }
 
 function nothing(): void {

@@ -1,4 +1,8 @@
 import { sleep, systemClock, type Clock } from './clock.ts';
+import type { Job } from './job.ts';
+
+/** A job wakes its loop when it learns its order, so this is only an upper limit. */
+const awaitOrderMs = 60_000;
 
 export interface WorkLoopOptions {
   /** Name of the loop, for the error message when it is closed. */
@@ -13,6 +17,8 @@ export interface WorkLoopOptions {
    * @returns the pause until the next round in milliseconds; 0 for no pause
    */
   readonly failed: (error: unknown) => number;
+  /** Jobs that the rounds work on. The first round waits until they know whether they are paused. */
+  readonly jobs?: readonly Job[] | undefined;
   /** Clock for the pauses. Default: the machine's. */
   readonly clock?: Clock;
 }
@@ -27,6 +33,7 @@ export class WorkLoop {
 
   constructor(options: WorkLoopOptions) {
     this.#options = options;
+    for (const job of options.jobs ?? []) job.drivenBy(this);
   }
 
   /** Aborted when the loop is closed. */
@@ -66,7 +73,8 @@ export class WorkLoop {
   }
 
   async #turn(): Promise<number> {
-    const { turn, failed } = this.#options;
+    const { turn, failed, jobs = [] } = this.#options;
+    if (jobs.some((job) => job.awaitsOrder)) return awaitOrderMs;
     try {
       return await turn(this.signal);
     } catch (error) {

@@ -62,7 +62,7 @@ const context: ProcessContext = {
 };
 
 const disks = await OwnDisks.check(config, roles);
-const { backend, state } = await openDistributed(context, { disks, metrics: meters.registry });
+const { backend, state, jobs } = await openDistributed(context, { disks, metrics: meters.registry });
 const { credentials } = openUsers(context, state);
 const server = await serveClients(context, {
   app: openS3App(context, {
@@ -70,6 +70,7 @@ const server = await serveClients(context, {
     credentials,
     metrics: reportedMetrics(),
     health: healthOfMainThread(tell),
+    jobs,
   }),
   port,
   tls: config.tls ? await context.identity.certificate(certificateHost) : undefined,

@@ -51,7 +51,7 @@ const table: readonly (readonly [
   [BackendError, 400, backendStatuses],
   [AuthError, 400, { NotImplemented: 501 }],
   [S3Error, 400, { NotImplemented: 501 }],
-  [ControlRefusedError, 409, { InvalidArgument: 400, EntityTooLarge: 400 }],
+  [ControlRefusedError, 409, { InvalidArgument: 400, EntityTooLarge: 400, NoSuchJob: 404 }],
   [UserRefusedError, 409, { InvalidArgument: 400, NoSuchUser: 404, NoSuchKey: 404 }],
 ];
 

@@ -71,6 +71,7 @@ beforeAll(async () => {
     // S3 reaches the database only through the backend, which converts its errors.
     s3: createHarness({ backend: failing(unavailable) }).app,
     config: failing(),
+    jobs: failing(),
     users: failing(),
     locks: failing(),
     maintenance: Object.create(failing(), { servedBuckets: { value: [] } }) as never,
@@ -123,7 +124,7 @@ describe.each(routes.filter(({ takesJson }) => takesJson))('$line', ({ line }) =
 
 /** The others tell about this process, also while the database is down. */
 const withDatabase = routes.filter(
-  ({ line }) => !/ \/(?:health|metrics|diagnostics|openapi|join)/.test(line),
+  ({ line }) => !/ \/(?:health|metrics|diagnostics|openapi|join|jobs$)/.test(line),
 );
 
 test.each([unavailable, new UnavailableError('no leader'), new UnknownOutcomeError('no answer')])(

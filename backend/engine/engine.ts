@@ -1,4 +1,5 @@
 import { LRUCache } from 'lru-cache';
+import type { Job } from '../../base/job.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
 import { randomBytes } from 'node:crypto';
@@ -116,6 +117,8 @@ export interface EngineOptions {
    * for an engine beside another one in the same process.
    */
   readonly runsBackgroundJobs?: boolean;
+  /** Called with each background job before it starts. */
+  readonly onJob?: ((job: Job) => void) | undefined;
   /** Settings for the execution of lifecycle rules. */
   readonly lifecycle?: LifecycleOptions;
   /** Storage classes that new objects can use besides S3's usual ones. */
@@ -133,6 +136,8 @@ export interface EngineOptions {
 export type EnginePorts = Pick<EngineContext, 'state' | 'logger' | 'clock' | 'randomBytes'>;
 
 export interface EngineWorker {
+  /** The work as operators see it. Absent if it is none of their concern. */
+  readonly job?: Job;
   start(): void;
   close(): Promise<void>;
 }
@@ -222,9 +227,12 @@ export async function openEngineAndContext(
   const rotation = keys === undefined ? undefined : new KeyRotation(context, keys, { delayMs });
   const rotating = rotation === undefined || options.encryption?.rotates === false ? [] : [rotation];
   const more = (options.workers ?? []).map((open) => open(context));
-  const workers = [garbage, lifecycle, ...rotating, ...more];
+  const workers: EngineWorker[] = [garbage, lifecycle, ...rotating, ...more];
   await context.cache.connect();
-  if (options.runsBackgroundJobs !== false) for (const worker of workers) worker.start();
+  for (const worker of options.runsBackgroundJobs === false ? [] : workers) {
+    if (worker.job !== undefined) options.onJob?.(worker.job);
+    worker.start();
+  }
   // Also an engine without background jobs serves downloads, whose content another gateway's garbage worker must keep.
   const reads = options.type === 'distributed' ? [new SharedReads(context)] : [];
   reads[0]?.start();

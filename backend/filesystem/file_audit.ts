@@ -1,3 +1,4 @@
+import { Job } from '../../base/job.ts';
 import type { Logger } from '../../base/logger.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import { auditApprovedKey, encodeReport, isSuspicious, type AuditReport } from '../audit_report.ts';
@@ -38,6 +39,12 @@ interface FileAuditPorts {
  * operator must approve the removal.
  */
 export class FileAudit {
+  readonly job = new Job({
+    name: 'orphan-audit',
+    scope: 'store',
+    unit: 'files',
+    makeDue: () => (this.#isDue = true),
+  });
   readonly #ports: FileAuditPorts;
   readonly #store: MarkedStore;
   readonly #loop: WorkLoop;
@@ -56,14 +63,16 @@ export class FileAudit {
     };
     this.#loop = new WorkLoop({
       name: 'the orphan audit',
+      jobs: [this.job],
       turn: async () => {
         await this.#follow();
-        if (!this.#takeDue()) return raiseEveryMs;
-        await this.run();
+        if (this.job.isPaused || !this.#takeDue()) return raiseEveryMs;
+        await this.job.round(() => this.run());
         return this.#isDue ? 0 : raiseEveryMs;
       },
       failed: (error) => {
         this.#isDue = true;
+        this.job.failed(error);
         logger.warn({ err: error }, 'the search for orphaned content failed; will retry');
         return retryMs;
       },
@@ -185,6 +194,7 @@ export class FileAudit {
     let count = 0;
     for await (const stored of data.earlierContents()) {
       files += 1;
+      this.job.did(1);
       if (files % filesPerPause === 0 && !(await this.#pause())) return undefined;
       if (await state.exists('objects', stored.contentId)) continue;
       count += 1;
@@ -212,6 +222,8 @@ export class FileAudit {
   async #pause(): Promise<boolean> {
     await this.#follow();
     await delay(pauseMs);
-    return !this.#loop.signal.aborted;
+    // The pass begins again when the job is resumed.
+    this.#isDue ||= this.job.isPaused;
+    return !this.#loop.signal.aborted && !this.job.isPaused;
   }
 }

@@ -82,7 +82,7 @@ export async function openFilesystemBackend(options: FilesystemBackendOptions): 
 
 /** Opens the filesystem backend, together with what operators need: the audit of the content files, and warnings. */
 export async function openAuditedBackend(
-  options: FilesystemBackendOptions & { readonly disk?: DiskObserver },
+  options: FilesystemBackendOptions & Pick<EngineOptions, 'onJob'> & { readonly disk?: DiskObserver },
   ports: { readonly measureDisk?: (directory: string) => Promise<Disk> } = {},
 ): Promise<{
   readonly engine: Engine;
@@ -132,6 +132,7 @@ export async function openAuditedBackend(
       storageClasses: options.storageClasses ?? [],
       ...given({ encryption: options.encryption, compression: compressionOf(options) }),
       ...given({ cache: options.cache, verifyObjects: options.verifyObjects }),
+      onJob: options.onJob,
       observers: options.observers ?? [],
       workers: [
         ...(options.workers ?? []),
@@ -141,6 +142,7 @@ export async function openAuditedBackend(
     });
     closing[0] = () => engine.close();
     const trees = await openTrees(context, options.buckets ?? []);
+    options.onJob?.(audit.job);
     audit.start();
     isOpen = true;
     return {

@@ -253,6 +253,18 @@ describe('event notifications', () => {
     );
   });
 
+  it('wait during a pause, in a queue that keeps its limit', async () => {
+    const bucket = await bucketWith([{}]);
+    for (let i = 0; i < 5; i++) await put(fixture.engine, { bucket, key: `k${i}` }, 'x');
+    const { job } = deliver({ maxQueued: 3 });
+    job.setPaused(true);
+    await vi.waitFor(async () => expect(await waiting()).toBe(3), patiently);
+    expect(received).toEqual([]);
+    job.setPaused(false);
+    await vi.waitFor(() => expect(job.status().done).toBe(3), patiently);
+    expect(received).toHaveLength(3);
+  });
+
   it('older than may be are delivered all the same where nobody has tried yet', async () => {
     const bucket = await bucketWith([{}]);
     for (let i = 0; i < 20; i++) await put(fixture.engine, { bucket, key: `k${i}` }, 'x');

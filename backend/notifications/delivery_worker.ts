@@ -1,3 +1,4 @@
+import { Job } from '../../base/job.ts';
 import { systemClock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
@@ -48,6 +49,13 @@ const trimOthersEveryMs = 60_000;
  * destination that is slow or never answers.
  */
 export class DeliveryWorker {
+  readonly job: Job = new Job({
+    name: 'notifications',
+    scope: 'store',
+    unit: 'events',
+    pauseRisk: 'events beyond [events] queue_limit are dropped',
+    makeDue: () => this.#queues.forEach((queue) => queue.endBackOff()),
+  });
   readonly #options: DeliveryOptions;
   readonly #queues: readonly DestinationQueue[];
   readonly #lease: LeasedLoop;
@@ -61,13 +69,16 @@ export class DeliveryWorker {
   constructor(options: DeliveryOptions) {
     const { intervalMs = 500, leaseMs = 15_000 } = options;
     this.#options = options;
-    this.#queues = options.destinations.map((destination) => new DestinationQueue(destination, options));
+    this.#queues = options.destinations.map(
+      (destination) => new DestinationQueue(destination, { ...options, job: this.job }),
+    );
     this.#lease = new LeasedLoop({
       name: 'the lease of the delivery worker',
       turn: () => {
         this.#extendTerm(leaseMs);
         return Promise.resolve();
       },
+      jobs: [this.job],
       pauseMs: intervalMs,
       failure: 'could not renew the lease for the delivery of events; will retry',
       state: options.state,
@@ -80,6 +91,7 @@ export class DeliveryWorker {
     const loop = (name: string, work: (signal: AbortSignal) => Promise<void>): WorkLoop =>
       new WorkLoop({
         name,
+        jobs: [this.job],
         turn: async (signal) => {
           if (this.#term !== undefined) await work(AbortSignal.any([signal, this.#term.signal]));
           return intervalMs;
@@ -132,7 +144,7 @@ export class DeliveryWorker {
    */
   async #trimOthers(signal: AbortSignal): Promise<void> {
     const nowMs = performance.now();
-    if (nowMs - this.#openedMs < patienceOf(this.#options)) return;
+    if (this.job.isPaused || nowMs - this.#openedMs < patienceOf(this.#options)) return;
     if (nowMs - this.#trimmedOthersMs < trimOthersEveryMs) return;
     this.#trimmedOthersMs = nowMs;
     const page = await this.#options.state.scan({

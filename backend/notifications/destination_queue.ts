@@ -1,3 +1,4 @@
+import type { Job } from '../../base/job.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -35,6 +36,7 @@ export interface QueueObservation {
 }
 
 interface QueueOptions {
+  readonly job?: Job;
   readonly state: GlobalState;
   readonly clock: () => number;
   readonly randomBytes: (length: number) => Uint8Array;
@@ -79,20 +81,29 @@ export class DestinationQueue {
     this.#options = options;
   }
 
-  /** Makes one pass over the queue. During the pause after a failure, it delivers nothing. */
+  /** Makes one pass over the queue. During the pause after a failure, and while the job is paused, it delivers nothing. */
   async pass(signal: AbortSignal): Promise<void> {
     const begunMs = performance.now();
-    if (begunMs - this.#passedMs > longestGapMs) {
+    const { job } = this.#options;
+    const isPaused = job?.isPaused === true;
+    // No event expires for a time in which nobody tried to deliver it.
+    if (isPaused || begunMs - this.#passedMs > longestGapMs) {
       this.#silentSinceMs = undefined;
       this.#refusedSinceMs.clear();
     }
-    if (begunMs >= this.#notBeforeMs) await this.#deliverFor(begunMs, signal);
+    const deliver = (): Promise<void> => this.#deliverFor(begunMs, signal);
+    if (!isPaused && begunMs >= this.#notBeforeMs) await (job?.round(deliver) ?? deliver());
     this.#passedMs = performance.now();
     const patienceMs = patienceOf(this.#options);
     if (this.#passedMs - this.#trimmedMs < Math.min(trimEveryMs, patienceMs)) return;
     this.#trimmedMs = this.#passedMs;
     const silentMs = this.#passedMs - (this.#silentSinceMs ?? this.#passedMs);
     await this.trim(signal, { expire: silentMs >= patienceMs });
+  }
+
+  /** Lets the next pass deliver, however recently a delivery has failed. */
+  endBackOff(): void {
+    this.#notBeforeMs = 0;
   }
 
   async #deliverFor(begunMs: number, signal: AbortSignal): Promise<void> {
@@ -147,6 +158,7 @@ export class DestinationQueue {
     else if (failed > 0) this.#silentSinceMs ??= performance.now();
     await this.#forget([...delivered, ...expired]);
     this.#reportDropped(expired.length);
+    this.#options.job?.did(delivered.length);
     this.#observe({
       delivered: delivered.length,
       failed,
@@ -166,6 +178,7 @@ export class DestinationQueue {
       return 'delivered';
     } catch (error) {
       if (signal.aborted) return 'cancelled';
+      this.#options.job?.failed(error);
       this.#options.logger.warn(
         { err: error, destination: this.destination.name },
         'could not deliver an event; will retry',

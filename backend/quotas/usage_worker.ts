@@ -1,3 +1,4 @@
+import { Job } from '../../base/job.ts';
 import { essential } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { EnginePorts, EngineWorker } from '../engine/engine.ts';
@@ -29,6 +30,12 @@ interface UsageWorkerOptions extends EnginePorts {
 
 /** Adds the rows of individual changes to the totals of their buckets. Only one gateway does this at a time. */
 export class UsageWorker implements EngineWorker {
+  readonly job = new Job({
+    name: 'usage',
+    scope: 'store',
+    unit: 'changes',
+    neverPauses: 'each check of a quota reads all changes that wait for it',
+  });
   readonly #options: UsageWorkerOptions;
   readonly #loop: LeasedLoop;
 
@@ -37,7 +44,8 @@ export class UsageWorker implements EngineWorker {
     this.#options = options;
     this.#loop = new LeasedLoop({
       name: 'the usage worker',
-      turn: (run) => this.#pass(run),
+      jobs: [this.job],
+      turn: (run) => this.job.round(() => this.#pass(run)),
       pauseMs: intervalMs,
       heldElsewhereMs: Math.max(intervalMs, leaseMs / 3),
       failure: 'updating the usage totals of buckets failed; will retry',
@@ -112,6 +120,7 @@ export class UsageWorker implements EngineWorker {
           ...rows.map((row) => ({ type: 'delete' as const, table: 'state', key: row.key })),
         ],
       });
+      this.job.did(rows.length);
     } catch (error) {
       // The rows have changed. The next pass reads them again.
       if (!(error instanceof ConditionFailedError)) throw error;

@@ -3,6 +3,7 @@ import { databaseCommands } from './database/table.ts';
 import { exportCommands } from './export/table.ts';
 import { diagnosticCommands } from './diagnostics/table.ts';
 import { diskCommands } from './disks/table.ts';
+import { jobCommands } from './jobs/table.ts';
 import { lockCommands } from './lock/table.ts';
 import { maintenanceCommands } from './maintenance/table.ts';
 import { nodeCommands } from './nodes/table.ts';
@@ -18,6 +19,7 @@ export const commands: readonly Command[] = [
   ...diagnosticCommands,
   ...nodeCommands,
   ...diskCommands,
+  ...jobCommands,
   ...maintenanceCommands,
   ...settingCommands,
   ...userCommands,

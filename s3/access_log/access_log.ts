@@ -1,3 +1,4 @@
+import { Job } from '../../base/job.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Backend, Bucket } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
@@ -53,6 +54,13 @@ interface Batch {
  * that the target bucket refuses.
  */
 export class AccessLog {
+  readonly job = new Job({
+    name: 'access-log',
+    scope: 'gateway',
+    unit: 'records',
+    neverPauses: 'its records wait in memory, and would be lost',
+    makeDue: () => [...this.#batches].forEach(([name, batch]) => this.#flush(name, batch)),
+  });
   readonly #options: AccessLogOptions;
   readonly #lookups: BucketLookups;
   readonly #policies: Policies = accessPolicies();
@@ -194,7 +202,7 @@ export class AccessLog {
     this.#due.push(batch);
     if (this.#parallelWrites >= maxParallelWrites) return;
     this.#parallelWrites += 1;
-    this.#track(this.#deliverAll().finally(() => (this.#parallelWrites -= 1)));
+    this.#track(this.job.round(() => this.#deliverAll()).finally(() => (this.#parallelWrites -= 1)));
   }
 
   async #deliverAll(): Promise<void> {
@@ -241,8 +249,10 @@ export class AccessLog {
         },
         signal: AbortSignal.timeout(deliveryTimeoutMs),
       });
+      this.job.did(lines.length);
       return 'done';
     } catch (error) {
+      this.job.failed(error);
       const later =
         error instanceof BackendError && (error.code === 'ServiceUnavailable' || error.code === 'SlowDown');
       // An expected error needs no stack trace.

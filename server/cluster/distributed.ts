@@ -1,5 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Registry } from 'prom-client';
+import { addNodeJobs, linkClusterJobs } from './cluster_jobs.ts';
+import { JobBoard } from '../gateway/job_board.ts';
 import { systemClock } from '../../base/clock.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
@@ -47,6 +49,7 @@ export interface DistributedParts {
   readonly state: DistributedState;
   readonly usages: ReadUsages;
   readonly storedSettings: StoredSettings;
+  readonly jobs: JobBoard;
 }
 
 /** Parts of the process that exist before the backend. */
@@ -75,6 +78,10 @@ export async function openDistributed(
   const state = new DistributedState(
     keptOpen(context.tracer === undefined ? database : tracedDatabase(database)),
   );
+  const jobs = new JobBoard(logger);
+  jobs.follow(state);
+  shutdown.add('orders for jobs', () => jobs.close());
+  addNodeJobs(jobs, own);
   keepPositions(context, { state, own });
   followScrubOrder(context, { state, own });
   publishFailedDisks(context, { state, disks });
@@ -112,6 +119,7 @@ export async function openDistributed(
       }),
       maxObjectBytes: () => settings.current.objects.max_object_size,
       lifecycle: { debugDayMs: config.lifecycle.debug_day },
+      onJob: jobs.add,
       runsBackgroundJobs: context.mainThread === undefined,
       storageClasses: config.storage_classes.map(({ name }) => name),
       clock,
@@ -126,9 +134,10 @@ export async function openDistributed(
   const registry = await openMembership(context, { state, nodes });
   membership.registry = registry;
   const storedSettings = await StoredSettings.open(context, state);
-  if (context.mainThread === undefined) startRepair(context, { data, state, nodes, registry, holder });
+  if (context.mainThread === undefined)
+    startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
   watchDamage(context, { state, own });
-  return { backend, nodes, own, database, state, registry, usages, storedSettings };
+  return { backend, nodes, own, database, state, registry, usages, storedSettings, jobs };
 }
 
 /**
@@ -174,6 +183,7 @@ export async function startDistributed(
     state,
     usages,
     storedSettings,
+    jobs,
     registry: members,
   } = await openDistributed(context, process);
   const skew = new SkewWatch({ peers: () => nodes.peers, clock, logger });
@@ -188,6 +198,7 @@ export async function startDistributed(
     rs: config.rs,
     storageClasses: config.storage_classes,
     replicas: database.replicas,
+    isRepairPaused: () => jobs.isPaused('repair'),
     repairRate: () => context.settings.current.repair.rate,
   };
   const cluster = distributedView(sources);
@@ -203,7 +214,14 @@ export async function startDistributed(
     obstacles: async () => [...(await cluster.obstacles()), ...clockObstacles(skew.skewsMs)],
   };
   clusterMetrics(registry, { view, skewsMs: () => skew.skewsMs });
-  metadataMetrics(registry, { state, gcDelayMs: () => context.settings.current.gc.delay, clock });
+  const garbage = metadataMetrics(registry, {
+    state,
+    gcDelayMs: () => context.settings.current.gc.delay,
+    clock,
+  });
+  jobs.link('gc', { progress: garbage });
+  const maintenance = clusterMaintenance(context, { state, nodes, own, registry: members });
+  linkClusterJobs(jobs, { state, view, cluster: maintenance });
   const control = clusterControl({
     registry: members,
     state,
@@ -217,7 +235,8 @@ export async function startDistributed(
     view: withKeyProblems(view, backend),
     registry,
     control,
-    cluster: clusterMaintenance(context, { state, nodes, own, registry: members }),
+    cluster: maintenance,
+    jobs,
     usages,
     storedSettings,
     join: joinEndpoint(context, members, database.replicas),

@@ -40,6 +40,7 @@ export interface ViewSources extends LayoutSources {
   readonly state: GlobalState;
   /** Returns the maximum speed of repairs in bytes per second. */
   readonly repairRate: () => number;
+  readonly isRepairPaused?: () => boolean;
 }
 
 /** Provides the data of `/cluster`, `/nodes`, `/health/ready` and the metrics for a distributed backend. */
@@ -147,6 +148,9 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
   const row = found === undefined ? undefined : decodeRebalanceRow(found);
   const reasons = [
     ...[...shortOn].map(([why, count]) => `${Math.round(count)} shards ${why}`),
+    ...(shortOn.size > 0 && sources.isRepairPaused?.() === true
+      ? ['an administrator has paused repair']
+      : []),
     ...(row === undefined || row.at === undefined ? [] : reasonsToMove(row)),
   ];
   return {

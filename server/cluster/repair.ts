@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import type { Job } from '../../base/job.ts';
 import { systemClock } from '../../base/clock.ts';
 import { AuditWorker } from '../../backend/distributed/repair/audit_worker.ts';
 import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
@@ -43,6 +44,8 @@ interface KeptParts {
   readonly nodes: Pick<LiveNodes, 'members'>;
   readonly registry: Pick<MemberRegistry, 'current' | 'change'>;
   readonly holder: string;
+  /** Called with each job before it starts. */
+  readonly onJob?: (job: Job) => void;
 }
 
 /**
@@ -53,7 +56,7 @@ interface KeptParts {
 export function startRepair(context: RepairContext, parts: KeptParts): void {
   const { settings, shutdown, logger } = context;
   const config = settings.current;
-  const { data, state, nodes, registry, holder } = parts;
+  const { data, state, nodes, registry, holder, onJob } = parts;
   const contents = new EngineContentIndex(state);
   const clock = systemClock;
   const timing = defaultTiming;
@@ -95,9 +98,10 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     spreader,
     randomBytes,
     holder,
+    onJob,
   });
   shutdown.add('repair worker', () => worker.close());
-  const cleanup = RepairCleanup.open({ ...ports, randomBytes, holder });
+  const cleanup = RepairCleanup.open({ ...ports, randomBytes, holder, onJob });
   shutdown.add('cleanup of the repair queue', () => cleanup.close());
 
   const lineage = new NodeLineage({
@@ -121,6 +125,7 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     lineage,
     randomBytes,
     holder,
+    onJob,
     intervalMs: Math.max(1000, Math.min(longestAuditIntervalMs, config.gc.delay / 2, config.gc.epoch / 8)),
   });
   shutdown.add('audit worker', () => auditor.close());

@@ -1,3 +1,4 @@
+import { JobBoard } from './job_board.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { given } from '../../base/given.ts';
 import { opendir } from 'node:fs/promises';
@@ -32,7 +33,9 @@ export async function startFilesystem(
   const { config, shutdown, logger, clock, identity } = context;
   await requireDirectories(config);
   const { observing, usages } = changeObservers(config, { logger, registry, holder: 'gateway' });
+  const jobs = new JobBoard(logger);
   const opened = openAuditedBackend({
+    onJob: jobs.add,
     basePath: config.base_path,
     metadataPath: config.metadata.path,
     ...given({ disk: watchDisks(context) }),
@@ -63,8 +66,11 @@ export async function startFilesystem(
     refusals: () => space.refusals,
     audit: () => viewAudit(metadata),
   });
-  metadataMetrics(registry, { state: metadata, gcDelayMs: () => context.settings.current.gc.delay, clock });
+  const gcDelayMs = (): number => context.settings.current.gc.delay;
+  jobs.link('gc', { progress: metadataMetrics(registry, { state: metadata, gcDelayMs, clock }) });
   shutdown.add('filesystem backend', () => backend.close());
+  jobs.follow(metadata);
+  shutdown.add('orders for jobs', () => jobs.close());
   superviseContent(context, { backend, registry });
   const view: ClusterView = {
     clusterId: identity.clusterId,
@@ -83,6 +89,7 @@ export async function startFilesystem(
     view: withKeyProblems(view, backend),
     registry,
     usages,
+    jobs,
     storedSettings: await StoredSettings.open(context, metadata),
     control: auditControl(audit, metadata),
   });

@@ -1,4 +1,6 @@
 import type { Registry } from 'prom-client';
+import { jobMetrics } from '../metrics/jobs.ts';
+import type { JobBoard } from './job_board.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { resetTagIndex } from '../../backend/engine/objects/tag_backfill.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
@@ -47,11 +49,12 @@ export async function startGateway(
     readonly cluster?: ClusterMaintenance;
     readonly join?: JoinEndpoint | undefined;
     readonly usages: ReadUsages;
+    readonly jobs: JobBoard;
     readonly storedSettings: StoredSettings;
   },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
-  const { backend, state, registry, control, join, usages } = served;
+  const { backend, state, registry, control, join, usages, jobs } = served;
   const notice = new StopNotice();
   const view = {
     ...served.view,
@@ -59,9 +62,11 @@ export async function startGateway(
     warnings: async () => [
       ...((await served.view.warnings?.()) ?? []),
       ...expiryWarnings(identity.used(), clock()),
+      ...jobs.warnings(),
     ],
   };
   expiryMetric(registry, identity.used);
+  jobMetrics(registry, () => jobs.known());
   const host = hostOf(roles, config);
   const isAdminSecure = adminUsesTls(config);
   const certificate = isAdminSecure ? await identity.certificate(host) : undefined;
@@ -73,7 +78,7 @@ export async function startGateway(
   const { port } = config;
   const metrics = s3Metrics(registry);
   const health = healthOf(view);
-  const app = openS3App(context, { backend, credentials, metrics, health });
+  const app = openS3App(context, { backend, credentials, metrics, health, jobs });
   let s3App: S3App | undefined;
   const adminOptions = {
     view,
@@ -91,6 +96,7 @@ export async function startGateway(
           : [],
       cluster: served.cluster,
     },
+    jobs,
     config: served.storedSettings,
     backend,
     s3: app,

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import type { JobBoard } from './job_board.ts';
 import type { Backend } from '../../backend/backend.ts';
 import type { UserCredentials } from '../../iam/user_credentials.ts';
 import type { CertificateFor } from '../../base/server_names.ts';
@@ -21,6 +22,7 @@ export function openS3App(
     readonly credentials: UserCredentials;
     readonly metrics: S3Metrics;
     readonly health: Health;
+    readonly jobs: Pick<JobBoard, 'add'>;
   },
 ): S3App {
   const { config, shutdown, logger, clock } = context;
@@ -32,6 +34,7 @@ export function openS3App(
     randomBytes,
     intervalMs: config.logging.interval,
   });
+  gateway.jobs.add(accessLog.job);
   if (context.meters !== undefined) accessLogMetrics(context.meters.registry, accessLog);
   // Parts are closed in reverse order. Register the log before the listener, so that it also gets the last requests.
   shutdown.add('access log', () => accessLog.close());

@@ -1,4 +1,5 @@
 import type { Registry } from 'prom-client';
+import type { JobProgress } from '../../base/job.ts';
 import { countGarbage, countLifecyclePasses } from '../../backend/engine/background/backlogs.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import type { AccessLog } from '../../s3/access_log/access_log.ts';
@@ -7,7 +8,10 @@ import { keepMsOfRows, sharedReading } from './reading.ts';
 
 const probeKey = Buffer.from('health');
 
-/** Registers whether the metadata can be read, and the work that it lists for garbage collection and lifecycle rules. */
+/**
+ * Registers whether the metadata can be read, and the work that it lists for garbage collection and lifecycle rules.
+ * @returns a function that reads what is due for garbage collection
+ */
 export function metadataMetrics(
   registry: Registry,
   sources: {
@@ -15,7 +19,7 @@ export function metadataMetrics(
     readonly gcDelayMs: number | (() => number);
     readonly clock: () => number;
   },
-): void {
+): () => Promise<JobProgress> {
   const { state, gcDelayMs, clock } = sources;
   const probe = sharedReading(() => state.exists('state', probeKey, { deadlineMs: 2000 }));
   readGauge(registry, {
@@ -45,6 +49,7 @@ export function metadataMetrics(
     help: 'Buckets whose lifecycle rules have not been executed completely since midnight (UTC)',
     read: async () => [[{}, (await passes())?.pending]],
   });
+  return async () => ({ left: (await garbage())?.due });
 }
 
 /** Registers the metrics of one thread's server access log. */

@@ -1,5 +1,6 @@
 import { Registry } from 'prom-client';
 import { expect, test } from 'vitest';
+import { jobMetrics } from './jobs.ts';
 import { postgresMetrics } from '../../s3db/postgres/metrics.ts';
 import { replicaMetrics } from '../../s3db/server/metrics.ts';
 import { expiryMetric } from '../certificates/expiry.ts';
@@ -34,6 +35,7 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
     quotaParts({ registry, holder: '' });
     contentMetrics(registry, unread);
     metadataMetrics(registry, { state: { scan: unread, exists: unread }, gcDelayMs: 0, clock: unread });
+    jobMetrics(registry, unread);
     accessLogMetrics(registry, { stats: { pendingBytes: 0, delivered: 0, dropped: 0 } });
   },
   'Gateways with `[[notifications]]`': queueMetrics,

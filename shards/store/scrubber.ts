@@ -1,3 +1,4 @@
+import { Job } from '../../base/job.ts';
 import { readSmallFile, writeFileDurably, type FileSystem } from '../../base/files/file_system.ts';
 import { given } from '../../base/given.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
@@ -54,6 +55,8 @@ interface Progress {
 
 /** Scrubs a store when it is due or requested, and continues after a pause or a restart at the segment where it was. */
 export class Scrubber {
+  /** Its pause and its requests are those of the `ScrubOrder`. */
+  readonly job = new Job({ name: 'scrub', scope: 'node', unit: 'bytes' });
   readonly #store: ShardStore;
   readonly #options: () => ScrubberOptions;
   readonly #loop: WorkLoop;
@@ -75,6 +78,7 @@ export class Scrubber {
       name: 'the scrubber',
       turn: (signal) => this.#turn(signal).then(pauseMs),
       failed: (error) => {
+        this.job.failed(error);
         options().onError(error);
         return pauseMs();
       },
@@ -101,6 +105,11 @@ export class Scrubber {
   /** Reads the order again, acts on it, and returns the state. */
   async report(): Promise<ScrubStatus> {
     await this.#refreshOrder();
+    return this.status();
+  }
+
+  /** Returns the state by the last order that was read. */
+  async status(): Promise<ScrubStatus> {
     const progress = await this.#readProgress();
     const isUnfinished = progress === undefined || progress.next !== undefined;
     const isRequested = !isUnfinished && this.#isRequested(progress);
@@ -152,13 +161,15 @@ export class Scrubber {
     if (resumed === undefined && !isDue) return;
     this.#pausing = new AbortController();
     const paused = this.#pausing.signal;
-    try {
-      await this.#scrub(resumed, AbortSignal.any([closing, paused]));
-    } catch (error) {
-      if (error !== paused.reason) throw error;
-    } finally {
-      this.#at = undefined;
-    }
+    await this.job.round(async () => {
+      try {
+        await this.#scrub(resumed, AbortSignal.any([closing, paused]));
+      } catch (error) {
+        if (error !== paused.reason) throw error;
+      } finally {
+        this.#at = undefined;
+      }
+    });
   }
 
   async #scrub(resumed: Progress | undefined, signal: AbortSignal): Promise<void> {
@@ -173,7 +184,10 @@ export class Scrubber {
       bytesPerSecond: () => this.#options().scrubBytesPerSecond,
       signal,
       from,
-      onRecord: (position) => (this.#at = position),
+      onRecord: (position) => {
+        this.job.did(position.offset - (this.#at?.segment === position.segment ? this.#at.offset : 0));
+        this.#at = position;
+      },
       onSegment: async ({ next, damaged }) => {
         damagedRanges += damaged.length;
         await save({ next });

@@ -115,6 +115,22 @@ describe('Upkeep', () => {
     for (const name of [2, 3, 4]) await store.check(shard(name));
   });
 
+  it('compacts during a pause only when space is short', async () => {
+    for (const name of [1, 2]) await put(name);
+    await store.log.roll();
+    for (const name of [1, 2]) await store.delete(shard(name));
+    const room = await store.usage();
+    const usage = vi.spyOn(store, 'usage');
+    const upkeep = start({ awaitsScrubOrder: true, pressureFreeBytes: 0 });
+    upkeep.compaction.setPaused(true);
+    await expect.poll(() => usage.mock.calls.length).toBeGreaterThan(2);
+    expect(store.log.segments[0]?.id).toBe(1);
+    usage.mockResolvedValue({ ...room, freeBytes: 0 });
+    await expect.poll(() => upkeep.compaction.status().done).toBeGreaterThan(0);
+    expect(store.log.segments[0]?.id).not.toBe(1);
+    await upkeep.stop();
+  });
+
   it('frees the dead bytes of the active segment in an idle store with room', async () => {
     await put(1, 100_000);
     await put(2);

@@ -1,4 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { Job } from '../../base/job.ts';
+import { WorkLoop } from '../../base/work_loop.ts';
 import type { FileSystem } from '../../base/files/file_system.ts';
 import type { ScrubReport } from '../../wal/scrub.ts';
 import { CompactionPostponedError, type CompactedSegment } from './compaction.ts';
@@ -36,7 +37,7 @@ export interface UpkeepOptions {
   readonly scrubIntervalMs?: number;
   /** Bytes per second that a scrub reads. Default 8 MiB. */
   readonly scrubBytesPerSecond?: number;
-  /** Whether no scrub runs until the scrubber follows an order. Default: false. */
+  /** Whether scrubs and regular compaction wait until they are told whether they are paused. Default: false. */
   readonly awaitsScrubOrder?: boolean;
   readonly onCompacted?: (done: readonly CompactedSegment[]) => void;
   readonly onScrubbed?: (report: ScrubReport) => void;
@@ -58,15 +59,34 @@ export type UpkeepTuning = Pick<
 /** Compacts and scrubs a store in the background until it is stopped. */
 export class Upkeep {
   readonly scrubber: Scrubber;
+  /** A pause doesn't hold while free space is low, because the node would soon refuse all writes. */
+  readonly compaction = new Job({
+    name: 'compaction',
+    scope: 'node',
+    unit: 'bytes',
+    makeDue: () => (this.#dueAtMs = 0),
+  });
   readonly #store: ShardStore;
   #options: Required<UpkeepOptions>;
-  readonly #stop = new AbortController();
-  readonly #running: Promise<unknown>;
+  readonly #loop: WorkLoop;
+  #dueAtMs = 0;
 
   private constructor(store: ShardStore, options: Required<UpkeepOptions>) {
     this.#store = store;
     this.#options = options;
-    this.#running = this.#run();
+    this.#loop = new WorkLoop({
+      name: 'compaction',
+      turn: () => this.#turn(),
+      failed: (error) => {
+        this.compaction.failed(error);
+        this.#options.onError(error);
+        return this.#checkMs();
+      },
+    });
+    // Not as one of the loop's `jobs`: low space must be relieved even if no order can be read.
+    this.compaction.drivenBy(this.#loop);
+    if (options.awaitsScrubOrder) this.compaction.setPaused(undefined);
+    this.#loop.start();
     this.scrubber = new Scrubber(store, () => this.#options);
     this.scrubber.start();
   }
@@ -96,32 +116,33 @@ export class Upkeep {
 
   /** Stops maintenance. Resolves when it no longer uses the store. Must be called before the store is closed. */
   async stop(): Promise<void> {
-    this.#stop.abort();
-    await Promise.all([this.#running, this.scrubber.close()]);
+    await Promise.all([this.#loop.close(), this.scrubber.close()]);
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#stop;
-    const { compactionIntervalMs } = this.#options;
-    const stopped = (): boolean => signal.aborted;
-    let dueAtMs = 0;
-    while (!stopped() && this.#store.failure === undefined) {
+  async #turn(): Promise<number> {
+    if (this.#store.failure !== undefined) return this.#checkMs();
+    const isDue = this.#isAllowed() && performance.now() >= this.#dueAtMs;
+    if (isDue) this.#dueAtMs = performance.now() + this.#options.compactionIntervalMs;
+    if (!isDue && (await this.#pressure()) === undefined) return this.#checkMs();
+    return this.compaction.round(async () => {
       try {
-        const isDue = performance.now() >= dueAtMs;
-        if (isDue) dueAtMs = performance.now() + compactionIntervalMs;
-        if (isDue || (await this.#pressure()) !== undefined) await this.#compact();
+        await this.#compact();
+        return this.#checkMs();
       } catch (error) {
+        if (!(error instanceof CompactionPostponedError)) throw error;
         // The stores on one disk must not all try again at the same moment.
-        if (error instanceof CompactionPostponedError) await this.#pause(Math.random() * SPACE_CHECK_MS);
-        else if (!stopped()) this.#options.onError(error);
+        return this.#checkMs() + Math.random() * SPACE_CHECK_MS;
       }
-      await this.#pause(Math.min(compactionIntervalMs, SPACE_CHECK_MS));
-    }
+    });
   }
 
-  async #pause(ms: number): Promise<void> {
-    // `sleep` rejects only when it is aborted.
-    await sleep(ms, undefined, { signal: this.#stop.signal, ref: false }).catch(() => undefined);
+  #checkMs(): number {
+    return Math.min(this.#options.compactionIntervalMs, SPACE_CHECK_MS);
+  }
+
+  /** Returns whether compaction may run although there is enough free space. */
+  #isAllowed(): boolean {
+    return !this.compaction.isPaused && !this.compaction.awaitsOrder;
   }
 
   /** Returns the dead fraction from which low free space asks for compaction; undefined if there is enough space. */
@@ -134,11 +155,12 @@ export class Upkeep {
   }
 
   async #compact(): Promise<void> {
-    const { signal } = this.#stop;
+    const { signal } = this.#loop;
     let hasSealed = false;
     // Compact one segment at a time, because free space may change in between.
     while (!signal.aborted) {
       const pressure = await this.#pressure();
+      if (pressure === undefined && !this.#isAllowed()) return;
       const minDeadFraction = Math.min(pressure ?? 1, this.#options.minDeadFraction);
       const done = await this.#store.compact({
         minDeadFraction,
@@ -146,6 +168,7 @@ export class Upkeep {
         signal,
         ...(pressure === undefined ? { bytesPerSecond: () => this.#options.compactionBytesPerSecond } : {}),
       });
+      for (const { freedBytes } of done) this.compaction.did(freedBytes);
       if (done.length > 0) this.#options.onCompacted(done);
       else if (!hasSealed && (await this.#store.sealDead(minDeadFraction))) hasSealed = true;
       else return;

@@ -211,6 +211,8 @@ describe('the OpenAPI document', () => {
       await ok(`POST /${order}`);
     for (const path of ['info', 'heal', 'scrub', 'rebalance', 'usage']) await ok(`GET /${path}`);
     await ok('POST /rebalance/start');
+    for (const order of ['pause', 'resume', 'run']) await ok(`POST /jobs/gc/${order}`);
+    await ok('GET /jobs');
     for (const path of ['', '/usage', '/uploads', '/inspect?key=sharded', '/inspect?key=digits'])
       await ok(`GET /buckets/mine${path}`);
     await ok('POST /buckets/mine/uploads/clean', { json: { older_than_s: 60 } });

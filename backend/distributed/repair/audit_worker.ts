@@ -1,16 +1,17 @@
+import type { Job } from '../../../base/job.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { GlobalState } from '../../global_state.ts';
-import { LeasedLoop } from '../../leased_loop.ts';
+import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
 import type { NodeLineage } from './node_lineage.ts';
 import type { OrphanAudit } from './orphan_audit.ts';
 import type { RemovalQueue } from './removal_queue.ts';
 import type { RetiredSweep } from './retired_sweep.ts';
 
 export interface AuditWorkerOptions {
-  readonly audit: Pick<OrphanAudit, 'auditIfDue'>;
-  readonly sweep: Pick<RetiredSweep, 'sweep'>;
-  readonly removals: Pick<RemovalQueue, 'drain'>;
+  readonly audit: Pick<OrphanAudit, 'auditIfDue' | 'job'>;
+  readonly sweep: Pick<RetiredSweep, 'sweep' | 'job'>;
+  readonly removals: Pick<RemovalQueue, 'drain' | 'job'>;
   readonly lineage: Pick<NodeLineage, 'follow'>;
   readonly state: GlobalState;
   readonly clock: Clock;
@@ -22,6 +23,8 @@ export interface AuditWorkerOptions {
   readonly intervalMs?: number;
   /** Length of the lease in milliseconds (default 30 s). */
   readonly leaseMs?: number;
+  /** Called with each job before it starts. */
+  readonly onJob?: ((job: Job) => void) | undefined;
 }
 
 const leaseKey = Buffer.from('audit-lease');
@@ -36,8 +39,11 @@ export class AuditWorker {
 
   private constructor(options: AuditWorkerOptions) {
     const { audit, sweep, removals, lineage, leaseMs = 30_000, intervalMs = 15_000 } = options;
+    const jobs = [removals.job, sweep.job, audit.job];
+    for (const job of jobs) options.onJob?.(job);
     this.#loop = new LeasedLoop({
       ...options,
+      jobs,
       name: 'the audit worker',
       key: leaseKey,
       leaseMs,
@@ -53,8 +59,8 @@ export class AuditWorker {
           },
         };
         await lineage.follow();
-        await removals.drain(run);
-        await sweep.sweep(run);
+        await leasedRound(removals.job, run, (round) => removals.drain(round));
+        await leasedRound(sweep.job, run, (round) => sweep.sweep(round));
         await audit.auditIfDue(run);
       },
     });

@@ -1,3 +1,5 @@
+import { leasedRound } from '../../leased_loop.ts';
+import { Job } from '../../../base/job.ts';
 import { given } from '../../../base/given.ts';
 import {
   auditApprovedKey,
@@ -76,6 +78,7 @@ const leaseGrace = 1.5;
  * operator must approve the deletion.
  */
 export class OrphanAudit {
+  readonly job: Job;
   readonly #options: OrphanAuditOptions;
   /** Epoch rows and the time when this process first saw their current value. */
   readonly #seen = new Map<bigint, { readonly value: Uint8Array; readonly sinceMs: number }>();
@@ -84,6 +87,13 @@ export class OrphanAudit {
   readonly #judged = new Set<number>();
 
   constructor(options: OrphanAuditOptions) {
+    this.job = new Job({
+      name: 'orphan-audit',
+      scope: 'store',
+      unit: 'shards',
+      makeDue: () => (this.#epochsRemoved = true),
+      clock: options.clock,
+    });
     this.#options = options;
   }
 
@@ -93,6 +103,7 @@ export class OrphanAudit {
    */
   async auditIfDue(run: LeasedRun): Promise<void> {
     const { state, clock, lineage } = this.#options;
+    // This goes on during a pause, because the epoch of a dead process would keep a drain from ending.
     await this.#expireEpochs();
     if (await state.exists('state', auditHaltedKey)) return;
     const row = await state.get('state', auditReportKey);
@@ -102,8 +113,8 @@ export class OrphanAudit {
     const isToJudge = lineage.unmarked.some((node) => !this.#judged.has(node));
     if (!this.#epochsRemoved && !isOverdue && !approved && !isToJudge) return;
     this.#epochsRemoved = false;
-    const report = await this.audit({ ...run, approved });
-    if (report === undefined) this.#epochsRemoved = true;
+    const report = await leasedRound(this.job, run, (round) => this.audit({ ...round, approved }));
+    if (report === undefined || report === false) this.#epochsRemoved = true;
   }
 
   /** Audits all nodes that are up. Resolves with undefined if it was interrupted or if deletion is halted. */
@@ -209,10 +220,12 @@ export class OrphanAudit {
           ms: timing.callMs,
         }));
       } catch (error) {
+        this.job.failed(error);
         logger.info({ err: error, node: node.id }, 'cannot audit a node; it is skipped until the next audit');
         return { shards, orphans: [], isComplete: false };
       }
       shards += page.length;
+      this.job.did(page.length);
       // The order matters: read the shards, then the active epochs, then the metadata. Shards of an epoch that has
       // ended are referenced by now, or never will be.
       const live = new Set((await this.#epochRows()).map((row) => row.epoch));

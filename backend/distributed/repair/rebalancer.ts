@@ -1,3 +1,4 @@
+import { Job } from '../../../base/job.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { GlobalState } from '../../global_state.ts';
@@ -62,6 +63,8 @@ const showMs = 2000;
  * still rebuilt elsewhere, because that is repair.
  */
 export class Rebalancer {
+  /** Its pause is the operator's stop, which each turn reads from the metadata. */
+  readonly job: Job;
   readonly #options: RebalancerOptions;
   readonly #placer: Placer;
   readonly #room: Room;
@@ -75,6 +78,7 @@ export class Rebalancer {
   #reportedGoal: string | undefined;
 
   constructor(options: RebalancerOptions) {
+    this.job = new Job({ name: 'rebalance', scope: 'store', unit: 'objects', clock: options.clock });
     this.#options = options;
     this.#placer = new Placer(options);
     this.#room = new Room('rebalance', options);
@@ -91,7 +95,7 @@ export class Rebalancer {
     const rebuilt = this.#rebuilt;
     let outcome: RebalanceOutcome | undefined;
     try {
-      outcome = await this.#turn(run);
+      outcome = await this.job.round(() => this.#turn(run));
       return outcome;
     } finally {
       this.#rebuiltBefore = outcome === 'more' ? rebuilt : this.#rebuilt;
@@ -223,7 +227,10 @@ export class Rebalancer {
       for (let next = queue.pop(); next !== undefined && !stop.isOrdered; next = queue.pop()) {
         const outcome = await this.#move(next.content, { plan, signal: work.signal });
         if (outcome.state === 'waiting') countWaiting(next);
-        if (outcome.movedBytes > 0) moved += 1;
+        if (outcome.movedBytes > 0) {
+          moved += 1;
+          this.job.did(1);
+        }
         movedBytes += outcome.movedBytes;
         unfinished.delete(next);
         left.objects -= 1;
@@ -327,6 +334,7 @@ export class Rebalancer {
       }
     } catch (error) {
       signal.throwIfAborted();
+      this.job.failed(error);
       this.#log.warn(
         { err: error, contentId: Buffer.from(content.contentId).toString('hex') },
         'could not move content; will retry',

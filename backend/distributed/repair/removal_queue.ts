@@ -1,4 +1,5 @@
 import { encode } from 'cborg';
+import { Job } from '../../../base/job.ts';
 import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { ContentId } from '../../data_store.ts';
@@ -46,6 +47,7 @@ interface RemovalQueueOptions extends RepairPorts {
  * own, so a node that stays down costs nothing.
  */
 export class RemovalQueue {
+  readonly job = new Job({ name: 'deleted-shards', scope: 'store', unit: 'shards' });
   readonly #options: RemovalQueueOptions;
 
   constructor(options: RemovalQueueOptions) {
@@ -64,6 +66,7 @@ export class RemovalQueue {
         if (run.signal.aborted || !(await run.keep()) || !(await lineage.confirms(node))) return;
         const removed = await this.#removeAll(node, page.items);
         await this.#drop(removed);
+        this.job.did(removed.length);
         if (removed.length < page.items.length) break;
       }
     }
@@ -85,6 +88,7 @@ export class RemovalQueue {
           removed.push(row);
         } catch (cause) {
           error = cause;
+          this.job.failed(cause);
         }
       }
     });

@@ -1,7 +1,8 @@
+import { Job } from '../../../base/job.ts';
 import { essential } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { LeasedRun } from '../../lease.ts';
-import { LeasedLoop } from '../../leased_loop.ts';
+import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
 import { scanPages, type Row } from '../../state_rows.ts';
 import { decodeLocator } from '../locator.ts';
 import type { RepairPorts } from './repair_ports.ts';
@@ -13,6 +14,7 @@ interface RepairCleanupOptions extends Pick<RepairPorts, 'contents' | 'state' | 
   readonly holder: string;
   /** Minimum pause between two runs in milliseconds (default 5 s). */
   readonly pauseMs?: number;
+  readonly onJob?: ((job: Job) => void) | undefined;
 }
 
 const rowsPerPage = 500;
@@ -28,6 +30,7 @@ const leaseKey = Buffer.from('repair-cleanup-lease');
  * was moved, which would wait for a node that no longer has the shard. One process of the cluster does this at a time.
  */
 export class RepairCleanup {
+  readonly job = new Job({ name: 'repair-cleanup', scope: 'store', unit: 'rows' });
   readonly #options: RepairCleanupOptions;
   readonly #loop: LeasedLoop;
   /** Whether the last run removed rows. */
@@ -44,16 +47,19 @@ export class RepairCleanup {
       takesLeaseItself: true,
       pauseMs: (runMs) => (this.#hasRemoved ? pauseMs : Math.max(pauseMs, pausePerRun * runMs)),
       failure: 'could not remove repairs of deleted content from the repair queue; will retry',
-      turn: async (run) => {
-        this.#hasRemoved = false;
-        for (const prefix of queuePrefixes) await this.#clean(prefix, run);
-      },
+      jobs: [this.job],
+      turn: (leased) =>
+        leasedRound(this.job, leased, async (run) => {
+          this.#hasRemoved = false;
+          for (const prefix of queuePrefixes) await this.#clean(prefix, run);
+        }),
     });
   }
 
   /** Starts the cleanup. */
   static open(options: RepairCleanupOptions): RepairCleanup {
     const cleanup = new RepairCleanup(options);
+    options.onJob?.(cleanup.job);
     cleanup.#loop.start();
     return cleanup;
   }
@@ -80,6 +86,7 @@ export class RepairCleanup {
         });
       }
       rows += items.length;
+      this.job.did(items.length);
       if (rows >= maxRows) return;
     }
   }

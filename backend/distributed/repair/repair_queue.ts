@@ -1,3 +1,4 @@
+import { Job } from '../../../base/job.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { GlobalState } from '../../global_state.ts';
@@ -49,6 +50,7 @@ const maxPasses = 3;
 
 /** Repairs the content in the repair queue, most endangered content first. */
 export class RepairQueue {
+  readonly job: Job;
   readonly #options: RepairQueueOptions;
   readonly #atOnce: number;
   readonly #log: LimitedLog;
@@ -59,6 +61,13 @@ export class RepairQueue {
   #failed = 0;
 
   constructor(options: RepairQueueOptions) {
+    this.job = new Job({
+      name: 'repair',
+      scope: 'store',
+      unit: 'objects',
+      pauseRisk: 'missing and damaged shards are not rebuilt',
+      clock: options.clock,
+    });
     this.#options = options;
     this.#atOnce = options.atOnce ?? 4;
     this.#log = new LimitedLog(options);
@@ -83,7 +92,8 @@ export class RepairQueue {
   async #pass(pass: RepairPass): Promise<boolean> {
     this.#waiting = 0;
     const endMs = this.#options.clock.monotonicMs() + passMs;
-    const isOver = (): boolean => pass.outdated.aborted || this.#options.clock.monotonicMs() >= endMs;
+    const isOver = (): boolean =>
+      pass.outdated.aborted || this.job.isPaused || this.#options.clock.monotonicMs() >= endMs;
     const isDegraded = this.#options.nodes?.().some((node) => node.state() !== 'up') === true;
     if (isDegraded && (await this.#passByUrgency(pass, isOver))) return !isOver();
     return !isOver() && this.#passInOrder(pass, isOver);
@@ -198,11 +208,13 @@ export class RepairQueue {
         return;
       }
       if (outcome === 'whole') this.#repaired += 1;
+      this.job.did(1);
       // If the row has changed, new damage was found, so keep it.
       await removeUnchanged(state, item);
     } catch (error) {
       if (signal.aborted) return;
       this.#failed += 1;
+      this.job.failed(error);
       this.#waiting += 1;
       this.#log.warn(
         { err: error, row: Buffer.from(item.key.subarray(repairPrefix.length)).toString('hex') },

@@ -1,3 +1,5 @@
+import { leasedRound } from '../../leased_loop.ts';
+import { Job } from '../../../base/job.ts';
 import { essential, type Operation } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { LeasedRun } from '../../lease.ts';
@@ -14,6 +16,7 @@ import {
   decodeCursor,
   decodeWanted,
   encodeCursor,
+  leftOf,
   notBegun,
   onePerNode,
   wantedPrefix,
@@ -51,6 +54,7 @@ const operationsPerBatch = 500;
  * A scan also queues content that is crowded in one failure domain, as earlier versions or other members left it.
  */
 export class RepairScanner {
+  readonly job: Job;
   readonly #options: RepairScannerOptions;
   readonly #everyMs: number;
   /** Nodes that were up at the last check. */
@@ -59,6 +63,13 @@ export class RepairScanner {
   #queued = 0;
 
   constructor(options: RepairScannerOptions) {
+    this.job = new Job({
+      name: 'heal-scan',
+      scope: 'store',
+      unit: 'objects',
+      pauseRisk: 'shards that a node has lost are not found',
+      clock: options.clock,
+    });
     this.#options = options;
     this.#everyMs = options.everyMs ?? 12 * 60 * 60_000;
   }
@@ -74,9 +85,13 @@ export class RepairScanner {
    * @returns whether the scan should continue at once
    */
   async scanIfDue(run: LeasedRun & { readonly turnMs?: number }): Promise<boolean> {
-    const { state, clock, logger } = this.#options;
-    const endMs = clock.monotonicMs() + (run.turnMs ?? Infinity);
+    const endMs = this.#options.clock.monotonicMs() + (run.turnMs ?? Infinity);
     this.#noticeReturns();
+    return leasedRound(this.job, run, (round) => this.#scan(round, endMs));
+  }
+
+  async #scan(run: LeasedRun, endMs: number): Promise<boolean> {
+    const { state, clock, logger } = this.#options;
     await this.#takeRequests();
     let row = await state.get('state', cursorKey);
     let cursor = row === undefined ? notBegun : decodeCursor(row);
@@ -97,6 +112,8 @@ export class RepairScanner {
       // Another process may have had the lease meanwhile. Overwriting its row could lose requests that it took.
       if (!(await this.#replaceCursor(row, next))) return true;
       row = next;
+      this.job.did(page.contents.length);
+      this.job.reached(cursor.at && 1 - leftOf(cursor));
       await this.#options.pace.take(contentsPerPage, run.signal);
     }
     if (found > 0)

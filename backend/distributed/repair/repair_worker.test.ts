@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 
+import type { Job } from '../../../base/job.ts';
 import { systemClock } from '../../../base/clock.ts';
 import { RepairCleanup } from './repair_cleanup.ts';
 import { hasRepairs } from './repair_rows.ts';
@@ -56,6 +57,26 @@ it('repairs what writes queue while a comparison runs', async () => {
   expect(await hasRepairs(cluster.state)).toBe(true);
   for (const id of [0, 1]) cluster.node(id).resume();
   await expect.poll(() => hasRepairs(cluster.state)).toBe(false);
+});
+
+it('goes on comparing while repair is paused, and repairs when it is resumed', async () => {
+  cluster.node(0).shards.clear();
+  const jobs = new Map<string, Job>();
+  const scanner = cluster.scanner();
+  work({
+    scanner,
+    onJob: (job) => {
+      jobs.set(job.options.name, job);
+      job.setPaused(job.options.name === 'repair');
+    },
+  });
+  const scan = vi.spyOn(scanner, 'scanIfDue');
+  await expect.poll(() => scanner.queued > 0 && scan.mock.calls.length > 3).toBe(true);
+  expect(jobs.get('repair')?.status()).toMatchObject({ state: 'paused', done: 0, lastRunMs: undefined });
+  expect(cluster.node(0).shards.size).toBe(0);
+  jobs.get('repair')?.setPaused(false);
+  await expect.poll(() => hasRepairs(cluster.state)).toBe(false);
+  expect(jobs.get('repair')?.status().done).toBe(await holding(0));
 });
 
 it('pauses a comparison until the shards of a lost node are rebuilt', async () => {

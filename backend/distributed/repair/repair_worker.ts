@@ -1,10 +1,11 @@
+import type { Job } from '../../../base/job.ts';
 import { backoffMs } from '../../../base/backoff.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { WorkLoop } from '../../../base/work_loop.ts';
 import type { GlobalState } from '../../global_state.ts';
 import type { LeasedRun } from '../../lease.ts';
-import { LeasedLoop } from '../../leased_loop.ts';
+import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
 import type { Rebalancer } from './rebalancer.ts';
 import { RepairQueue, type RepairProgress, type RepairQueueOptions } from './repair_queue.ts';
 import { rereadPauseMs } from './repair_rows.ts';
@@ -15,9 +16,11 @@ export interface RepairWorkerOptions extends RepairQueueOptions {
   /** Regularly searches for missing shards that nobody has noticed. */
   readonly scanner?: RepairScanner;
   /** Rebuilds the shards of lost nodes elsewhere, and moves content to the right nodes. */
-  readonly rebalancer?: Pick<Rebalancer, 'turn' | 'isRebuilding' | 'lostNodes'>;
+  readonly rebalancer?: Pick<Rebalancer, 'turn' | 'isRebuilding' | 'lostNodes'> & { readonly job?: Job };
   /** Moves shards out of failure domains that have too many. */
-  readonly spreader?: Pick<Spreader, 'turn'>;
+  readonly spreader?: Pick<Spreader, 'turn'> & { readonly job?: Job };
+  /** Called with each job before it starts. */
+  readonly onJob?: ((job: Job) => void) | undefined;
   readonly state: GlobalState;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -73,7 +76,12 @@ export class RepairWorker {
     this.#options = options;
     this.#queue = new RepairQueue(options);
     this.#idleMs = options.idleMs ?? defaultIdleMs;
+    const moving = [options.rebalancer?.job, options.spreader?.job].filter((job) => job !== undefined);
+    const scanning = [options.scanner?.job].filter((job) => job !== undefined);
+    const jobs = [this.#queue.job, ...scanning, ...moving];
+    for (const job of jobs) options.onJob?.(job);
     this.#repairs = new LeasedLoop({
+      jobs,
       state: options.state,
       key: leaseKey,
       leaseMs: options.leaseMs ?? 30_000,
@@ -89,6 +97,8 @@ export class RepairWorker {
     });
     this.#moves = this.#loopOf('moving shards', (run) => this.#move(run));
     this.#scans = this.#loopOf('comparing objects with the nodes', (run) => this.#scan(run));
+    for (const job of moving) job.drivenBy(this.#moves);
+    for (const job of scanning) job.drivenBy(this.#scans);
   }
 
   /** Starts the worker. */
@@ -156,7 +166,10 @@ export class RepairWorker {
   async #repair(leased: LeasedRun): Promise<void> {
     const run = this.#run ?? this.#beginToLead(leased);
     if (this.#outdated.signal.aborted) this.#outdated = new AbortController();
-    const pass = this.#queue.pass({ ...run, outdated: this.#outdated.signal });
+    const { job } = this.#queue;
+    if (job.isPaused) return;
+    const outdated = this.#outdated.signal;
+    const pass = leasedRound(job, run, (round) => this.#queue.pass({ ...round, outdated }));
     this.#passing = Promise.allSettled([pass]);
     // There is more to do, so skip the pause. A new pass begins with the most endangered content.
     if (!(await pass) && !run.signal.aborted) this.#repairs.wake();
@@ -202,7 +215,7 @@ export class RepairWorker {
     const { repaired, waiting } = this.#queue.progress;
     const moved = repaired > this.#repairedBefore;
     this.#repairedBefore = repaired;
-    if (waiting === 0 || moved) {
+    if (waiting === 0 || moved || this.#queue.job.isPaused) {
       this.#fruitlessPasses = 0;
       return idleMs;
     }

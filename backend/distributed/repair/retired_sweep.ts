@@ -1,3 +1,4 @@
+import { Job } from '../../../base/job.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { auditHaltedKey } from '../../lineage.ts';
 import { removeUnchanged, scanPages, type Row } from '../../state_rows.ts';
@@ -22,6 +23,7 @@ const rowsPerPage = 200;
  * moved back since, so nothing is deleted on a node whose lineage mark the metadata doesn't know.
  */
 export class RetiredSweep {
+  readonly job = new Job({ name: 'moved-shards', scope: 'store', unit: 'shards' });
   readonly #options: RetiredSweepOptions;
 
   constructor(options: RetiredSweepOptions) {
@@ -74,6 +76,7 @@ export class RetiredSweep {
         }
         if (epoch !== undefined) await withDeadline(node.storage.delete(key, { epoch }), { clock, ms });
       } catch (error) {
+        this.job.failed(error);
         logger.info(
           { err: error, node: node.id },
           'could not delete the old copy of a moved shard; will retry',
@@ -82,6 +85,7 @@ export class RetiredSweep {
       }
     }
     await removeUnchanged(state, row);
+    this.job.did(1);
   }
 
   async #isConfirmed(node: ShardNode, confirmed: Map<number, Promise<boolean>>): Promise<boolean> {

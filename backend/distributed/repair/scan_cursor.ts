@@ -218,7 +218,7 @@ export async function scanProgress(
 /**
  * Returns the share of content that is left to compare, 0 to 1. This works because content IDs are evenly distributed.
  */
-function leftOf({ at, again, until }: ScanCursor): number {
+export function leftOf({ at, again, until }: ScanCursor): number {
   if (at === undefined) return 1;
   const end = again === undefined ? placeOf(until) : 1 + placeOf(again);
   return Math.min(Math.max(end - placeOf(at), 0), 1);

@@ -1,3 +1,5 @@
+import { leasedRound } from '../../leased_loop.ts';
+import { Job } from '../../../base/job.ts';
 import { given } from '../../../base/given.ts';
 import type { Pace } from '../../../base/pace.ts';
 import type { LeasedRun } from '../../lease.ts';
@@ -40,6 +42,7 @@ const atOnce = 4;
  * has stopped rebalancing.
  */
 export class Spreader {
+  readonly job: Job;
   readonly #options: SpreaderOptions;
   readonly #placer: Placer;
   readonly #room: Room;
@@ -49,6 +52,14 @@ export class Spreader {
   #rest = { untilMs: -Infinity, nodeStates: '' };
 
   constructor(options: SpreaderOptions) {
+    this.job = new Job({
+      name: 'spread',
+      scope: 'store',
+      unit: 'objects',
+      pauseRisk: 'objects keep too many shards in one host, rack or zone',
+      makeDue: () => (this.#rest.untilMs = -Infinity),
+      clock: options.clock,
+    });
     this.#options = options;
     this.#placer = new Placer(options);
     this.#room = new Room('spread', options);
@@ -57,9 +68,13 @@ export class Spreader {
 
   /** Works for about `turnMs` milliseconds. Resolves with whether there is more to do at once. */
   async turn(run: LeasedRun & { readonly turnMs: number }): Promise<boolean> {
-    const { clock } = this.#options;
-    const endMs = clock.monotonicMs() + run.turnMs;
+    const endMs = this.#options.clock.monotonicMs() + run.turnMs;
     if (this.#pass === undefined && !this.#isDue()) return false;
+    return leasedRound(this.job, run, (round) => this.#spread(round, endMs));
+  }
+
+  async #spread(run: LeasedRun, endMs: number): Promise<boolean> {
+    const { clock } = this.#options;
     const pass = (this.#pass ??= { nodeStates: this.#nodeStates(), at: undefined, waiting: 0 });
     for (;;) {
       if (run.signal.aborted || !(await run.keep())) return false;
@@ -99,7 +114,8 @@ export class Spreader {
     const lanes = Array.from({ length: atOnce }, async () => {
       for (let row = left.pop(); row !== undefined; row = left.pop()) {
         pass.at = row.key;
-        if (!(await this.#handle(row, { members, signal }))) pass.waiting += 1;
+        if (await this.#handle(row, { members, signal })) this.job.did(1);
+        else pass.waiting += 1;
         if (signal.aborted || clock.monotonicMs() >= endMs) return;
       }
     });
@@ -131,11 +147,9 @@ export class Spreader {
       });
     } catch (error) {
       const contentId = Buffer.from(row.key.subarray(crowdedPrefix.length)).toString('hex');
-      if (!signal.aborted)
-        this.#log.warn(
-          { err: error, contentId },
-          'could not spread content over failure domains; will retry',
-        );
+      if (signal.aborted) return false;
+      this.job.failed(error);
+      this.#log.warn({ err: error, contentId }, 'could not spread content over failure domains; will retry');
       return false;
     }
   }

@@ -1,8 +1,9 @@
+import { Job } from '../../../base/job.ts';
 import { WorkLoop } from '../../../base/work_loop.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { missedBackup, readBackups } from '../../backup_rows.ts';
 import type { LeasedRun } from '../../lease.ts';
-import { LeasedLoop } from '../../leased_loop.ts';
+import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
 import { auditHaltedKey } from '../../lineage.ts';
 import { CleanupPass, CompletedUploads } from './garbage_uploads.ts';
 import type { EngineContext } from '../context.ts';
@@ -60,6 +61,13 @@ interface GarbageOptions {
  * safely be repeated.
  */
 export class GarbageWorker {
+  readonly job = new Job({
+    name: 'gc',
+    scope: 'store',
+    unit: 'objects',
+    pauseRisk: 'deleted content keeps its space, even when the disks are full',
+    makeDue: () => (this.#restsUntilMs = -Infinity),
+  });
   readonly #context: EngineContext;
   /** Delay at its last reading. */
   #delayMs: number;
@@ -92,7 +100,8 @@ export class GarbageWorker {
     this.#loop = new LeasedLoop({
       ...engineLease(context, { key: STATE_KEYS.garbageLease(), leaseMs: options.leaseMs }),
       name: 'the garbage worker',
-      turn: (run) => this.#pass(run),
+      jobs: [this.job],
+      turn: (leased) => leasedRound(this.job, leased, (run) => this.#pass(run)),
       pauseMs: () => Math.max(intervalMs(), this.#backoffMs),
       retryMs,
       failure: 'garbage collection failed; will retry',
@@ -181,7 +190,13 @@ export class GarbageWorker {
     const early = mayStep ? await this.#space?.nextStep() : undefined;
     if (startMs < this.#restsUntilMs && !isRequested && early === undefined) return;
     const hold = await this.#hold();
-    const result = await new ContentSweep(this.#context, { ...run, delayMs, hold, early }).run();
+    const result = await new ContentSweep(this.#context, {
+      ...run,
+      job: this.job,
+      delayMs,
+      hold,
+      early,
+    }).run();
     if (result.hasFreedEarly) this.#space?.stepTaken();
     this.#backoffMs = pausePerFruitless * result.fruitlessMs;
     if (delayMs === this.#delayMs)

@@ -1,3 +1,4 @@
+import type { Job } from '../../../base/job.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { scanPages } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
@@ -33,6 +34,7 @@ export interface GarbageHold {
 interface ContentSweepOptions extends LeasedRun {
   /** Minimum time between the deletion of content and the removal of its bytes. */
   readonly delayMs: number;
+  readonly job?: Job;
   readonly hold?: GarbageHold | undefined;
   /** What may be removed before the delay has passed. Absent: nothing. */
   readonly early?: EarlyStep | undefined;
@@ -193,6 +195,7 @@ export class ContentSweep {
         };
       });
       const freed = await visit(garbage);
+      this.#options.job?.did(freed);
       // Weighed by a full page, so that one slow answer about a few rows doesn't cause a long pause.
       this.#fruitlessMs += (readMs * (garbage.length - freed)) / rowsPerPage;
       askedMs = monotonicMs();

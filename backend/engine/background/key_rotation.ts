@@ -1,3 +1,4 @@
+import { Job } from '../../../base/job.ts';
 import { given } from '../../../base/given.ts';
 import { createHash } from 'node:crypto';
 import type { Condition, Operation } from '../../../s3db/database.ts';
@@ -6,7 +7,7 @@ import { systemClock, type Clock } from '../../../base/clock.ts';
 import { isSameKey, type KeyRow } from '../../encryption/key_register.ts';
 import type { MasterKeys } from '../../encryption/master_keys.ts';
 import type { LeasedRun } from '../../lease.ts';
-import { LeasedLoop } from '../../leased_loop.ts';
+import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
 import type { EngineContext } from '../context.ts';
 import { engineLease } from './engine_lease.ts';
 import { useOf } from '../content/protection.ts';
@@ -67,6 +68,7 @@ interface KeyRotationOptions {
  * doesn't take part, because it would take the new key for the old one.
  */
 export class KeyRotation {
+  readonly job = new Job({ name: 'key-rotation', scope: 'store', unit: 'objects' });
   readonly #context: EngineContext;
   readonly #keys: MasterKeys;
   readonly #loop: LeasedLoop;
@@ -81,7 +83,8 @@ export class KeyRotation {
     this.#loop = new LeasedLoop({
       ...engineLease(context, { key: STATE_KEYS.rotationLease(), leaseMs }),
       name: 'the rotation of keys',
-      turn: (run) => this.#rotate(run),
+      jobs: [this.job],
+      turn: (leased) => leasedRound(this.job, leased, (run) => this.#rotate(run)),
       // Without a key to replace, no gateway needs the lease.
       takesLeaseItself: true,
       dueInMs: () => this.#dueInMs(),
@@ -231,6 +234,9 @@ export class KeyRotation {
         ...cursor,
         ...(after === undefined ? { finishedMs: Math.floor(this.#context.clock()) } : { after }),
       });
+      this.job.did(contents.length);
+      // Content IDs are evenly distributed, so the first bytes of the key tell the position.
+      this.job.reached(after && Buffer.concat([after], 4).readUInt32BE(0) / 2 ** 32);
       if (after !== undefined && contents.length > 0) {
         await this.#context.sleep((contents.length / rowsPerSecond) * 1000, signal);
       }
@@ -291,6 +297,7 @@ export class KeyRotation {
       };
     } catch (error) {
       const id = Buffer.from(contentId).toString('hex');
+      this.job.failed(error);
       this.#context.logger.error(
         { err: error, contentId: id },
         'could not re-encrypt the data key of content',

@@ -1,3 +1,4 @@
+import type { Job } from '../../../base/job.ts';
 import { given } from '../../../base/given.ts';
 import { setImmediate as breathe } from 'node:timers/promises';
 import { BackendError } from '../../errors.ts';
@@ -34,6 +35,7 @@ export interface PassOptions {
   readonly bucket: LoadedBucket;
   readonly debugDayMs: number | undefined;
   readonly signal: AbortSignal;
+  readonly job?: Job;
   readonly rowsPerPage: number;
   readonly from: PassPlace;
   /** Called between pages to renew the lease and store the progress. The pass ends if it resolves with false. */
@@ -109,6 +111,7 @@ export class LifecyclePass {
           this.#outcome = 'stopped';
           return;
         }
+        this.#options.job?.did(page.items.length);
         const place = startAfter ?? page.items.at(-1)?.key;
         if (place !== undefined && !(await reached({ table, after: place }))) this.#outcome = 'stopped';
         await this.#pause(performance.now() - beganMs);

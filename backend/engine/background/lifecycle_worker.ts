@@ -1,7 +1,8 @@
+import { Job } from '../../../base/job.ts';
 import { given } from '../../../base/given.ts';
 import { createHash } from 'node:crypto';
 import type { LeasedRun } from '../../lease.ts';
-import { LeasedLoop } from '../../leased_loop.ts';
+import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
 import { scanPages } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { engineLease } from './engine_lease.ts';
@@ -43,6 +44,7 @@ interface Progress {
  * Two gateways at once would do no harm, because each deletion requires the version to be exactly as it was evaluated.
  */
 export class LifecycleWorker {
+  readonly job = new Job({ name: 'lifecycle', scope: 'store', unit: 'rows' });
   readonly #context: EngineContext;
   readonly #debugDayMs: number | undefined;
   readonly #rowsPerPage: number;
@@ -58,7 +60,8 @@ export class LifecycleWorker {
     this.#loop = new LeasedLoop({
       ...engineLease(context, { key: STATE_KEYS.lifecycleLease(), leaseMs }),
       name: 'the lifecycle worker',
-      turn: (run) => this.#checkAll(run),
+      jobs: [this.job],
+      turn: (leased) => leasedRound(this.job, leased, (run) => this.#checkAll(run)),
       pauseMs,
       failure: 'could not execute lifecycle rules; will retry',
       logger: context.logger,
@@ -124,6 +127,7 @@ export class LifecycleWorker {
       bucket,
       debugDayMs: this.#debugDayMs,
       signal: run.signal,
+      job: this.job,
       rowsPerPage: this.#rowsPerPage,
       from: resumed?.place ?? { table: 'versions' },
       reached: async (place) => {

@@ -2,12 +2,14 @@ import type { Command } from '../../cli/command.ts';
 import type { Flags } from '../../cli/syntax.ts';
 import { accessFlags } from '../shared_flags.ts';
 
-const gatewayFlags: Flags = {
+export const gatewayFlags: Flags = {
   ...accessFlags,
   url: { value: 'URL', multiple: true, help: 'admin listener to ask; repeat it for several gateways' },
 };
 
-const all: Flags = { all: { help: 'ask the gateways on the hosts of all shard nodes, at the same port' } };
+export const all: Flags = {
+  all: { help: 'ask the gateways on the hosts of all shard nodes, at the same port' },
+};
 
 const filterFlags: Flags = {
   bucket: { value: 'NAME', help: 'only requests for this bucket' },

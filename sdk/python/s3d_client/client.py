@@ -512,6 +512,22 @@ class Client(Transport):
             query={"key": key, "version_id": version_id, "from_part": from_part, "quick": quick},
         )
 
+    def list_jobs(self) -> models.JobList:
+        """Lists the background jobs of this process. A figure that is not known is null."""
+        return self._json("GET", "/jobs")
+
+    def pause_job(self, name: str) -> models.Outcome:
+        """Pauses a job in all processes, also across restarts. Earlier versions ignore most pauses."""
+        return self._json("POST", "/jobs/{name}/pause", path={"name": name})
+
+    def resume_job(self, name: str) -> models.Outcome:
+        """Ends the pause of a job."""
+        return self._json("POST", "/jobs/{name}/resume", path={"name": name})
+
+    def run_job(self, name: str) -> models.Outcome:
+        """Has a job look for work now, wherever it runs. Fails with JobPaused if it is paused."""
+        return self._json("POST", "/jobs/{name}/run", path={"name": name})
+
     def list_usage(self) -> models.UsageList:
         """Returns about how much each bucket holds."""
         return self._json("GET", "/usage")

@@ -177,6 +177,41 @@ Health = TypedDict("Health", {
     "notes": NotRequired[list[str]],
 })
 
+Job = TypedDict("Job", {
+    "name": str,
+    # store: one gateway at a time runs it. Otherwise each gateway or shard node runs its own.
+    "scope": Literal["store", "gateway", "node"],
+    # ID of the shard node.
+    "node": int | None,
+    # standby: another gateway runs it. failing: its last round failed, and it will try again.
+    "state": Literal["running", "idle", "paused", "standby", "failing"],
+    # Also true while a paused job is still running to the end of its step.
+    "paused": bool,
+    # What done, left and per_s count.
+    "unit": str,
+    # Share of the current pass that is done, from 0 to 1.
+    "progress": float | None,
+    "left": float | None,
+    # Estimated time left. Null while the job does not advance.
+    "eta_s": int | None,
+    # Measured over the last minute.
+    "per_s": float | None,
+    # Since this process started, like errors.
+    "done": int,
+    "errors": int,
+    "last_run": str | None,
+    "last_error": "JobError | None",
+})
+
+JobError = TypedDict("JobError", {
+    "time": str,
+    "message": str,
+})
+
+JobList = TypedDict("JobList", {
+    "jobs": "list[Job]",
+})
+
 JoinConfig = TypedDict("JoinConfig", {
     "config": dict[str, Any],
 })

@@ -178,6 +178,41 @@ export interface Health {
   notes?: string[] | undefined;
 }
 
+export interface Job {
+  name: string;
+  /** store: one gateway at a time runs it. Otherwise each gateway or shard node runs its own. */
+  scope: 'store' | 'gateway' | 'node';
+  /** ID of the shard node. */
+  node: number | null;
+  /** standby: another gateway runs it. failing: its last round failed, and it will try again. */
+  state: 'running' | 'idle' | 'paused' | 'standby' | 'failing';
+  /** Also true while a paused job is still running to the end of its step. */
+  paused: boolean;
+  /** What done, left and per_s count. */
+  unit: string;
+  /** Share of the current pass that is done, from 0 to 1. */
+  progress: number | null;
+  left: number | null;
+  /** Estimated time left. Null while the job does not advance. */
+  eta_s: number | null;
+  /** Measured over the last minute. */
+  per_s: number | null;
+  /** Since this process started, like errors. */
+  done: number;
+  errors: number;
+  last_run: string | null;
+  last_error: JobError | null;
+}
+
+export interface JobError {
+  time: string;
+  message: string;
+}
+
+export interface JobList {
+  jobs: Job[];
+}
+
 export interface JoinConfig {
   config: Record<string, unknown>;
 }
@@ -1373,6 +1408,41 @@ export class Client {
         from_part: request.from_part,
         quick: request.quick,
       },
+      options,
+    });
+  }
+
+  /** Lists the background jobs of this process. A figure that is not known is null. */
+  listJobs(options?: CallOptions): Promise<JobList> {
+    return this.#transport.json({ method: 'GET', route: '/jobs', options });
+  }
+
+  /** Pauses a job in all processes, also across restarts. Earlier versions ignore most pauses. */
+  pauseJob(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/jobs/{name}/pause',
+      path: { name: request.name },
+      options,
+    });
+  }
+
+  /** Ends the pause of a job. */
+  resumeJob(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/jobs/{name}/resume',
+      path: { name: request.name },
+      options,
+    });
+  }
+
+  /** Has a job look for work now, wherever it runs. Fails with JobPaused if it is paused. */
+  runJob(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/jobs/{name}/run',
+      path: { name: request.name },
       options,
     });
   }

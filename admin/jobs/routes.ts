@@ -1,0 +1,43 @@
+import type { Hono } from 'hono';
+import type { AnswerOf } from '../http/route.ts';
+import { Router } from '../http/router.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { jobs as api } from './api.ts';
+import type { ListedJob } from './ports.ts';
+
+export function jobRoutes({ jobs }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(api);
+  if (jobs === undefined) return router;
+
+  router.serve('GET /jobs', async () => ({ jobs: (await jobs.list()).map(describeJob) }));
+  for (const order of ['pause', 'resume', 'run'] as const) {
+    router.serve(`POST /jobs/{name}/${order}`, async ({ path }) => {
+      await jobs.order(path.name, order);
+      return { status: 'accepted' } as const;
+    });
+  }
+  return router;
+}
+
+function describeJob(job: ListedJob): AnswerOf<(typeof api)['GET /jobs']>['jobs'][number] {
+  const { name, scope, state, unit, done, errors, leftSeconds, lastRunMs, lastError } = job;
+  return {
+    name,
+    scope,
+    node: job.node ?? null,
+    state,
+    paused: job.isPaused,
+    unit,
+    progress: job.share ?? null,
+    left: job.left ?? null,
+    eta_s: leftSeconds === undefined ? null : Math.ceil(leftSeconds),
+    per_s: job.perSecond ?? null,
+    done,
+    errors,
+    last_run: lastRunMs === undefined ? null : new Date(lastRunMs).toISOString(),
+    last_error:
+      lastError === undefined
+        ? null
+        : { time: new Date(lastError.atMs).toISOString(), message: lastError.message },
+  };
+}

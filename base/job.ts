@@ -1,0 +1,202 @@
+import { systemClock, type Clock } from './clock.ts';
+
+/** The rate is the mean over this time. */
+const rateWindowMs = 60_000;
+/** Shortest time from which a rate or a time left is computed. Also the distance between two samples. */
+const sampleMs = 1000;
+const maxMessageLength = 500;
+
+/** What is left of a job's work. A field is undefined if it isn't known. */
+export interface JobProgress {
+  /** Share of the current pass that is done, from 0 to 1. */
+  readonly share?: number | undefined;
+  /** Work that waits, in the job's unit. */
+  readonly left?: number | undefined;
+  readonly leftSeconds?: number | undefined;
+}
+
+export interface JobOptions {
+  /** Name for commands and metrics, such as `key-rotation`. It never changes, because pauses are stored under it. */
+  readonly name: string;
+  /** `store`: one process at a time runs it, under a lease. Otherwise each gateway or each shard node runs its own. */
+  readonly scope: 'store' | 'gateway' | 'node';
+  /** What the job counts, in the plural. */
+  readonly unit: string;
+  /** Why the job can't be paused. Absent if it can. */
+  readonly neverPauses?: string;
+  /** How a pause endangers data. Absent if it doesn't. */
+  readonly pauseRisk?: string;
+  /** Makes the work due, for a job that would otherwise skip it until its time has come. */
+  readonly makeDue?: () => void;
+  /** Default: the machine's. */
+  readonly clock?: Clock | undefined;
+}
+
+export interface JobStatus extends JobProgress, Pick<JobOptions, 'name' | 'scope' | 'unit'> {
+  /** `standby`: another process holds the lease. `failing`: the last round failed, and the job will try again. */
+  readonly state: 'running' | 'idle' | 'paused' | 'standby' | 'failing';
+  /** Also true while a paused job is still `running` to the end of its step. */
+  readonly isPaused: boolean;
+  /** Work done since the process started, like `errors`. */
+  readonly done: number;
+  readonly errors: number;
+  readonly perSecond: number | undefined;
+  /** End of the last round in milliseconds since 1970. */
+  readonly lastRunMs: number | undefined;
+  readonly lastError: { readonly atMs: number; readonly message: string } | undefined;
+}
+
+/**
+ * Background work as operators see and steer it. A `WorkLoop` drives it: the loop's turn calls `round`, and the work
+ * reports with `did`, `reached` and `failed`. A loop may drive several jobs, and may do more that must never pause.
+ */
+export class Job {
+  readonly options: JobOptions;
+  /** Whether another process holds the job's lease. */
+  isStandby = false;
+  readonly #clock: Clock;
+  readonly #loops: { wake(): void }[] = [];
+  /** Undefined while it isn't known. */
+  #isPaused: boolean | undefined = false;
+  #rounds = 0;
+  #hasFailed = false;
+  #done = 0;
+  #errors = 0;
+  #lastRunMs: number | undefined;
+  #lastError: JobStatus['lastError'];
+  #lastCause: unknown;
+  /** Values of `#done` by the monotonic clock, oldest first. */
+  #samples: { readonly atMs: number; readonly done: number }[] = [];
+  #share: number | undefined;
+  /** The point of the current pass from which its speed is measured. */
+  #from: { readonly atMs: number; readonly share: number } | undefined;
+
+  constructor(options: JobOptions) {
+    this.options = options;
+    this.#clock = options.clock ?? systemClock;
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused === true;
+  }
+
+  /** Whether the job waits to learn if it is paused. Its loop doesn't begin until then, so a pause outlasts a restart. */
+  get awaitsOrder(): boolean {
+    return this.#isPaused === undefined;
+  }
+
+  /** Registers a loop that is woken when the job is resumed or asked to run. */
+  drivenBy(loop: { wake(): void }): void {
+    this.#loops.push(loop);
+  }
+
+  /** Pauses or resumes the job. Undefined: it isn't known yet which. */
+  setPaused(isPaused: boolean | undefined): void {
+    if (isPaused === this.#isPaused) return;
+    const mustWake = this.awaitsOrder || isPaused === false;
+    this.#isPaused = isPaused;
+    // The time of a pause says nothing about the speed.
+    this.#from = undefined;
+    this.#samples = [];
+    if (mustWake) for (const loop of this.#loops) loop.wake();
+  }
+
+  /** Has the job look for work at once, or after its current round. */
+  runNow(): void {
+    this.options.makeDue?.();
+    for (const loop of this.#loops) loop.wake();
+  }
+
+  /** Does one round of the work, and records how it ended. The caller checks `isPaused`, before and between its steps. */
+  async round<T>(work: () => Promise<T>): Promise<T> {
+    this.#rounds += 1;
+    try {
+      const result = await work();
+      this.#hasFailed = false;
+      return result;
+    } catch (error) {
+      this.#hasFailed = true;
+      this.failed(error);
+      throw error;
+    } finally {
+      this.#rounds -= 1;
+      this.#lastRunMs = this.#clock.nowMs();
+    }
+  }
+
+  /** Counts finished work, in the job's unit. */
+  did(count: number): void {
+    if (count <= 0) return;
+    this.#done += count;
+    const atMs = this.#clock.monotonicMs();
+    if (atMs - (this.#samples.at(-1)?.atMs ?? -Infinity) < sampleMs) return;
+    this.#samples = [...this.#recentSamples(), { atMs, done: this.#done }];
+  }
+
+  /** Records which share of a pass is done, from 0 to 1. Undefined ends the pass. */
+  reached(share: number | undefined): void {
+    if (share === undefined || share < (this.#share ?? 0)) this.#from = undefined;
+    if (share !== undefined) this.#from ??= { atMs: this.#clock.monotonicMs(), share };
+    this.#share = share;
+  }
+
+  /** Records an error, also one after which the round goes on. The caller logs it. */
+  failed(error: unknown): void {
+    if (error === this.#lastCause) return;
+    this.#lastCause = error;
+    this.#errors += 1;
+    const message = (error instanceof Error ? error.message : String(error)).slice(0, maxMessageLength);
+    this.#lastError = { atMs: this.#clock.nowMs(), message };
+  }
+
+  /** @param known progress that was read elsewhere, such as the length of a queue in the metadata */
+  status(known: JobProgress = {}): JobStatus {
+    const { name, scope, unit } = this.options;
+    const isActive = !this.isPaused && !this.isStandby;
+    const perSecond = isActive ? this.#perSecond() : undefined;
+    const { left, share = this.isStandby ? undefined : this.#share } = known;
+    return {
+      name,
+      scope,
+      unit,
+      state: this.#state(),
+      isPaused: this.isPaused,
+      share,
+      left,
+      // A job that doesn't advance has no end in sight.
+      leftSeconds:
+        perSecond === undefined ? undefined : (known.leftSeconds ?? this.#secondsFor(left, perSecond)),
+      done: this.#done,
+      errors: this.#errors,
+      perSecond,
+      lastRunMs: this.#lastRunMs,
+      lastError: this.#lastError,
+    };
+  }
+
+  #state(): JobStatus['state'] {
+    if (this.#rounds > 0) return 'running';
+    if (this.isPaused) return 'paused';
+    if (this.isStandby) return 'standby';
+    return this.#hasFailed ? 'failing' : 'idle';
+  }
+
+  #recentSamples(): { readonly atMs: number; readonly done: number }[] {
+    const oldestMs = this.#clock.monotonicMs() - rateWindowMs;
+    return this.#samples.filter(({ atMs }) => atMs >= oldestMs);
+  }
+
+  #perSecond(): number | undefined {
+    const [first] = this.#recentSamples();
+    if (first === undefined || first.done === this.#done) return undefined;
+    const ms = this.#clock.monotonicMs() - first.atMs;
+    return ms < sampleMs ? undefined : ((this.#done - first.done) * 1000) / ms;
+  }
+
+  #secondsFor(left: number | undefined, perSecond: number): number | undefined {
+    if (left !== undefined) return left === 0 ? undefined : left / perSecond;
+    const [from, share] = [this.#from, this.#share];
+    if (from === undefined || share === undefined || share === from.share) return undefined;
+    return (((this.#clock.monotonicMs() - from.atMs) / 1000) * (1 - share)) / (share - from.share);
+  }
+}

@@ -1,0 +1,92 @@
+import { randomBytes } from 'node:crypto';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { LeasedRun } from '../../backend/lease.ts';
+import { LeasedLoop, leasedRound } from '../../backend/leased_loop.ts';
+import { MemoryState } from '../../backend/testing/memory_state.ts';
+import { Job } from '../../base/job.ts';
+import { ManualClock } from '../../base/testing/manual_clock.ts';
+import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
+import { JobBoard } from './job_board.ts';
+
+const pollMs = 5000;
+const hourMs = 3_600_000;
+
+/** Returns a store, and a function that starts a gateway with an hourly job under a lease. */
+function setUp() {
+  const clock = new ManualClock();
+  const state = new MemoryState();
+  async function start(work: (run: LeasedRun) => Promise<void> = () => Promise.resolve()) {
+    const board = new JobBoard(logger, clock);
+    const job = new Job({ name: 'repair', scope: 'store', unit: 'rows', pauseRisk: 'nothing heals', clock });
+    const rounds = vi.fn(work);
+    const loop = new LeasedLoop({
+      ...{ name: 'it', failure: 'failed', holder: 'test', key: Buffer.from('lease'), leaseMs: 2 * hourMs },
+      ...{ state, clock, logger, randomBytes, pauseMs: hourMs, jobs: [job] },
+      turn: (run) => leasedRound(job, run, rounds),
+    });
+    board.add(job);
+    loop.start();
+    board.follow(state);
+    const stop = (): Promise<unknown> => Promise.all([loop.close(), board.close()]);
+    onTestFinished(async () => void (await stop()));
+    await clock.advance(0);
+    return { board, rounds, stop, state: async () => (await board.known())[0]?.state };
+  }
+  return { clock, state, start };
+}
+
+describe('JobBoard', () => {
+  it('passes an order from any gateway to the one with the lease, once', async () => {
+    const { clock, start } = setUp();
+    const [holder, other] = [await start(), await start()];
+    expect([await holder.state(), await other.state()]).toEqual(['idle', 'standby']);
+    await other.board.order('repair', 'run');
+    await clock.advance(3 * pollMs);
+    expect(holder.rounds).toHaveBeenCalledTimes(2);
+    expect(other.rounds).not.toHaveBeenCalled();
+  });
+
+  it('keeps a pause when the lease changes hands and after a restart, and warns of it', async () => {
+    const { clock, start } = setUp();
+    const [holder, other] = [await start(), await start()];
+    await holder.board.order('repair', 'pause');
+    await holder.stop();
+    const restarted = await start();
+    await clock.advance(hourMs);
+    expect([other, restarted].map(({ rounds }) => rounds.mock.calls.length)).toEqual([0, 0]);
+    expect(other.board.warnings()).toEqual([expect.stringContaining('repair is paused, so nothing heals')]);
+    await expect(other.board.order('repair', 'run')).rejects.toMatchObject({ code: 'JobPaused' });
+    await other.board.order('repair', 'resume');
+    await clock.advance(pollMs);
+    expect(restarted.rounds).toHaveBeenCalledOnce();
+    expect(restarted.board.warnings()).toEqual([]);
+  });
+
+  it('starts no job before the orders could be read', async () => {
+    const { clock, state, start } = setUp();
+    const scan = vi.spyOn(state, 'scan').mockRejectedValue(new UnavailableError('away'));
+    const { rounds } = await start();
+    await clock.advance(pollMs);
+    expect(rounds).not.toHaveBeenCalled();
+    scan.mockRestore();
+    await clock.advance(pollMs);
+    expect(rounds).toHaveBeenCalledOnce();
+  });
+
+  it('ends a running round at its next step, even if the pause is over soon after', async () => {
+    const { start } = setUp();
+    const end = Promise.withResolvers<undefined>();
+    const { board, rounds } = await start(() => end.promise);
+    const { keep } = rounds.mock.calls[0]![0];
+    const kept = [await keep()];
+    await board.order('repair', 'pause');
+    const whilePausing = await board.list();
+    kept.push(await keep());
+    await board.order('repair', 'resume');
+    kept.push(await keep());
+    end.resolve(undefined);
+    expect(whilePausing).toMatchObject([{ state: 'running', isPaused: true }]);
+    expect(kept).toEqual([true, false, false]);
+  });
+});

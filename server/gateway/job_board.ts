@@ -1,0 +1,157 @@
+import { randomUUID } from 'node:crypto';
+import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import type { JobControl, JobOrder, ListedJob } from '../../admin/jobs/ports.ts';
+import type { GlobalState } from '../../backend/global_state.ts';
+import { readJobOrders, writeJobPause, writeJobRequest, type JobOrders } from '../../backend/job_rows.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Job, JobProgress } from '../../base/job.ts';
+import type { Logger } from '../../base/logger.ts';
+import { WorkLoop } from '../../base/work_loop.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
+import { sharedReading } from '../metrics/reading.ts';
+
+const pollMs = 5000;
+/** Pause after a failed read while jobs wait for their first order. */
+const firstRetryMs = 500;
+
+type ReadProgress = () => Promise<JobProgress | undefined>;
+
+/** What the store knows about the jobs of one name, besides what they report themselves. */
+export interface JobLink {
+  /** Reads the progress. It should be a `sharedReading`, because each scrape of the metrics calls it. */
+  readonly progress?: ReadProgress;
+  /** A pause that another command sets too. It takes the place of the job's own row. */
+  readonly pause?: {
+    readonly read: () => Promise<boolean>;
+    readonly write: (isPaused: boolean) => Promise<void>;
+  };
+  /** Makes the job due in the metadata, as another command does too. */
+  readonly makeDue?: () => Promise<unknown>;
+}
+
+/**
+ * The background jobs of a process. Orders for them are rows in the metadata, which every process reads. So they reach
+ * whichever gateway holds a lease, now or later, and a pause outlasts restarts.
+ */
+export class JobBoard implements JobControl {
+  readonly #logger: Logger;
+  readonly #jobs = new Map<Job, { readonly node?: number; readonly progress?: ReadProgress }>();
+  readonly #links = new Map<string, JobLink & { readonly isPaused: () => Promise<boolean | undefined> }>();
+  readonly #loop: WorkLoop;
+  #state: GlobalState | undefined;
+  /** Undefined until they could be read. */
+  #orders: JobOrders | undefined;
+  /** Numbers of the last read that began and of the last one that was applied, so that a slow read undoes nothing. */
+  readonly #reads = { begun: 0, applied: 0 };
+
+  constructor(logger: Logger, clock?: Clock) {
+    this.#logger = logger;
+    this.#loop = new WorkLoop({
+      name: 'the watch of the orders for jobs',
+      turn: () => this.#refresh().then(() => (this.#orders === undefined ? firstRetryMs : pollMs)),
+      failed: (error) => {
+        logger.error({ err: error }, 'could not pass an order to a background job');
+        return pollMs;
+      },
+      ...(clock && { clock }),
+    });
+  }
+
+  /** Adds a job before it starts. Returns the function that removes it. */
+  readonly add = (job: Job, own: { readonly node?: number; readonly progress?: ReadProgress } = {}) => {
+    this.#jobs.set(job, own);
+    job.setPaused(this.#orders?.paused.has(job.options.name));
+    return (): void => void this.#jobs.delete(job);
+  };
+
+  /** A linked name takes orders even if only other processes run such a job. */
+  link(name: string, link: JobLink): void {
+    this.#links.set(name, { ...link, isPaused: sharedReading(async () => link.pause?.read()) });
+  }
+
+  /** Follows the orders in the metadata until `close`. No job begins before they could be read once. */
+  follow(state: GlobalState): void {
+    this.#state = state;
+    this.#loop.start();
+  }
+
+  close(): Promise<void> {
+    return this.#loop.close();
+  }
+
+  async list(): Promise<readonly ListedJob[]> {
+    await this.#refresh();
+    return this.known();
+  }
+
+  /** Like `list`, by the orders that were last read. */
+  async known(): Promise<readonly ListedJob[]> {
+    const listed = [...this.#jobs].map(async ([job, { node, progress }]): Promise<ListedJob> => {
+      const link = this.#links.get(job.options.name);
+      const [known, isPaused] = await Promise.all([(progress ?? link?.progress)?.(), link?.isPaused()]);
+      const paused = { state: 'paused', isPaused: true, leftSeconds: undefined } as const;
+      return { ...job.status(known), ...(isPaused === true ? paused : {}), node };
+    });
+    return (await Promise.all(listed)).sort(
+      (a, b) => a.name.localeCompare(b.name, 'en') || (a.node ?? 0) - (b.node ?? 0),
+    );
+  }
+
+  /** Returns whether a job without a linked pause is paused, by the orders that were last read. */
+  isPaused(name: string): boolean {
+    return this.#orders?.paused.has(name) === true;
+  }
+
+  /** Returns a line for each pause that endangers data. */
+  warnings(): string[] {
+    return [...this.#jobs.keys()].flatMap(({ isPaused, options: { name, pauseRisk } }) =>
+      isPaused && pauseRisk !== undefined
+        ? `the job ${name} is paused, so ${pauseRisk}; run 's3d admin jobs resume ${name}'`
+        : [],
+    );
+  }
+
+  async order(name: string, order: JobOrder): Promise<void> {
+    const state = this.#state;
+    if (state === undefined) throw new UnavailableError('the metadata is not open yet');
+    const jobs = [...this.#jobs.keys()].map(({ options }) => options);
+    const names = new Set([...jobs.map((job) => job.name), ...this.#links.keys()]);
+    if (!names.has(name)) {
+      const all = [...names].sort().join(', ');
+      throw new ControlRefusedError('NoSuchJob', `there is no job '${name}'; the jobs are ${all}`);
+    }
+    const { neverPauses } = jobs.find((job) => job.name === name) ?? {};
+    if (order === 'pause' && neverPauses !== undefined)
+      throw new ControlRefusedError('JobNotPausable', `the job ${name} can't be paused: ${neverPauses}`);
+    const { pause, makeDue } = this.#links.get(name) ?? {};
+    if (order === 'run') {
+      if (await (pause?.read() ?? readJobOrders(state).then(({ paused }) => paused.has(name))))
+        throw new ControlRefusedError('JobPaused', `the job ${name} is paused; resume it first`);
+      await makeDue?.();
+      await writeJobRequest(state, name, randomUUID());
+    } else await (pause?.write(order === 'pause') ?? writeJobPause(state, name, order === 'pause'));
+    this.#logger.info({ job: name, order }, 'an administrator gave an order to a background job');
+    await this.#refresh();
+  }
+
+  /** Reads the orders and passes them on. While they can't be read, the last ones stay in effect. */
+  async #refresh(): Promise<void> {
+    if (this.#state === undefined) return;
+    const read = ++this.#reads.begun;
+    const orders = await readJobOrders(this.#state).catch((error: unknown) => {
+      // Other parts report a database that is away.
+      const level = error instanceof UnavailableError ? 'debug' : 'warn';
+      this.#logger[level]({ err: error }, 'could not read which jobs are paused; will retry');
+    });
+    if (orders === undefined || read < this.#reads.applied) return;
+    this.#reads.applied = read;
+    // Requests from before the start of this process are over.
+    const before = this.#orders ?? orders;
+    this.#orders = orders;
+    for (const job of this.#jobs.keys()) {
+      const { name } = job.options;
+      job.setPaused(orders.paused.has(name));
+      if (orders.requests.get(name) !== before.requests.get(name)) job.runNow();
+    }
+  }
+}
