@@ -1,9 +1,7 @@
-import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
 import { auditHaltedKey } from '../../backend/distributed/repair/orphan_audit.ts';
 import { loadConfig } from '../../server/config/load.ts';
@@ -18,12 +16,12 @@ import { ShardClient } from '../../shards/shard_client.ts';
 import { verifyStore } from '../../shards/store/inspect.ts';
 import type { ShardKey, ShardStorage } from '../../shards/shard_storage.ts';
 import { Random } from '../../base/files/testing/simulated_disk.ts';
+import { s3dOutput } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { keyOf, recognise, ShardLedger } from './shard_ledger.ts';
 import { loadShards, readShard, type LoadCounts } from './shard_load.ts';
 
-const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));
 const eagerNode = fileURLToPath(new URL('eager_node.ts', import.meta.url));
 
 export interface KillOptions {
@@ -67,7 +65,7 @@ interface Campaign {
  */
 export async function runKillCampaign(options: KillOptions): Promise<KillCounts> {
   const files = await writeTestConfig({ nodes: 1, databases: 1, rs: { data: 1, parity: 0 } });
-  await promisify(execFile)(binary, ['certs', '-config', files.file]);
+  await s3dOutput(['certs', '-config', files.file]);
   const config = await loadConfig(files.file);
   const campaign: Campaign = {
     options: { names: 150, workers: 12, binaryEvery: 10, verifyEvery: 20, ...options },

@@ -1,29 +1,24 @@
-import { execFile } from 'node:child_process';
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import type { Config } from '../../server/config/config.ts';
 import { loadConfig } from '../../server/config/load.ts';
-import { ServerProcess } from './server_process.ts';
-
-const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));
+import { BaseCluster } from './base_cluster.ts';
+import type { Endpoint } from './endpoint.ts';
+import { binary, type ServerProcess } from './server_process.ts';
 
 /**
  * Cluster of real processes on this machine: one for each `[[db]]`, and a shard node with a gateway for each
  * `[[nodes]]`.
  */
-export class Cluster {
+export class Cluster extends BaseCluster {
   readonly config: Config;
   readonly databases = new Map<number, ServerProcess>();
   readonly nodes = new Map<number, ServerProcess>();
   readonly #program: string;
-  readonly #logDirectory: string;
 
   private constructor(config: Config, program: string) {
+    super({ basePath: config.base_path, logDirectory: join(config.base_path, 'logs') });
     this.config = config;
     this.#program = program;
-    this.#logDirectory = join(config.base_path, 'logs');
   }
 
   /**
@@ -33,12 +28,11 @@ export class Cluster {
   static async start(configFile: string, options: { readonly program?: string } = {}): Promise<Cluster> {
     const { program = binary } = options;
     const cluster = new Cluster(await loadConfig(configFile), program);
-    await mkdir(cluster.#logDirectory, { recursive: true });
-    await promisify(execFile)(program, ['certs', '-config', configFile]);
+    await cluster.prepare(configFile, { command: program });
     try {
       await cluster.startAll();
     } catch (error) {
-      await cluster.stop('SIGKILL');
+      await cluster.killAll();
       throw error;
     }
     return cluster;
@@ -51,35 +45,17 @@ export class Cluster {
   }
 
   async startDatabase(id: number, env: Readonly<Record<string, string>> = {}): Promise<ServerProcess> {
-    const server = await ServerProcess.start({
-      env,
-      name: `db-${id}`,
-      args: ['-db', '-config', this.config.file, '-db-node', String(id)],
-      command: this.#program,
-      logFile: join(this.#logDirectory, `db-${id}.log`),
-    });
+    const args = ['-db', '-config', this.config.file, '-db-node', String(id)];
+    const server = await this.startProcess(`db-${id}`, { command: this.#program, args, env });
     this.databases.set(id, server);
     return server;
   }
 
   /** Starts a node. Its gateway listens on the config's port plus the node's position in the config. */
   async startNode(id: number, env: Readonly<Record<string, string>> = {}): Promise<ServerProcess> {
-    const server = await ServerProcess.start({
-      env,
-      name: `node-${id}`,
-      args: [
-        '-backend',
-        'distributed',
-        '-config',
-        this.config.file,
-        '-node',
-        String(id),
-        '-port',
-        String(this.gatewayPort(id)),
-      ],
-      command: this.#program,
-      logFile: join(this.#logDirectory, `node-${id}.log`),
-    });
+    const role = ['-node', String(id), '-port', String(this.gatewayPort(id))];
+    const args = ['-backend', 'distributed', '-config', this.config.file, ...role];
+    const server = await this.startProcess(`node-${id}`, { command: this.#program, args, env });
     this.nodes.set(id, server);
     return server;
   }
@@ -88,8 +64,11 @@ export class Cluster {
     return this.config.port + this.config.nodes.findIndex((node) => node.id === id);
   }
 
-  get caFile(): string {
-    return join(this.config.base_path, 'certs', 'ca.pem');
+  /** Returns the endpoint of a node's gateway. */
+  endpoint(id: number): Endpoint {
+    const server = this.nodes.get(id);
+    if (server === undefined) throw new Error(`node ${id} was never started`);
+    return { url: server.url, caFile: this.caFile };
   }
 
   /** Stops every process that is still running, by its own process ID. */

@@ -1,10 +1,7 @@
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import type { IncomingMessage } from 'node:http';
-import { get } from 'node:https';
-import { json } from 'node:stream/consumers';
 import { testKeys } from './test_config.ts';
 import type { Endpoint } from './endpoint.ts';
+import { rawRequest } from './raw_request.ts';
 
 /** Answer to `GET /cluster`, with the fields that tests read. */
 interface ClusterStatus {
@@ -45,15 +42,11 @@ export async function askAdmin(
   request: { readonly path: string; readonly auth?: string | null },
 ): Promise<{ readonly status: number; readonly body: unknown }> {
   const url = new URL(gateway.url);
-  const outgoing = get({
-    host: url.hostname,
-    port: Number(url.port) + 1000,
-    auth: `${testKeys.accessKeyId}:${testKeys.secretAccessKey}`,
-    ca: readFileSync(gateway.caFile),
-    agent: false,
-    signal: AbortSignal.timeout(30_000),
-    ...request,
-  });
-  const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
-  return { status: response.statusCode ?? 0, body: await json(response) };
+  const { path, auth = `${testKeys.accessKeyId}:${testKeys.secretAccessKey}` } = request;
+  const ca = readFileSync(gateway.caFile);
+  const { status, text } = await rawRequest(
+    { host: url.hostname, port: Number(url.port) + 1000, auth, ca, signal: AbortSignal.timeout(30_000) },
+    { target: path, isAnonymous: true },
+  );
+  return { status, body: JSON.parse(text) };
 }

@@ -14,7 +14,7 @@ export interface RawRequest {
   readonly unsigned?: Readonly<Record<string, string>>;
   readonly isAnonymous?: boolean;
   /** With `expect: 100-continue` in `unsigned`, it is sent only after the server asked for it. */
-  readonly body?: string | Buffer;
+  readonly body?: string | Uint8Array;
 }
 
 export interface RawAnswer {
@@ -29,8 +29,9 @@ export interface RawAnswer {
 const credential = { ...testKeys, accountId: '', displayName: '', admin: true, policy: [] };
 
 /**
- * Sends one S3 request on a connection of its own. Unlike an SDK, it changes no path and lets the test choose both ends of
- * the connection. It uses TLS if `connection` has a `ca`.
+ * Sends one request, on a connection of its own unless `connection` has an `agent`. Unlike an SDK, it changes no path and
+ * lets the test choose both ends of the connection. It uses TLS if `connection` has a `ca`.
+ * @throws Error if the answer is cut off
  */
 export function rawRequest(connection: RequestOptions, sent: RawRequest): Promise<RawAnswer> {
   const { method = 'GET', target, body = '' } = sent;
@@ -47,7 +48,7 @@ export function rawRequest(connection: RequestOptions, sent: RawRequest): Promis
     const options = { host: '127.0.0.1', agent: false, ...connection, method, path: target, headers };
     const outgoing = request(options, (response) => {
       buffer(response).then((bytes) => {
-        outgoing.destroy();
+        if (options.agent === false) outgoing.destroy();
         const { statusCode: status = 0 } = response;
         resolve({ status, headers: response.headers, bytes, text: bytes.toString(), continued });
       }, reject);

@@ -1,9 +1,8 @@
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { commandLine, type Launcher } from './server_process.ts';
 
-const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));
 /** Only against a process that never ends. A busy machine takes many seconds for a start. */
-const endMs = 120_000;
+const endMs = 300_000;
 
 export interface Finished {
   readonly code: number;
@@ -15,15 +14,23 @@ export interface Finished {
  * Runs `s3d` to its end.
  * @throws Error if a signal ended it, or if it doesn't end
  */
-export async function runS3d(
-  args: readonly string[],
-  options: { readonly cwd?: string } = {},
-): Promise<Finished> {
+export async function runS3d(args: readonly string[], launcher: Launcher = {}): Promise<Finished> {
+  const { file, words, options } = commandLine(args, launcher);
   return new Promise((resolve, reject) => {
-    execFile(binary, args, { ...options, timeout: endMs, killSignal: 'SIGKILL' }, (error, stdout, stderr) => {
+    execFile(file, words, { ...options, timeout: endMs, killSignal: 'SIGKILL' }, (error, stdout, stderr) => {
       if (error === null) resolve({ code: 0, stdout, stderr });
       else if (typeof error.code === 'number') resolve({ code: error.code, stdout, stderr });
       else reject(new Error(`s3d ${args.join(' ')} did not end by itself`, { cause: error }));
     });
   });
+}
+
+/**
+ * Runs `s3d` to its end, and returns its stdout.
+ * @throws Error with its stderr if it fails
+ */
+export async function s3dOutput(args: readonly string[], launcher: Launcher = {}): Promise<string> {
+  const { code, stdout, stderr } = await runS3d(args, launcher);
+  if (code !== 0) throw new Error(`s3d ${args.join(' ')} exited with ${code}: ${stderr}`);
+  return stdout;
 }

@@ -1,6 +1,7 @@
-import { Agent, request } from 'node:https';
+import { Agent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
+import { rawRequest } from './raw_request.ts';
 
 const maxAttempts = 4;
 
@@ -59,9 +60,9 @@ export class S3Caller {
     }
   }
 
-  #send(call: S3Call): Promise<S3Answer> {
-    const { host, port, region, accessKeyId, secretAccessKey } = this.#options;
-    const { method, path, body, timeoutMs = 30_000 } = call;
+  async #send(call: S3Call): Promise<S3Answer> {
+    const { host, port, ca, region, accessKeyId, secretAccessKey } = this.#options;
+    const { method, path, body = '', timeoutMs = 30_000 } = call;
     const signed = aws4.sign(
       {
         host: `${host}:${port}`,
@@ -73,35 +74,16 @@ export class S3Caller {
           ...call.headers,
           'X-Amz-Date': new Date(Date.now() + this.#skewMs).toISOString().replace(/[:-]|\.\d+/g, ''),
           'x-amz-content-sha256': 'UNSIGNED-PAYLOAD',
-          'content-length': String(body?.byteLength ?? 0),
+          'content-length': String(body.length),
         },
       },
       { accessKeyId, secretAccessKey },
     );
-    return new Promise((resolve, reject) => {
-      const outgoing = request(
-        { host, port, method, path, headers: signed.headers as Record<string, string>, agent: this.#agent },
-        (response) => {
-          const parts: Buffer[] = [];
-          response.on('data', (part: Buffer) => parts.push(part));
-          response.on('end', () => {
-            const whole = Buffer.concat(parts);
-            const announced = Number(response.headers['content-length'] ?? whole.byteLength);
-            if (method !== 'HEAD' && (!response.complete || announced !== whole.byteLength)) {
-              reject(new Error('the answer was cut off'));
-              return;
-            }
-            resolve({ status: response.statusCode ?? 0, headers: response.headers, body: whole });
-          });
-          response.on('error', reject);
-          response.on('aborted', () => reject(new Error('the answer was cut off')));
-        },
-      );
-      const timer = setTimeout(() => outgoing.destroy(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs);
-      outgoing.on('close', () => clearTimeout(timer));
-      outgoing.on('error', reject);
-      outgoing.end(body);
-    });
+    const { status, headers, bytes } = await rawRequest(
+      { host, port, ca, agent: this.#agent, signal: AbortSignal.timeout(timeoutMs) },
+      { method, target: path, isAnonymous: true, unsigned: signed.headers as Record<string, string>, body },
+    );
+    return { status, headers, body: bytes };
   }
 
   close(): void {

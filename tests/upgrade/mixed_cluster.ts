@@ -1,11 +1,12 @@
 import { execFile } from 'node:child_process';
-import { appendFile, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
-import { delimiter, join, resolve } from 'node:path';
+import { appendFile, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
-import { ServerProcess } from '../harness/server_process.ts';
+import { binary } from '../harness/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { noise } from '../compatibility/contents.ts';
 import { owner, type StoreClient } from '../compatibility/store.ts';
+import { BaseCluster } from '../harness/base_cluster.ts';
 import { RetryingClient } from './retrying_client.ts';
 
 export type Version = 'old' | 'new';
@@ -50,16 +51,17 @@ ${['first', 'team'].map((id) => `[[keys]]\nid = "${id}"\nkey = "${noise(id, 32).
 const commandMs = 600_000;
 
 /** Cluster on loopback ports in which each process runs one of two versions. */
-export class MixedCluster {
+export class MixedCluster extends BaseCluster {
   readonly config: TestConfig;
   readonly #programs: Readonly<Record<Version, string>>;
-  readonly #running = new Map<Member, { readonly server: ServerProcess; readonly version: Version }>();
+  /** Versions of the processes that are meant to run. */
+  readonly #versions = new Map<Member, Version>();
   readonly #ended = new AbortController();
-  #ca = '';
 
   private constructor(config: TestConfig, oldProgram: string) {
+    super({ basePath: config.basePath, logDirectory: config.directory });
     this.config = config;
-    this.#programs = { old: oldProgram, new: resolve(import.meta.dirname, '../../bin/s3d') };
+    this.#programs = { old: oldProgram, new: binary };
   }
 
   /** Makes config and certificates with the earlier version. Starts nothing. */
@@ -79,41 +81,37 @@ export class MixedCluster {
       await mkdir(join(config.directory, version));
       await symlink(program, join(config.directory, version, 's3d'));
     }
-    await cluster.shell('old', 's3d certs -config cluster.toml');
+    await cluster.prepare(config.file, { command: oldProgram });
     await writeFile(join(config.basePath, 'keys.toml'), keyring, { mode: 0o600 });
-    cluster.#ca = await readFile(join(config.basePath, 'certs/ca.pem'), 'utf8');
     return cluster;
   }
 
   async start(member: Member, version: Version, configFile = this.config.file): Promise<void> {
     const { name, node, db } = member;
-    const server = await ServerProcess.start({
-      name: `${name} (${version})`,
+    await this.startProcess(name, {
       command: this.#programs[version],
       args: [
         ...['-config', configFile],
         ...(node === undefined ? ['-db'] : ['-node', String(node), '-port', String(this.portOf(member))]),
         ...(db === undefined ? [] : ['-db-node', String(db)]),
       ],
-      logFile: this.logOf(member),
     });
-    this.#running.set(member, { server, version });
+    this.#versions.set(member, version);
   }
 
   /** @throws Error if the process doesn't end with exit code 0, or has ended by itself */
   async stop(member: Member): Promise<void> {
-    const { server } = this.#running.get(member) ?? {};
-    if (server === undefined) return;
-    this.#running.delete(member);
+    const server = this.process(member.name);
+    if (server === undefined || !this.#versions.delete(member)) return;
     if (!server.running) throw new Error(`${server.name} has ended by itself`);
     const { code, signal } = await server.kill('SIGTERM');
     if (code !== 0) throw new Error(`${server.name} ended with ${code ?? signal ?? 'nothing'}`);
   }
 
   /** Ends all processes, and the shells that may be waiting for them. */
-  async kill(): Promise<void> {
+  override async killAll(): Promise<void> {
     this.#ended.abort();
-    await Promise.all([...this.#running.values()].map(({ server }) => server.kill('SIGKILL')));
+    await super.killAll();
   }
 
   /**
@@ -121,12 +119,10 @@ export class MixedCluster {
    * @throws Error if any process has ended by itself
    */
   gateways(version?: Version): Member[] {
+    if (this.unexpected.length > 0) throw new Error(this.unexpected.join('; '));
     return members.filter((member) => {
-      const running = this.#running.get(member);
-      if (running?.server.running === false) throw new Error(`${running.server.name} has ended by itself`);
-      return (
-        member.node !== undefined && running !== undefined && (version ?? running.version) === running.version
-      );
+      const running = this.#versions.get(member);
+      return member.node !== undefined && running !== undefined && (version ?? running) === running;
     });
   }
 
@@ -134,17 +130,9 @@ export class MixedCluster {
     return this.config.port + node;
   }
 
-  logOf({ name }: Member): string {
-    return join(this.config.directory, `${name}.log`);
-  }
-
-  get ca(): string {
-    return this.#ca;
-  }
-
   /** Calls `use` with a client for the gateway of a process. */
   async through<T>(member: Member, use: (client: StoreClient) => Promise<T>): Promise<T> {
-    const client = new RetryingClient(this.portOf(member), this.#ca);
+    const client = new RetryingClient(this.portOf(member), this.ca);
     try {
       return await use(client);
     } finally {

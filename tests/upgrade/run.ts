@@ -30,7 +30,7 @@ const cluster = await MixedCluster.create(program, values.transport);
 const load = new VerifiedLoad(cluster);
 const stored: StoredThings[] = [];
 for (const signal of ['SIGINT', 'SIGTERM'] as const)
-  process.once(signal, () => void cluster.kill().then(() => process.exit(1)));
+  process.once(signal, () => void cluster.killAll().then(() => process.exit(1)));
 
 try {
   report(`the old version is ${program}`);
@@ -44,11 +44,11 @@ try {
   await roll('old');
   report(`load: ${JSON.stringify(load.counts)}`);
   await restoreBackup();
-  await cluster.kill();
+  await cluster.killAll();
   await cluster.config.remove();
   report('upgrade, rollback and restore work');
 } catch (error) {
-  await cluster.kill();
+  await cluster.killAll();
   report(inspect(error));
   report(`FAILED; logs and data are in ${cluster.config.directory}`);
   // The load may still be waiting for an answer.

@@ -4,7 +4,8 @@ import { parseFlags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { markNode, markReplica } from '../../../server/disks/marks.ts';
 import { canMountDisks, Disk } from '../../harness/disks.ts';
-import { Fleet, type Address, type FleetOptions, type Replica } from './fleet.ts';
+import type { CampaignOptions, Replica } from '../campaign_cluster.ts';
+import { Fleet, type Address } from './fleet.ts';
 import type { Layout } from './layouts.ts';
 import type { Place, Tolerance } from './protection.ts';
 
@@ -30,7 +31,7 @@ export class HostFleet extends Fleet {
   readonly replicas: readonly Replica[];
   readonly bays: readonly Bay[];
 
-  private constructor(options: FleetOptions, layout: Layout, bays: readonly Bay[]) {
+  private constructor(options: CampaignOptions, layout: Layout, bays: readonly Bay[]) {
     super(options);
     this.code = layout.code;
     this.allowed = layout.allowed;
@@ -39,12 +40,12 @@ export class HostFleet extends Fleet {
     this.bays = bays;
   }
 
-  static async start(options: FleetOptions, layout: Layout): Promise<HostFleet> {
+  static async start(options: CampaignOptions, layout: Layout): Promise<HostFleet> {
     if (!canMountDisks || !options.network.canCut) {
       throw new Error('this layout needs root, loop devices and network namespaces');
     }
     const fleet = new HostFleet(options, layout, await mountBays(options.directory, layout));
-    await fleet.makeCertificates(fleet.#config(1, fleet.basePath));
+    await fleet.makeCertificates('certificates', fleet.#config(1, fleet.basePath));
     await fleet.#markAll();
     for (const host of fleet.gateways) await fleet.install(host);
     await fleet.heal();
@@ -84,7 +85,7 @@ export class HostFleet extends Fleet {
   async startHost(host: number): Promise<void> {
     const name = this.nameOf(host);
     const isAlone = this.gateways.length === 1;
-    await this.startProcess(name, {
+    await this.startOnHost(name, {
       host,
       args: ['-config', this.configFile(name), ...(isAlone ? [] : ['-node-host', this.gatewayOf(host).host])],
       preload: isAlone ? openNodesPreload : undefined,

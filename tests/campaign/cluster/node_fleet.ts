@@ -8,7 +8,8 @@ import { PostgresDatabase } from '../../../s3db/postgres/postgres_database.ts';
 import { parsePostgresUrl } from '../../../s3db/postgres/url.ts';
 import { canMountDisks, Disk } from '../../harness/disks.ts';
 import { postgresTable } from '../../harness/postgres_server.ts';
-import { Fleet, type Address, type FleetOptions, type Replica } from './fleet.ts';
+import type { CampaignOptions, Replica } from '../campaign_cluster.ts';
+import { Fleet, type Address } from './fleet.ts';
 import { Patroni } from './patroni.ts';
 import { startSingleServer, type PostgresEngine } from './postgres_engine.ts';
 import type { Place, Tolerance } from './protection.ts';
@@ -42,14 +43,14 @@ export class NodeFleet extends Fleet {
   #smallDisk: Disk | undefined;
 
   /** @param engine what takes the place of the three databases: with `postgres` one server, with `patroni` three */
-  static async start(options: FleetOptions, engine: 's3db' | 'postgres' | 'patroni'): Promise<NodeFleet> {
+  static async start(options: CampaignOptions, engine: 's3db' | 'postgres' | 'patroni'): Promise<NodeFleet> {
     const fleet = new NodeFleet(options);
     if (engine === 'postgres') fleet.#postgres = await startSingleServer(options.network);
     if (engine === 'patroni') fleet.#postgres = await Patroni.create(options, databaseIds);
     if (canMountDisks) fleet.#smallDisk = await Disk.mount(fleet.directoryOf(nodeOnSmallDisk));
     await writeFile(fleet.configFile('all'), fleet.#config());
     // Creates the certificates for later nodes too.
-    await fleet.makeCertificates(fleet.#config(firstNodes + laterNodes - 1, true));
+    await fleet.makeCertificates('certificates', fleet.#config(firstNodes + laterNodes - 1, true));
     await fleet.startDatabases();
     await Promise.all(Array.from({ length: firstNodes }, (_, id) => fleet.startNode(id)));
     return fleet;
@@ -117,7 +118,7 @@ export class NodeFleet extends Fleet {
   }
 
   async #startDatabase(id: number): Promise<void> {
-    await this.startProcess(`db-${id}`, {
+    await this.startOnHost(`db-${id}`, {
       host: id,
       args: ['-db', '-config', this.configFile('all'), '-db-node', String(id)],
     });
@@ -128,7 +129,7 @@ export class NodeFleet extends Fleet {
     const config = id < firstNodes && !this.#moved.has(id) ? 'all' : `node-${id}`;
     await writeFile(this.configFile(config), this.#config(id));
     const gateway = ['-host', this.gatewayOf(id).host, '-port', String(this.gatewayOf(id).port)];
-    await this.startProcess(`node-${id}`, {
+    await this.startOnHost(`node-${id}`, {
       host: this.hostOf(id),
       args: ['-config', this.configFile(config), '-node', String(id), ...gateway],
     });

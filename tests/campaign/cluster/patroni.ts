@@ -7,7 +7,7 @@ import { postgresPassword, postgresPrograms } from '../../harness/postgres_serve
 import { findBlocks } from '../../docs/markdown.ts';
 import { installDebian } from '../../e2e/programs.ts';
 import { wholeMs } from './faults/scene.ts';
-import type { FleetOptions } from './fleet.ts';
+import type { CampaignOptions } from '../campaign_cluster.ts';
 import { PatroniHost } from './patroni_host.ts';
 import type { PostgresEngine } from './postgres_engine.ts';
 
@@ -24,7 +24,7 @@ export class Patroni implements PostgresEngine {
   }
 
   /** Installs the programs if they are missing, starts them on these hosts, and creates a database. */
-  static async create({ network, logDirectory }: FleetOptions, on: readonly number[]): Promise<Patroni> {
+  static async create({ network, logDirectory }: CampaignOptions, on: readonly number[]): Promise<Patroni> {
     const server = postgresPrograms() === undefined ? ['postgresql'] : [];
     await installDebian(['patroni', 'python3-etcd', 'etcd-server', ...server]);
     const manual = await settingsOfManual();

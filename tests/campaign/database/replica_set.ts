@@ -1,10 +1,5 @@
-import { execFile, spawn, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
-import { open, readFile, rm, writeFile } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { DatabaseClient } from '../../../s3db/client/client.ts';
 import { ClientEndpoint, type Answer, type Call } from '../../../s3db/client/client_endpoint.ts';
 import type { Database } from '../../../s3db/database.ts';
@@ -12,25 +7,13 @@ import { RestLocks } from '../../../s3db/locks/rest_locks.ts';
 import { LaneLink } from '../../../s3db/client/lane_link.ts';
 import { StateMachine } from '../../../s3db/state/state_machine.ts';
 import { dialPeer } from '../../../transport/peer.ts';
-import { certificateName } from '../../../transport/peer_name.ts';
-import type { TestNetwork } from '../network/test_network.ts';
-import { SlowDisk } from '../slow_disk.ts';
-import { withSmallMemory } from '../small_memory.ts';
-import { SteppedClock } from '../stepped_clock.ts';
+import { CampaignCluster, dbKeys, region, type CampaignOptions, type Replica } from '../campaign_cluster.ts';
 
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
-const credentials = { accessKeyId: 'campaign-db-key', secretAccessKey: 'campaign-db-secret-key' };
-const region = 'campaign-1';
 const restPort = 6660;
 const statusMs = 3000;
 
-export interface ReplicaSetOptions {
+export interface ReplicaSetOptions extends CampaignOptions {
   readonly size: number;
-  readonly network: TestNetwork;
-  /** Directory for config, certificates and the replicas' data. */
-  readonly directory: string;
-  /** Directory for the log files, one for each replica. */
-  readonly logDirectory: string;
   readonly driver: 'auto' | 'http3' | 'http2';
   /** Whether the clocks and disks of the processes can be manipulated; default: false. */
   readonly tampering?: boolean;
@@ -51,20 +34,15 @@ export interface ReplicaStatus {
 }
 
 /** The replicas of one database. Each is a process on its own host. */
-export class ReplicaSet {
+export class ReplicaSet extends CampaignCluster {
   readonly ids: readonly number[];
   readonly #options: ReplicaSetOptions;
-  readonly #processes = new Map<number, ReplicaProcess>();
   readonly #endpoints = new Map<number, ClientEndpoint>();
   readonly #clients: Database[] = [];
-  /** Messages about processes that ended unexpectedly. */
-  readonly unexpected: string[] = [];
-  #clusterId = '';
   #closed = false;
-  #ca = '';
-  #secret: Uint8Array = new Uint8Array();
 
   private constructor(options: ReplicaSetOptions) {
+    super(options);
     this.#options = options;
     this.ids = Array.from({ length: options.size }, (_, i) => i + 1);
   }
@@ -80,43 +58,29 @@ export class ReplicaSet {
   async startReplica(id: number): Promise<void> {
     if (this.#closed) return;
     if (this.isRunning(id)) throw new Error(`db ${id} runs already`);
-    const prefix = this.#options.network.prefix(id);
-    const command = prefix[0] ?? binary;
-    const args = [
-      ...prefix.slice(1),
-      ...(prefix.length > 0 ? [binary] : []),
-      '-db',
-      '-config',
-      this.#configFile,
-      '-db-node',
-      String(id),
-    ];
-    const log = await open(join(this.#options.logDirectory, `db-${id}.log`), 'a');
-    const tampering =
-      this.#options.tampering === true
-        ? withSmallMemory({ ...(await this.clockOf(id).environment()), ...this.diskOf(id).environment })
-        : {};
-    const child = spawn(command, args, {
-      stdio: ['ignore', 'ignore', log.fd],
-      env: { ...process.env, ...tampering },
+    const name = this.nameOf(id);
+    this.spawnProcess(name, {
+      prefix: this.options.network.prefix(id),
+      args: ['-db', '-config', this.configFile('cluster'), '-db-node', String(id)],
+      env: this.#options.tampering === true ? await this.tamperedEnvironment(name) : {},
     });
-    await log.close();
-    const replica = new ReplicaProcess(child, (how) => {
-      this.unexpected.push(`db ${id} ended by itself: ${how}`);
-    });
-    this.#processes.set(id, replica);
+  }
+
+  /** Returns the name of a replica's process. */
+  nameOf(id: number): string {
+    return `db-${id}`;
   }
 
   pid(id: number): number | undefined {
-    return this.#processes.get(id)?.pid;
+    return this.process(this.nameOf(id))?.pid;
   }
 
   isRunning(id: number): boolean {
-    return this.#processes.get(id)?.running ?? false;
+    return this.process(this.nameOf(id))?.running ?? false;
   }
 
   async stop(id: number, signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-    await this.#processes.get(id)?.stop(signal);
+    await this.kill(this.nameOf(id), signal);
   }
 
   /**
@@ -124,31 +88,16 @@ export class ReplicaSet {
    * it.
    */
   setMayEnd(id: number, mayEnd: boolean): void {
-    const replica = this.#processes.get(id);
+    const replica = this.process(this.nameOf(id));
     if (replica !== undefined) replica.mayEnd = mayEnd;
   }
 
-  /** Kills all replicas at the same time, so that none continues without the others. */
-  async killAll(): Promise<void> {
-    await Promise.all(this.ids.map((id) => this.stop(id, 'SIGKILL')));
-  }
-
   pause(id: number): void {
-    this.#processes.get(id)?.signal('SIGSTOP');
+    this.process(this.nameOf(id))?.signal('SIGSTOP');
   }
 
   resume(id: number): void {
-    this.#processes.get(id)?.signal('SIGCONT');
-  }
-
-  /** Returns the clock of a replica. It stays the same after a restart. */
-  clockOf(id: number): SteppedClock {
-    return new SteppedClock(join(this.#options.directory, `clock-${id}`));
-  }
-
-  /** Returns the disk of a replica. It stays the same after a restart. */
-  diskOf(id: number): SlowDisk {
-    return new SlowDisk(join(this.#options.directory, `slow-disk-${id}`));
+    this.process(this.nameOf(id))?.signal('SIGCONT');
   }
 
   /** Addresses at which the replicas listen for each other. */
@@ -163,7 +112,7 @@ export class ReplicaSet {
   }
 
   directoryOf(id: number): string {
-    return join(this.#options.directory, 'data', `db-${id}`);
+    return join(this.basePath, `db-${id}`);
   }
 
   async wipe(id: number): Promise<void> {
@@ -210,8 +159,8 @@ export class ReplicaSet {
   }
 
   addressOf(id: number): { id: number; host: string; port: number; raft_port: number } {
-    const port = this.#options.network.canCut ? restPort : loopbackPort() + id;
-    return { id, host: this.#options.network.address(id), port, raft_port: port + 1000 };
+    const { port } = this.#replica(id);
+    return { id, host: this.options.network.address(id), port, raft_port: port + 1000 };
   }
 
   /**
@@ -220,10 +169,10 @@ export class ReplicaSet {
    */
   async client(ids: readonly number[] = this.ids, connections = 8): Promise<Database> {
     const client = await DatabaseClient.open({
-      endpoints: ids.map((id) => this.#endpoint(id)),
-      ca: this.#ca,
+      endpoints: ids.map((id) => this.endpointOf(this.#replica(id))),
+      ca: this.ca,
       region,
-      ...credentials,
+      ...dbKeys,
       connections,
     });
     this.#clients.push(client);
@@ -232,9 +181,9 @@ export class ReplicaSet {
 
   /** Returns a client for the lock routes of one replica. */
   lockClient(id: number): RestLocks {
-    const { host, port, servername } = this.#endpoint(id);
+    const { host, port, servername } = this.endpointOf(this.#replica(id));
     const urls = [`https://${host}:${port}`];
-    return new RestLocks({ urls, servername, service: 's3db', ca: this.#ca, region, ...credentials });
+    return new RestLocks({ urls, servername, service: 's3db', ca: this.ca, region, ...dbKeys });
   }
 
   /** Opens a client that uses the transport, like a gateway. It is closed together with the set. */
@@ -247,9 +196,9 @@ export class ReplicaSet {
         port: raft_port,
         peer: `db-${id}`,
         self: 'gateway-1',
-        clusterId: this.#clusterId,
-        secret: this.#secret,
-        tls: { ca: this.#ca },
+        clusterId: this.cluster.id,
+        secret: this.cluster.secret,
+        tls: { ca: this.ca },
       });
       return new LaneLink(`${host}:${port}`, peer);
     });
@@ -267,9 +216,8 @@ export class ReplicaSet {
     readonly accessKeyId: string;
     readonly secretAccessKey: string;
   } {
-    const { host, port, servername } = this.#endpoint(id);
-    const ca = join(this.#options.directory, 'data', 'certs', 'ca.pem');
-    return { url: `https://${host}:${port}`, ca, serverName: servername, region, ...credentials };
+    const { host, port, servername } = this.endpointOf(this.#replica(id));
+    return { url: `https://${host}:${port}`, ca: this.caFile, serverName: servername, region, ...dbKeys };
   }
 
   /**
@@ -291,38 +239,23 @@ export class ReplicaSet {
     this.#closed = true;
     for (const client of this.#clients) await client.close();
     for (const endpoint of this.#endpoints.values()) await endpoint.close();
-    for (const id of this.ids) this.resume(id);
     await this.killAll();
   }
 
-  get #configFile(): string {
-    return join(this.#options.directory, 'cluster.toml');
-  }
-
   async #prepare(): Promise<void> {
-    const { directory, driver } = this.#options;
-    const databases = this.ids.map((id) => {
-      const { host, port, raft_port } = this.addressOf(id);
-      return `[[db]]\nid = ${id}\nhost = "${host}"\nport = ${port}\nraft_port = ${raft_port}\npath = "db-${id}/"
-access_key_id = "${credentials.accessKeyId}"\nsecret_access_key = "${credentials.secretAccessKey}"\n`;
-    });
-    const top = `version = "1.0"\nregion = "${region}"\nbase_path = "${join(directory, 'data')}"\n`;
-    await writeFile(this.#configFile, [top, `[transport]\ndriver = "${driver}"\n`, ...databases].join('\n'));
-    await promisify(execFile)(binary, ['certs', '-config', this.#configFile]);
-    this.#ca = await readFile(join(directory, 'data', 'certs', 'ca.pem'), 'utf8');
-    const identity = await loadClusterSecret(join(directory, 'data', 'cluster.secret'));
-    this.#clusterId = identity.clusterId;
-    this.#secret = identity.secret;
+    const databases = this.ids.map((id) => this.replicaTable(this.#replica(id), `db-${id}/`));
+    const top = `version = "1.0"\nregion = "${region}"\nbase_path = "${this.basePath}"`;
+    const transport = `[transport]\ndriver = "${this.#options.driver}"`;
+    await this.makeCertificates('cluster', [top, transport, ...databases].join('\n'));
     for (const id of this.ids) {
-      const endpoint = this.#endpoint(id);
-      const options = { endpoint, ca: this.#ca, region, ...credentials, connections: 4 };
+      const endpoint = this.endpointOf(this.#replica(id));
+      const options = { endpoint, ca: this.ca, region, ...dbKeys, connections: 4 };
       this.#endpoints.set(id, new ClientEndpoint(options));
     }
   }
 
-  #endpoint(id: number): { host: string; port: number; servername: string } {
-    const { host, port } = this.addressOf(id);
-    return { host, port, servername: certificateName(`db-${id}`, this.#clusterId) };
+  #replica(id: number): Replica {
+    return { id, host: id, port: this.options.network.canCut ? restPort : loopbackPort() + id };
   }
 }
 
@@ -331,52 +264,6 @@ access_key_id = "${credentials.accessKeyId}"\nsecret_access_key = "${credentials
  */
 function loopbackPort(): number {
   return 12_000 + (process.pid % 900) * 20;
-}
-
-/** A replica's process, with a flag whether it may end by itself. */
-class ReplicaProcess {
-  readonly #child: ChildProcess;
-  readonly #exit: Promise<unknown>;
-  #exited = false;
-  mayEnd = false;
-
-  constructor(child: ChildProcess, onUnexpected: (how: string) => void) {
-    this.#child = child;
-    // Kills the replica when this process ends for any reason.
-    const endWithUs = (): void => {
-      child.kill('SIGKILL');
-    };
-    process.once('exit', endWithUs);
-    child.once('exit', () => process.off('exit', endWithUs));
-    this.#exit = once(child, 'exit').then(([code, signal]) => {
-      this.#exited = true;
-      if (!this.mayEnd) onUnexpected(`exit ${String(code ?? signal)}`);
-    });
-  }
-
-  get pid(): number | undefined {
-    return this.#child.pid;
-  }
-
-  get running(): boolean {
-    return !this.#exited;
-  }
-
-  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
-    if (!this.#exited) this.#child.kill(signal);
-  }
-
-  async stop(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-    this.mayEnd = true;
-    if (!this.#exited) {
-      this.#child.kill(signal);
-      // A paused process receives the signal only after it is resumed.
-      if (signal === 'SIGTERM') this.#child.kill('SIGCONT');
-    }
-    const late = setTimeout(() => this.#child.kill('SIGKILL'), 40_000);
-    await this.#exit;
-    clearTimeout(late);
-  }
 }
 
 /** Checks that a single read of each row returns the same as a scan. */

@@ -38,8 +38,8 @@ export class TamperingFaults {
   async mend(): Promise<void> {
     const { set } = this.#options;
     for (const id of set.ids) {
-      await set.diskOf(id).heal();
-      await set.clockOf(id).set(0);
+      await set.diskOf(set.nameOf(id)).heal();
+      await set.clockOf(set.nameOf(id)).set(0);
     }
   }
 
@@ -48,7 +48,7 @@ export class TamperingFaults {
     const id = await this.#pick();
     const delays = drawSlowDisk(this.#random);
     log(`  the disk of db ${id} is slow: ${describeDelays(delays)}`);
-    await set.diskOf(id).slow(delays);
+    await set.diskOf(set.nameOf(id)).slow(delays);
     await this.#last(this.#random.between(5000, 20_000));
   }
 
@@ -59,7 +59,7 @@ export class TamperingFaults {
     for (let times = this.#random.between(1, 3); times > 0; times -= 1) {
       const delays = drawHangingDisk(this.#random);
       log(`  the disk of db ${id} hangs: ${describeDelays(delays)}`);
-      await set.diskOf(id).slow(delays);
+      await set.diskOf(set.nameOf(id)).slow(delays);
       await this.#last(this.#random.between(1000, 4000));
       await sleep(this.#random.between(500, 3000));
     }
@@ -70,7 +70,7 @@ export class TamperingFaults {
     const id = await this.#pick();
     const seconds = this.#random.pick(clockStepsSeconds);
     log(`  the clock of db ${id} steps by ${seconds} s`);
-    await set.clockOf(id).set(seconds);
+    await set.clockOf(set.nameOf(id)).set(seconds);
     await this.#last(this.#random.between(3000, 15_000));
   }
 
