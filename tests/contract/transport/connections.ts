@@ -6,11 +6,13 @@ import { maxNoticeBytes, maxQueuedNoticeBytes, mib } from '../../../transport/li
 import { endless, forever, turn, until } from '../../../transport/testing/bodies.ts';
 import { type Rig, echo } from '../../../transport/testing/rig.ts';
 import { listenSilently } from '../../../transport/testing/silent_server.ts';
+import type { OwnRig } from './flow.ts';
 
 /** Tests of connecting, disconnecting and notices. */
-export function connectionContract(rig: Rig): void {
-  describe('connections', () => {
-    it('says when it is up and down, and comes back when its peer does', async () => {
+export function connectionContract(rig: Rig, ownRig: OwnRig): void {
+  describe.concurrent('connections', () => {
+    it('says when it is up and down, and comes back when its peer does', async (context) => {
+      const rig = ownRig(context);
       // While the server is down, another process could get a port that the system has chosen.
       const first = await rig.serve({ echo }, { port: await freePortBlock() });
       const states: string[] = [];
@@ -25,7 +27,8 @@ export function connectionContract(rig: Rig): void {
       expect(states).toEqual(['up', 'down', 'up']);
     });
 
-    it('fails calls under way when the connection is lost, and calls to nobody by their deadline', async () => {
+    it('fails calls under way when the connection is lost, and calls to nobody by their deadline', async (context) => {
+      const rig = ownRig(context);
       const server = await rig.serve({ wait: forever });
       const peer = rig.dial(server.port);
       const call = peer.call('wait', {}, { deadlineMs: 60_000 });
@@ -40,7 +43,8 @@ export function connectionContract(rig: Rig): void {
       expect(['unreachable', 'deadline']).toContain((failure as TransportError).code);
     });
 
-    it('fails what is under way when it is closed, and everything after', async () => {
+    it('fails what is under way when it is closed, and everything after', async (context) => {
+      const rig = ownRig(context);
       const peer = await rig.pair({ wait: forever });
       await peer.connected(60_000);
       const call = peer.call('wait', {}, { deadlineMs: 60_000 });
@@ -53,7 +57,8 @@ export function connectionContract(rig: Rig): void {
       expect(peer.state).toBe('down');
     });
 
-    it('suspects a silent peer after a second and gives it up after five', async () => {
+    it('suspects a silent peer after a second and gives it up after five', async (context) => {
+      const rig = ownRig(context);
       const silent = await listenSilently(rig.driver);
       rig.onClose(() => silent.close());
       const changes: { state: string; atMs: number }[] = [];
@@ -70,7 +75,8 @@ export function connectionContract(rig: Rig): void {
       await peer.close();
     });
 
-    it('closes with calls under way, in bounded time', async () => {
+    it('closes with calls under way, in bounded time', async (context) => {
+      const rig = ownRig(context);
       const server = await rig.serve({ wait: forever });
       const peer = rig.dial(server.port);
       // The end of the server must not wait for this deadline, which is longer than the test may take.

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, type TestContext } from 'vitest';
 import {
   bulkWindowBytes,
   maxActiveRequests,
@@ -20,8 +20,11 @@ import {
 } from '../../../transport/testing/bodies.ts';
 import { type Rig, echo } from '../../../transport/testing/rig.ts';
 
+/** Returns a rig for one test alone, which may then run beside others. */
+export type OwnRig = (context: TestContext) => Rig;
+
 /** Tests of flow control, cancellation and deadlines. */
-export function flowContract(rig: Rig): void {
+export function flowContract(rig: Rig, ownRig: OwnRig): void {
   describe('credit', () => {
     it('stops a response whose reader pauses, within the window, and goes on after it', async () => {
       let produced = 0;
@@ -163,8 +166,9 @@ export function flowContract(rig: Rig): void {
     });
   });
 
-  describe('deadlines', () => {
-    it('ends a call that gets no answer, on both sides', async () => {
+  describe.concurrent('deadlines', () => {
+    it('ends a call that gets no answer, on both sides', async (context) => {
+      const rig = ownRig(context);
       const aborted = Promise.withResolvers<undefined>();
       const peer = await rig.pair({
         hang: (call) => {
@@ -179,7 +183,8 @@ export function flowContract(rig: Rig): void {
       await aborted.promise;
     });
 
-    it('ends a response that stops moving, and frees what a forgotten one holds', async () => {
+    it('ends a response that stops moving, and frees what a forgotten one holds', async (context) => {
+      const rig = ownRig(context);
       const ended = Promise.withResolvers<undefined>();
       const peer = await rig.pair({
         stall: () => Promise.resolve({ body: watched(stalling(Buffer.alloc(10)), Promise.withResolvers()) }),
@@ -192,7 +197,8 @@ export function flowContract(rig: Rig): void {
       await ended.promise;
     });
 
-    it('lets a body take longer as long as it moves', async () => {
+    it('lets a body take longer as long as it moves', async (context) => {
+      const rig = ownRig(context);
       const peer = await rig.pair({ echo });
       await peer.connected(60_000);
       const response = await peer.call('echo', { body: slowly(8, 500) }, { deadlineMs: 3000 });

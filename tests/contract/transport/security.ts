@@ -182,6 +182,20 @@ export function securityContract(rig: Rig): void {
       return lane;
     }
 
+    /** Counts handlers that ignore their signal. They end after the test, so that the server need not wait for them. */
+    async function hangingMember(): Promise<{ lane: RawLane; running: () => number }> {
+      let running = 0;
+      const released = Promise.withResolvers<object>();
+      const lane = await member({
+        hang: () => {
+          running++;
+          return released.promise;
+        },
+      });
+      rig.onClose(async () => released.resolve({}));
+      return { lane, running: () => running };
+    }
+
     it.each([
       ['an unknown frame', () => rawFrame(0x7f)],
       ['a frame too large for its type', () => Buffer.from('150000000000000000100000', 'hex')],
@@ -231,13 +245,7 @@ export function securityContract(rig: Rig): void {
     });
 
     it('get `overloaded` for requests beyond the bound, and their handlers don’t run', async () => {
-      let running = 0;
-      const lane = await member({
-        hang: () => {
-          running++;
-          return forever();
-        },
-      });
+      const { lane, running } = await hangingMember();
       const requests = Array.from({ length: maxActiveRequests + 50 }, (_, i) =>
         request('hang', { id: i + 1 }),
       );
@@ -245,24 +253,18 @@ export function securityContract(rig: Rig): void {
       const error = await lane.frame(frameType.error);
       expect(decodeNamed(error.payload).name).toBe('overloaded');
       expect(error.id).toBe(maxActiveRequests + 1);
-      expect(running).toBe(maxActiveRequests);
+      expect(running()).toBe(maxActiveRequests);
     });
 
     it('can’t have more handlers running by cancelling what they asked for', async () => {
-      let running = 0;
-      const lane = await member({
-        hang: () => {
-          running++;
-          return forever();
-        },
-      });
+      const { lane, running } = await hangingMember();
       const frames: Buffer[] = [];
       for (let id = 1; id <= maxActiveRequests + 50; id++) {
         frames.push(request('hang', { id }), rawFrame(frameType.cancel, undefined, { id }));
       }
       lane.write(Buffer.concat(frames));
       await lane.frame(frameType.error);
-      expect(running).toBe(maxActiveRequests);
+      expect(running()).toBe(maxActiveRequests);
     });
   });
 }
