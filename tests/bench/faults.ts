@@ -4,20 +4,16 @@
  * repair at the usual rate and without one, and it measures how much data moves to a sixth node. BENCH_OBJECTS,
  * BENCH_BYTES and BENCH_MS change the size.
  */
-import { execFile } from 'node:child_process';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { Cluster } from '../harness/cluster.ts';
+import { s3dOutput } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { testKeys, writeTestConfig } from '../harness/test_config.ts';
 import { drive, type Result, type Target } from './load.ts';
 
-const run = promisify(execFile);
-const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));
 const objects = Number(process.env['BENCH_OBJECTS'] ?? 400);
 const objectBytes = Number(process.env['BENCH_BYTES'] ?? 1 << 20);
 const durationMs = Number(process.env['BENCH_MS'] ?? 10_000);
@@ -151,7 +147,7 @@ async function sixthNode(prepared: Prepared): Promise<void> {
     own,
     `${text}\n[[nodes]]\nid = 5\nhost = "127.0.0.1"\nport = ${port + 45}\npath = "shards/node-5/"\n`,
   );
-  await run(binary, ['certs', '-config', own]);
+  await s3dOutput(['certs', '-config', own]);
   const sixth = await ServerProcess.start({
     name: 'node-5',
     args: ['-backend', 'distributed', '-config', own, '-node', '5', '-port', String(port + 5)],

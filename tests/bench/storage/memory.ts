@@ -1,20 +1,17 @@
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { loadConfig } from '../../../server/config/load.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
 import { openIdentity } from '../../../server/certificates/cluster_identity.ts';
 import { dialPeer } from '../../../transport/peer.ts';
 import { ShardClient } from '../../../shards/shard_client.ts';
+import { s3dOutput } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 import { peakMemoryMiB } from '../process_memory.ts';
 import type { Measured } from './target.ts';
 
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 const mib = 1024 * 1024;
 const uploads = 64;
 const shardBytes = 24 * mib;
@@ -25,7 +22,7 @@ const shardBytes = 24 * mib;
 export async function measureMemory(): Promise<Measured[]> {
   // With two nodes in the config, the database runs in its own process. The second node is never started.
   const files = await writeTestConfig({ nodes: 2, databases: 1, rs: { data: 1, parity: 0 } });
-  await promisify(execFile)(binary, ['certs', '-config', files.file]);
+  await s3dOutput(['certs', '-config', files.file]);
   const database = await start(files, 'db-1', ['-db', '-config', files.file, '-db-node', '1']);
   try {
     const args = [

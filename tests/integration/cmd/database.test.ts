@@ -1,7 +1,5 @@
-import { execFile } from 'node:child_process';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { backupPrefix } from '../../../backend/backup_rows.ts';
 import { DatabaseClient } from '../../../s3db/client/client.ts';
@@ -13,8 +11,7 @@ import { certificateName } from '../../../transport/peer_name.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
-
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
+import { runS3d } from '../../harness/run_s3d.ts';
 
 let config: TestConfig;
 let processes: Map<number, ServerProcess>;
@@ -22,26 +19,18 @@ let processes: Map<number, ServerProcess>;
 beforeEach(async () => {
   config = await writeTestConfig({ nodes: 0, databases: 3 });
   processes = new Map();
-  await s3d('certs');
+  await runInProcess(['certs', '-config', config.file]);
 }, 60_000);
 
 afterEach(async () => {
-  await Promise.all([...processes.keys()].map((id) => stop(id)));
+  await Promise.all([...processes.keys()].map((id) => stop(id, 'SIGKILL')));
   await config.remove();
 }, 60_000);
 
 /** Runs `s3d` to its end. */
 async function s3d(...args: readonly string[]): Promise<{ code: number; output: string }> {
-  return new Promise((resolve) => {
-    execFile(
-      binary,
-      [...args, '-config', config.file],
-      { timeout: 90_000, cwd: config.directory },
-      (error, stdout, stderr) => {
-        resolve({ code: error === null ? 0 : Number(error.code), output: stdout + stderr });
-      },
-    );
-  });
+  const { code, stdout, stderr } = await runS3d([...args, '-config', config.file], { cwd: config.directory });
+  return { code, output: stdout + stderr };
 }
 
 /** `s3d admin db` within this process: against real ones, without the time that a start takes. */

@@ -6,7 +6,6 @@ import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import {
   CreateBucketCommand,
@@ -16,7 +15,7 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ServerProcess } from '../../harness/server_process.ts';
+import { binary, ServerProcess } from '../../harness/server_process.ts';
 import {
   otherKeys,
   testKeys,
@@ -27,8 +26,6 @@ import {
 import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { OtlpReceiver } from '../../../server/process/tracing/testing/otlp_receiver.ts';
 import { jsonLines, listening } from '../../../cmd/commands/diagnostics/testing/running_command.ts';
-
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 
 describe('a filesystem store whose collector hangs', { timeout: 240_000 }, () => {
   let receiver: OtlpReceiver;

@@ -1,15 +1,10 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { runS3d } from '../../harness/run_s3d.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
-
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 
 /** Runs `s3d` to its end. */
 const s3d = (...args: readonly string[]) => runS3d(args);
@@ -45,16 +40,11 @@ describe('a node with require_mark', { timeout: 400_000 }, () => {
 
   /** Starts the node and ends it when its store is open, since it would wait for a database that doesn't run. */
   async function opens(file = config.file): Promise<boolean> {
-    const child = spawn(binary, start(file), { stdio: ['ignore', 'ignore', 'pipe'] });
-    const ended = once(child, 'exit');
-    let isOpen = false;
-    for await (const line of createInterface({ input: child.stderr })) {
-      if (!line.includes('shard store is open')) continue;
-      isOpen = true;
-      child.kill('SIGTERM');
-    }
-    await ended;
-    return isOpen;
+    const logFile = join(config.directory, 'log');
+    const readyLine = /(shard store is open)/;
+    const node = await ServerProcess.start({ name: 'node-2', args: start(file), logFile, readyLine });
+    await node.kill('SIGTERM');
+    return node.url === 'shard store is open';
   }
 
   test('does not start where its disk is missing, and writes nothing there', async () => {

@@ -2,14 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { loadConfig } from '../../../server/config/load.ts';
-
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 
 function isInstalled(program: string): boolean {
   try {
@@ -164,8 +161,8 @@ describe('a first start in an empty folder', { timeout: 400_000 }, () => {
       servers.push(
         await ServerProcess.start({
           name: 's3d without flags',
-          command: 'sh',
-          args: ['-c', 'cd "$1" && exec "$2"', 'sh', folder, binary],
+          args: [],
+          cwd: folder,
           logFile: join(parent, 'log'),
         }),
       );
@@ -183,8 +180,8 @@ describe('a first start in an empty folder', { timeout: 400_000 }, () => {
     );
     const server = await ServerProcess.start({
       name: 's3d without flags',
-      command: 'sh',
-      args: ['-c', 'cd "$1" && exec "$2"', 'sh', folder, binary],
+      args: [],
+      cwd: folder,
       logFile: join(parent, 'log'),
     });
     servers.push(server);

@@ -3,12 +3,11 @@ import { once } from 'node:events';
 import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { shellQuote } from '../../../server/config/command_line.ts';
 import { loadConfig } from '../../../server/config/load.ts';
+import { binary } from '../../harness/server_process.ts';
 
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 const controlC = '\u0003';
 const controlD = '\u0004';
 

@@ -3,19 +3,15 @@ import { once } from 'node:events';
 import { chmod, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
-import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 import { makeCertificates } from '../../../cmd/commands/setup/certs.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
-
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 
 /** Runs `s3d` to its end. */
 const s3d = (...args: readonly string[]) => runS3d(args);
@@ -221,16 +217,14 @@ describe('the s3d command', { timeout: 400_000 }, () => {
   test('SIGHUP does not end a start that waits for others, and SIGTERM does', async () => {
     const cluster = await writeTestConfig({ nodes: 0, databases: 2 });
     await s3d('certs', '-config', cluster.file);
-    const child = spawn(binary, ['-db', '-config', cluster.file, '-db-node', '1'], {
-      stdio: ['ignore', 'ignore', 'pipe'],
+    const replica = await ServerProcess.start({
+      name: 'db-1',
+      args: ['-db', '-config', cluster.file, '-db-node', '1'],
+      logFile: join(cluster.directory, 'log'),
+      readyLine: /(no cluster yet)/,
     });
-    const ended = once(child, 'exit');
-    for await (const line of createInterface({ input: child.stderr })) {
-      if (!line.includes('no cluster yet')) continue;
-      child.kill('SIGHUP');
-      child.kill('SIGTERM');
-    }
-    expect(await ended).toEqual([0, null]);
+    replica.signal('SIGHUP');
+    expect(await replica.kill('SIGTERM')).toEqual({ code: 0, signal: null });
     await cluster.remove();
   });
 

@@ -1,15 +1,9 @@
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { promisify } from 'node:util';
-import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, test } from 'vitest';
+import { runS3d, s3dOutput } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
-
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
 
 describe('a wrong setting ends the process with one line and code 78', { timeout: 240_000 }, () => {
   let config: TestConfig | undefined;
@@ -41,24 +35,22 @@ describe('a wrong setting ends the process with one line and code 78', { timeout
     const node = `[[nodes]]\nid = 6\nhost = "127.0.0.1"\nport = ${port + 41}\npath = "shards/node-6/"\n`;
     const other = join(config.directory, 'other.toml');
     await writeFile(other, `${text.replace(/id = 0\b/, 'id = 5').replace('node-0/', 'node-5/')}\n${node}`);
-    await promisify(execFile)(binary, ['certs', '-config', other]);
+    await s3dOutput(['certs', '-config', other]);
 
     const args = ['-backend', 'distributed', '-config', other, '-node', '5'];
-    const child = spawn(binary, args, { stdio: ['ignore', 'ignore', 'pipe'] });
-    const ended = once(child, 'exit');
-    const lines: string[] = [];
-    let database: Promise<ServerProcess> | undefined;
-    try {
-      for await (const line of createInterface({ input: child.stderr })) {
-        if (line.startsWith('s3d: ')) lines.push(line);
-        if (line.includes('shard store is open')) database = start(other, '-db', '-db-node', '1');
-      }
-      expect(lines).toEqual([`s3d: -node 5: 127.0.0.1:${port + 40} is the address of node 0`]);
-      expect(await ended).toEqual([78, null]);
-    } finally {
-      child.kill('SIGKILL');
-      await database;
-    }
+    const logFile = join(config.directory, 'node-5.log');
+    const wrong = await ServerProcess.start({
+      name: 'node-5',
+      args,
+      logFile,
+      readyLine: /(shard store is open)/,
+    });
+    servers.push(wrong);
+    await start(other, '-db', '-db-node', '1');
+    expect(await wrong.exit()).toEqual({ code: 78, signal: null });
+    await expect
+      .poll(async () => (await readFile(logFile, 'utf8')).match(/^s3d: .*/gm))
+      .toEqual([`s3d: -node 5: 127.0.0.1:${port + 40} is the address of node 0`]);
   });
 
   test('when a bucket has a file instead of a directory', async () => {
@@ -68,7 +60,7 @@ describe('a wrong setting ends the process with one line and code 78', { timeout
       file,
       `${await readFile(file, 'utf8')}\n[[buckets]]\nname = "photos"\npathname = "${file}"\n`,
     );
-    await expect(promisify(execFile)(binary, ['-config', file])).rejects.toMatchObject({
+    expect(await runS3d(['-config', file])).toMatchObject({
       code: 78,
       stderr: `s3d: ${file}: buckets: pathname of 'photos': ${file} is not a directory that can be read (ENOTDIR); make or mount it\n`,
     });

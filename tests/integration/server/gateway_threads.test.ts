@@ -2,14 +2,16 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { CreateBucketCommand, ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { type TestConfig, testKeys, writeTestConfig } from '../../harness/test_config.ts';
-import { awsSdk } from '../../harness/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../../harness/aws_sdk.ts';
 import { putRandom, sha256OfObject } from '../../e2e/clients/objects.ts';
+import { logLines } from '../../harness/log_lines.ts';
 
 const preload = fileURLToPath(new URL('../../harness/broken_thread_preload.ts', import.meta.url));
 /** So many connections that, with three threads, each of them gets some. */
@@ -31,18 +33,14 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
       },
     });
   };
-  /** Returns a client with connections of its own, which never repeats a request. */
-  const client = (keys = testKeys): S3Client => {
+  /** Returns a client with connections of its own. */
+  const client = (keys = testKeys, attempts = 1): S3Client => {
     const caFile = join(config.basePath, 'certs/ca.pem');
-    const s3 = awsSdk({ url: server.url, caFile, keys, attempts: 1 });
+    const s3 = awsSdk({ url: server.url, caFile, keys, attempts });
     clients.push(s3);
     return s3;
   };
-  const log = async (): Promise<Record<string, unknown>[]> =>
-    (await readFile(join(config.directory, 'log'), 'utf8'))
-      .split('\n')
-      .filter((line) => line.startsWith('{'))
-      .map((line) => JSON.parse(line) as Record<string, unknown>);
+  const log = () => logLines(join(config.directory, 'log'));
 
   const metrics = async (): Promise<string> => {
     const ca = await readFile(join(config.basePath, 'certs/ca.pem'));
@@ -130,6 +128,7 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
     'ends when a thread should %s, and keeps what was acknowledged',
     async (word) => {
       const written = new Map<string, string>();
+      let isHanging = false;
       const writing = Array.from({ length: connections }, async (_, worker) => {
         const s3 = client();
         for (let i = 0; ; i += 1) {
@@ -139,14 +138,17 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
           } catch {
             return;
           }
+          // A hang is noticed after half a minute. Thousands of objects in that time would prove no more than a few.
+          if (isHanging) await Promise.race([sleep(3000), server.exit()]);
         }
       });
       await expect.poll(() => written.size, { timeout: 60_000 }).toBeGreaterThan(100);
       await writeFile(join(config.directory, 'thread'), word);
+      isHanging = word === 'hang';
       expect(await server.exit()).toEqual({ code: 1, signal: null });
       await Promise.all(writing);
       await start();
-      const s3 = client();
+      const s3 = client(testKeys, attemptsUnderFaults);
       for (const [key, sha256] of written)
         expect(await sha256OfObject(s3, { bucket: 'threads', key }), key).toBe(sha256);
     },

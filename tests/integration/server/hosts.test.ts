@@ -9,11 +9,9 @@ import { Cluster } from '../../harness/cluster.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
 import { urlHost } from '../../../base/address.ts';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 
-async function s3d(...args: readonly string[]): Promise<{ code: number; output: string }> {
-  const { code, stdout, stderr } = await runS3d(args);
-  return { code, output: stdout + stderr };
-}
+const s3d = (...args: readonly string[]) => runInProcess(args);
 
 /** One signed S3 request. */
 async function call(
@@ -43,7 +41,7 @@ describe.each([
   let config: TestConfig | undefined;
   let cluster: Cluster | undefined;
   afterEach(async () => {
-    await cluster?.stop();
+    await cluster?.killAll();
     await config?.remove();
   });
 
@@ -113,7 +111,9 @@ test('a process with -shards-only holds shards for the gateways, and serves no S
     servers.push(await ServerProcess.start({ name, args, logFile: join(config.directory, `${name}.log`) }));
     return servers.at(-1)!;
   };
-  expect((await s3d('-config', config.file, '-shards-only')).output).toContain('needs -node or -node-host');
+  expect((await runS3d(['-config', config.file, '-shards-only'])).stderr).toContain(
+    'needs -node or -node-host',
+  );
   await s3d('certs', '-config', config.file);
   const gateway = await start('gateway', '-node 0 -db-node 1');
   const shards = await start('shards', `-node 1 -shards-only -port ${config.port + 1}`);

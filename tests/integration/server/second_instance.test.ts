@@ -1,30 +1,13 @@
-import { spawn, type ChildProcess } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { text } from 'node:stream/consumers';
-import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, test } from 'vitest';
+import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig, type TestConfig, type TestConfigOptions } from '../../harness/test_config.ts';
 
-const binary = fileURLToPath(new URL('../../../bin/s3d', import.meta.url));
-const endMs = 120_000;
-
-/** Runs `s3d` to its end. */
-async function s3d(...args: readonly string[]): Promise<{ code: number | null; stderr: string }> {
-  const child = spawn(binary, args, {
-    stdio: ['ignore', 'ignore', 'pipe'],
-    timeout: endMs,
-    killSignal: 'SIGKILL',
-  });
-  const exit = once(child, 'exit');
-  const stderr = await text(child.stderr);
-  const [code] = (await exit) as [number | null];
-  return { code, stderr };
-}
+const s3d = (...args: readonly string[]) => runS3d(args);
 
 describe('a second s3d', { timeout: 400_000 }, () => {
   const closers: (() => Promise<unknown>)[] = [];
@@ -44,26 +27,25 @@ describe('a second s3d', { timeout: 400_000 }, () => {
       args: ['-config', config.file, ...args],
       logFile: join(config.directory, 'log'),
     });
-    closers.push(() => server.kill('SIGTERM'));
+    closers.push(() => server.kill('SIGKILL'));
     return server;
   }
 
   /** Starts a process that waits for the rest of its cluster, and resolves once its log has this line. */
-  async function startUntil(line: string, args: readonly string[]): Promise<ChildProcess> {
-    const child = spawn(binary, args, { stdio: ['ignore', 'ignore', 'pipe'] });
-    closers.push(async () => {
-      const exit = once(child, 'exit');
-      child.kill('SIGKILL');
-      await exit;
+  async function startUntil(
+    config: TestConfig,
+    line: string,
+    args: readonly string[],
+  ): Promise<ServerProcess> {
+    const logFile = join(config.directory, 'log');
+    const server = await ServerProcess.start({
+      name: 'first',
+      args,
+      logFile,
+      readyLine: RegExp(`(${line})`),
     });
-    const lines = createInterface({ input: child.stderr });
-    await new Promise<void>((resolve, reject) => {
-      lines.on('line', (text) => {
-        if (text.includes(line)) resolve();
-      });
-      lines.on('close', () => reject(new Error(`it ended without '${line}'`)));
-    });
-    return child;
+    closers.push(() => server.kill('SIGKILL'));
+    return server;
   }
 
   const inUse = (folder: string, pid: number | undefined): RegExp =>
@@ -91,12 +73,12 @@ describe('a second s3d', { timeout: 400_000 }, () => {
     const config = await makeConfig({ nodes: 5, databases: 2 });
     await s3d('certs', '-config', config.file);
     const node = ['-config', config.file, '-backend', 'distributed', '-node', '0', '-log-level', 'info'];
-    const first = await startUntil('shard store is open', node);
+    const first = await startUntil(config, 'shard store is open', node);
     const refusedNode = await s3d(...node);
     expect(refusedNode.stderr).toMatch(inUse(join(config.basePath, 'shards/node-0'), first.pid));
     expect(refusedNode.code).not.toBe(0);
     const database = ['-config', config.file, '-db', '-db-node', '1'];
-    const replica = await startUntil('no cluster yet', database);
+    const replica = await startUntil(config, 'no cluster yet', database);
     const refusedReplica = await s3d(...database);
     expect(refusedReplica.stderr).toMatch(inUse(join(config.basePath, 'db/node-1'), replica.pid));
     expect(refusedReplica.code).not.toBe(0);
