@@ -1,22 +1,18 @@
-import { execFile } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ServerProcess } from '../harness/server_process.ts';
-import { testKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
-import { awsSdk } from '../harness/aws_sdk.ts';
+import { writeTestConfig, type TestConfig } from '../harness/test_config.ts';
+import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import type { Endpoint } from '../harness/endpoint.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 import { clusterStatus } from '../harness/cluster_status.ts';
+import { s3dOutput } from '../harness/run_s3d.ts';
 
-const run = promisify(execFile);
-const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));
 const bucket = 'audited';
 /** For what the audit does, which runs every five seconds. */
-const patience = { timeout: 60_000, interval: 1000 };
+const patience = { timeout: 60_000, interval: 200 };
 
 /** Each backend runs in one process, whose metadata is in one directory. */
 const stores = [
@@ -37,11 +33,8 @@ describe.each(stores)('an operator decides about content without metadata: $back
     });
   };
   const endpoint = (): Endpoint => ({ url: server.url, caFile: join(config.basePath, 'certs', 'ca.pem') });
-  const s3 = (): ReturnType<typeof awsSdk> => awsSdk({ ...endpoint(), keys: testKeys });
-  const admin = async (...args: string[]): Promise<string> => {
-    const { stdout } = await run(binary, ['admin', ...args, '-config', config.file]);
-    return stdout;
-  };
+  const s3 = (): ReturnType<typeof awsSdk> => awsSdk({ ...endpoint(), attempts: attemptsUnderFaults });
+  const admin = (...args: string[]) => s3dOutput(['admin', ...args, '-config', config.file]);
   const audit = async () => {
     const { repair } = await clusterStatus(endpoint());
     if (repair === null) throw new Error('the metadata database does not answer');

@@ -2,7 +2,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { logLines } from '../harness/log_lines.ts';
@@ -90,10 +90,10 @@ test.each([
   }
 
   const start = async (host: Host, name: string, flags: readonly string[]): Promise<ServerProcess> => {
-    const args = [...host.enter, resolve('bin/s3d'), '-config', config.file, ...flags];
+    const args = ['-config', config.file, ...flags];
     const server = await ServerProcess.start({
       name,
-      command: 'nsenter',
+      prefix: ['nsenter', ...host.enter],
       args,
       logFile: path(`${name}.log`),
     });

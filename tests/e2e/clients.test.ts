@@ -51,13 +51,15 @@ describe.each(backends)('real clients against the $backend backend', ({ start })
 
   test('aws-cli: files from 0 bytes to 64 MiB go in by one gateway and come out of another', async () => {
     await aws(writeTo, 's3', 'mb', 's3://cli');
-    for (const sizeBytes of [0, 1, 4095, 65_537, 5 * MiB, 8 * MiB + 1, 64 * MiB]) {
-      const file = join(work, `in-${sizeBytes}`);
-      const sha256 = await randomFile(file, sizeBytes);
-      await aws(writeTo, 's3', 'cp', '--no-progress', file, `s3://cli/dir/${sizeBytes}.bin`);
-      await aws(readFrom, 's3', 'cp', '--no-progress', `s3://cli/dir/${sizeBytes}.bin`, join(work, 'out'));
-      expect(await sha256OfFile(join(work, 'out')), `${sizeBytes} bytes`).toBe(sha256);
-    }
+    // One command for all files, because each start of aws-cli takes a second.
+    const [sent, received] = [join(work, 'in'), join(work, 'out')];
+    await mkdir(sent);
+    const digests = new Map<string, string>();
+    for (const sizeBytes of [0, 1, 4095, 65_537, 5 * MiB, 8 * MiB + 1, 64 * MiB])
+      digests.set(`${sizeBytes}.bin`, await randomFile(join(sent, `${sizeBytes}.bin`), sizeBytes));
+    await aws(writeTo, 's3', 'cp', '--no-progress', '--recursive', sent, 's3://cli/dir/');
+    await aws(readFrom, 's3', 'cp', '--no-progress', '--recursive', 's3://cli/dir/', received);
+    for (const [name, sha256] of digests) expect(await sha256OfFile(join(received, name)), name).toBe(sha256);
     const listing = await aws(readFrom, 's3', 'ls', 's3://cli/dir/');
     expect(listing.trim().split('\n')).toHaveLength(7);
   });
@@ -127,8 +129,9 @@ describe.each(backends)('real clients against the $backend backend', ({ start })
     await expect(
       s3api(writeTo, 'put-object', '--bucket', 'api', '--key', 'k', '--body', body, '--if-none-match', '*'),
     ).rejects.toThrow('PreconditionFailed');
+    const s3 = awsSdk(writeTo);
     for (let i = 0; i < 5; i++)
-      await s3api(writeTo, 'put-object', '--bucket', 'api', '--key', `page/${i}`, '--body', body);
+      await s3.send(new PutObjectCommand({ Bucket: 'api', Key: `page/${i}`, Body: 'page' }));
     const page = await s3api(
       readFrom,
       'list-objects-v2',

@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { S3 } from '@aws-sdk/client-s3';
@@ -15,11 +15,10 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { BucketClient } from '../../s3/client/bucket_client.ts';
 import { headerValue } from '../../s3/request/header_text.ts';
 import { runS3d } from '../harness/run_s3d.ts';
-import { ServerProcess } from '../harness/server_process.ts';
+import { binary, ServerProcess } from '../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 
 const run = promisify(execFile);
-const binary = resolve(import.meta.dirname, '../../bin/s3d');
 const oddKeys = [
   '../../up',
   '/absolute',

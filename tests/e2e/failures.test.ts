@@ -1,12 +1,19 @@
 import { createHash, randomBytes } from 'node:crypto';
+import { createReadStream } from 'node:fs';
 import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CreateBucketCommand, DeleteObjectsCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  CreateBucketCommand,
+  DeleteObjectsCommand,
+  PutObjectCommand,
+  type S3Client,
+} from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { makeCertificates } from '../../cmd/commands/setup/certs.ts';
 import { parseFlags } from '../../server/config/flags.ts';
 import type { Cluster } from '../harness/cluster.ts';
-import { testKeys } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import type { Endpoint } from '../harness/endpoint.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
@@ -20,13 +27,10 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
   /** What was acknowledged: key -> SHA-256. */
   const acknowledged = new Map<string, string>();
 
-  const endpoint = (id: number): Endpoint => {
-    const server = store.cluster.nodes.get(id);
-    if (server === undefined) throw new Error(`node ${id} was never started`);
-    return { url: server.url, caFile: store.cluster.caFile };
-  };
-  const gateway = (id: number): ReturnType<typeof awsSdk> =>
-    awsSdk({ ...endpoint(id), keys: testKeys, attempts: attemptsUnderFaults });
+  const endpoint = (id: number): Endpoint => store.cluster.endpoint(id);
+  /** One client for each gateway, so that requests share connections. A restart doesn't change the gateway's URL. */
+  let clients: S3Client[];
+  const gateway = (id: number): S3Client => clients[id]!;
   const put = async (id: number, key: string, sizeBytes: number): Promise<void> => {
     acknowledged.set(key, await putRandom(gateway(id), { bucket: 'failures', key, sizeBytes }));
   };
@@ -34,7 +38,7 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
   const short = async (): Promise<number | undefined> => (await clusterStatus(endpoint(0))).repair?.objects;
   /** Resolves once no object is short of shards: what may be lost counts from there. */
   const whole = (): Promise<void> =>
-    vi.waitFor(async () => expect(await short()).toBe(0), { timeout: 120_000, interval: 500 });
+    vi.waitFor(async () => expect(await short()).toBe(0), { timeout: 120_000, interval: 200 });
   const expectAllRight = async (id: number): Promise<void> => {
     const s3 = gateway(id);
     for (const [key, sha256] of acknowledged) {
@@ -43,11 +47,13 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
   };
 
   beforeAll(async () => {
-    store = await startDistributed();
+    store = await startDistributed(3, '[scrub]\nrate = "1GiB/s"');
+    clients = store.endpoints.map((one) => awsSdk({ ...one, attempts: attemptsUnderFaults }));
     await gateway(0).send(new CreateBucketCommand({ Bucket: 'failures' }));
     for (const sizeBytes of [0, 1, 100_000, 3 * MiB, 20 * MiB])
       await put(sizeBytes % 5, `size-${sizeBytes}`, sizeBytes);
-    await put(0, 'big', 150 * MiB);
+    // Far more than the buffers between the shard nodes and the client hold.
+    await put(0, 'big', 72 * MiB);
     await whole();
   });
   afterAll(async () => {
@@ -82,7 +88,7 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
       bucket: 'failures',
       key: 'big',
       onBytes: async (bytes) => {
-        if (called || bytes < 20 * MiB) return;
+        if (called || bytes < 8 * MiB) return;
         called = true;
         await action();
       },
@@ -177,23 +183,18 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
     const load = async (worker: number): Promise<void> => {
       for (let i = 0; !stop.signal.aborted; i++) {
         // What is not acknowledged may or may not be there; what is, must be.
-        const wait = await put(worker % 5, `load-${worker}-${i}`, (i % 4) * 400_000 + 1).then(
-          () => 0,
-          () => 20,
-        );
-        await new Promise((resolve) => setTimeout(resolve, wait));
+        await put(worker % 5, `load-${worker}-${i}`, (i % 4) * 400_000 + 1).catch(() => sleep(20));
       }
     };
     const before = acknowledged.size;
     const workers = Array.from({ length: 10 }, (_, worker) => load(worker));
-    const until = performance.now() + 90_000;
-    while (acknowledged.size < before + 100 && performance.now() < until)
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    const all = [...store.cluster.nodes.values(), ...store.cluster.databases.values()];
-    await Promise.all(all.map((server) => server.kill('SIGKILL')));
-    stop.abort();
-    await Promise.all(workers);
-    expect(acknowledged.size - before).toBeGreaterThanOrEqual(100);
+    try {
+      await expect.poll(() => acknowledged.size - before, { timeout: 90_000 }).toBeGreaterThanOrEqual(100);
+      await store.cluster.killAll();
+    } finally {
+      stop.abort();
+      await Promise.all(workers);
+    }
     await store.cluster.startAll();
     await expectAllRight(2);
   });
@@ -239,8 +240,8 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
 });
 
 /** Returns how often a process has read the certificate of its listener for other processes again, after SIGHUP. */
-async function reloads({ config }: Cluster, name: string): Promise<number> {
-  const log = await readFile(join(config.base_path, 'logs', `${name}.log`), 'utf8');
+async function reloads(cluster: Cluster, name: string): Promise<number> {
+  const log = await readFile(cluster.logFileOf(name), 'utf8');
   return [...log.matchAll(/"part":"(?:transport|database)[^"]*".*"read again"/g)].length;
 }
 
@@ -248,7 +249,7 @@ async function reloads({ config }: Cluster, name: string): Promise<number> {
 async function flipBytes(directory: string): Promise<number> {
   let flips = 0;
   for (const file of await segmentsOf(directory)) {
-    const { size } = await stat(file);
+    const size = await writtenBytes(file);
     const places: number[] = [];
     for (let at = 40_000; at < size; at += 65_536) places.push(at);
     await flipBits(file, places);
@@ -278,10 +279,18 @@ async function findBytes(
   bytes: Uint8Array,
 ): Promise<{ readonly file: string; readonly at: number } | undefined> {
   for (const file of await segmentsOf(directory)) {
-    const at = (await readFile(file)).indexOf(bytes);
+    const at = (
+      await buffer(createReadStream(file, { end: await writtenBytes(file), highWaterMark: MiB }))
+    ).indexOf(bytes);
     if (at >= 0) return { file, at };
   }
   return undefined;
+}
+
+/** Returns about how much of a segment is in use. It has its full size from the start, and the rest is a hole. */
+async function writtenBytes(file: string): Promise<number> {
+  const { size, blocks } = await stat(file);
+  return Math.min(size, blocks * 512);
 }
 
 async function segmentsOf(directory: string): Promise<string[]> {

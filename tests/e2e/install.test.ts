@@ -25,7 +25,7 @@ const npm = (args: readonly string[]) =>
 beforeAll(async () => {
   work = await mkdtemp(join(tmpdir(), 's3d-install-'));
   tarball = await packOnce();
-});
+}, 600_000);
 afterAll(() => rm(work, { recursive: true, force: true }));
 
 async function emptyProject(name: string): Promise<string> {

@@ -1,12 +1,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../base/testing/free_ports.ts';
 import { holdLock, openFilesystemBackend, RestLocks, type RestLocksOptions } from '../../index.ts';
 import { runS3d } from '../harness/run_s3d.ts';
-import { ServerProcess } from '../harness/server_process.ts';
+import { binary, ServerProcess } from '../harness/server_process.ts';
 import { otherKeys, testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 
 let config: TestConfig;
@@ -37,7 +37,7 @@ const argsOf = (words: string): string[] => ['admin', 'lock', '-config', config.
 /** Starts `lock run` with a script. `closed` resolves only when every process that shares its output has ended. */
 function start(words: string, script: string) {
   const args = [...argsOf(`run ${words} -- sh -c`), script];
-  const child = spawn(resolve(import.meta.dirname, '../../bin/s3d'), args, {
+  const child = spawn(binary, args, {
     stdio: ['ignore', 'pipe', 'ignore'],
   });
   onTestFinished(() => void child.kill('SIGKILL'));

@@ -1,22 +1,20 @@
-import { execFile } from 'node:child_process';
 import { cp, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { Cluster } from '../harness/cluster.ts';
 import { ServerProcess } from '../harness/server_process.ts';
-import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
+import { testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
+import { clusterStatus } from '../harness/cluster_status.ts';
+import { s3dOutput } from '../harness/run_s3d.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 
-const run = promisify(execFile);
-const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));
 const objects = 150;
 const bucket = 'members';
+const patience = { timeout: 200_000, interval: 250 };
 
 describe('shard nodes that come and go, as real processes', () => {
   let config: TestConfig;
@@ -25,31 +23,27 @@ describe('shard nodes that come and go, as real processes', () => {
   let sixth: ServerProcess | undefined;
   const acknowledged = new Map<string, string>();
 
-  const s3 = (id: number): ReturnType<typeof awsSdk> => {
-    const server = cluster.nodes.get(id);
-    if (server === undefined) throw new Error(`node ${id} was never started`);
-    return awsSdk({ url: server.url, caFile: cluster.caFile, keys: testKeys, attempts: attemptsUnderFaults });
-  };
+  const s3 = (id: number) => awsSdk({ ...cluster.endpoint(id), attempts: attemptsUnderFaults });
   const admin = async (...args: string[]): Promise<string> => {
-    const { stdout } = await run(binary, ['admin', ...args, '-config', config.file]);
+    const { code, stdout, output } = await runInProcess(['admin', ...args, '-config', config.file]);
+    if (code !== 0) throw new Error(output);
     return stdout;
   };
-  const settled = async (): Promise<string> => {
-    const untilMs = performance.now() + 200_000;
-    for (;;) {
+  const settled = (): Promise<string> =>
+    vi.waitFor(async () => {
       const status = await admin('node', 'status');
-      if (status.includes('every object is whole') && status.includes('is where it belongs')) return status;
-      if (performance.now() > untilMs) throw new Error(`not settled:\n${status}`);
-      await sleep(1000);
-    }
-  };
+      expect(status).toContain('every object is whole');
+      expect(status).toContain('is where it belongs');
+      return status;
+    }, patience);
   const shardsOf = (status: string, node: number): number => {
     const row = new RegExp(`^${node} .*$`, 'm').exec(status)?.[0].split(/\s{2,}/);
     return Number(row?.[5]);
   };
   const expectAllRight = async (id: number): Promise<void> => {
+    const client = s3(id);
     for (const [key, sha256] of acknowledged) {
-      expect(await sha256OfObject(s3(id), { bucket, key }), key).toBe(sha256);
+      expect(await sha256OfObject(client, { bucket, key }), key).toBe(sha256);
     }
   };
 
@@ -57,19 +51,20 @@ describe('shard nodes that come and go, as real processes', () => {
     config = await writeTestConfig({
       nodes: 5,
       databases: 3,
-      extra: '[gc]\ndelay = "1s"\nepoch = "20s"',
+      extra: '[gc]\ndelay = "1s"\nepoch = "8s"',
     });
     cluster = await Cluster.start(config.file);
     elsewhere = await mkdtemp(join(tmpdir(), 's3d-joining-'));
     await s3(0).send(new CreateBucketCommand({ Bucket: bucket }));
+    const clients = [0, 1, 2, 3, 4].map(s3);
     for (let i = 0; i < objects; i += 1) {
       const key = `k${i}`;
-      acknowledged.set(key, await putRandom(s3(i % 5), { bucket, key, sizeBytes: 5000 + i * 300 }));
+      acknowledged.set(key, await putRandom(clients[i % 5]!, { bucket, key, sizeBytes: 5000 + i * 300 }));
     }
   });
   afterAll(async () => {
-    await sixth?.kill('SIGTERM');
-    await cluster.stop();
+    await sixth?.kill('SIGKILL');
+    await cluster.killAll();
     await config.remove();
     await rm(elsewhere, { recursive: true });
   });
@@ -78,11 +73,9 @@ describe('shard nodes that come and go, as real processes', () => {
     await cluster.nodes.get(3)?.kill('SIGKILL');
     await rm(join(config.basePath, 'shards', 'node-3'), { recursive: true });
     await cluster.startNode(3);
-    const untilMs = performance.now() + 200_000;
-    while (shardsOf(await admin('node', 'status'), 3) < objects) {
-      expect(performance.now()).toBeLessThan(untilMs);
-      await sleep(1000);
-    }
+    await expect
+      .poll(async () => shardsOf(await admin('node', 'status'), 3), patience)
+      .toBeGreaterThanOrEqual(objects);
     await settled();
     await expectAllRight(3);
   });
@@ -90,7 +83,7 @@ describe('shard nodes that come and go, as real processes', () => {
   test('a sixth node needs an address and its credentials; a sixth of the shards moves to it', async () => {
     // What an operator copies to the new host.
     const certs = join(config.basePath, 'certs');
-    await run(binary, ['certs', '-config', config.file, '-node', '5', '-host', '127.0.0.1']);
+    await s3dOutput(['certs', '-config', config.file, '-node', '5', '-host', '127.0.0.1']);
     await mkdir(join(elsewhere, 'certs'));
     for (const name of ['ca.pem', '127.0.0.1.pem', '127.0.0.1.key']) {
       await cp(join(certs, name), join(elsewhere, 'certs', name));
@@ -111,8 +104,8 @@ describe('shard nodes that come and go, as real processes', () => {
       '-region',
       testRegion,
     ];
-    await run(binary, join5);
-    await expect(run(binary, join5)).rejects.toThrow('is there already');
+    await s3dOutput(join5);
+    await expect(s3dOutput(join5)).rejects.toThrow('is there already');
     const before = await settled();
     sixth = await ServerProcess.start({
       name: 'node-5',
@@ -121,12 +114,16 @@ describe('shard nodes that come and go, as real processes', () => {
     });
     // It takes a moment until others know it.
     await expect.poll(() => admin('node', 'status'), { timeout: 60_000 }).toMatch(/^5 .*up +active/m);
-    await sleep(12_000);
+    // Until the ring includes the node, every object is where it belongs without having moved.
+    const holders = async () =>
+      (await clusterStatus(cluster.endpoint(0))).ring?.partitions.flatMap((part) => part.holders);
+    await expect.poll(holders, patience).toContain(5);
+    await expect
+      .poll(async () => shardsOf(await settled(), 5) / (objects * 5), patience)
+      .toBeGreaterThan(1 / 6 - 0.03);
     const after = await settled();
     expect(shardsOf(before, 0)).toBe(objects);
-    const share = shardsOf(after, 5) / (objects * 5);
-    expect(share).toBeGreaterThan(1 / 6 - 0.03);
-    expect(share).toBeLessThan(1 / 6 + 0.03);
+    expect(shardsOf(after, 5) / (objects * 5)).toBeLessThan(1 / 6 + 0.03);
     await expectAllRight(1);
   });
 
@@ -144,12 +141,12 @@ describe('shard nodes that come and go, as real processes', () => {
       await mkdir(join(stranger, 'certs'));
       await cp(join(config.basePath, 'certs', 'ca.pem'), join(stranger, 'certs', 'ca.pem'));
       const other = await writeTestConfig({ nodes: 5, databases: 1 });
-      await run(binary, ['certs', '-config', other.file]);
+      await s3dOutput(['certs', '-config', other.file]);
       await cp(join(other.basePath, 'cluster.secret'), join(stranger, 'cluster.secret'));
       await other.remove();
       const url = `https://127.0.0.1:${config.port + 1000}`;
       const args = ['join', url, '-node', '6', '-address', '127.0.0.1:1', '-base-path', stranger];
-      const refused = run(binary, [...args, '-region', testRegion, '-config', join(stranger, 'c.toml')]);
+      const refused = s3dOutput([...args, '-region', testRegion, '-config', join(stranger, 'c.toml')]);
       await expect(refused).rejects.toThrow('401');
     } finally {
       await rm(stranger, { recursive: true });

@@ -1,4 +1,5 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { runCommand } from './clients/command.ts';
@@ -12,10 +13,18 @@ const folder = resolve('artifacts/packed');
 export async function packOnce(): Promise<string> {
   const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string };
   const tarball = join(folder, `s3d-${version}.tgz`);
-  if (isCurrent(tarball)) return tarball;
   mkdirSync(folder, { recursive: true });
-  const args = ['pack', '--silent', '--pack-destination', folder];
-  await runCommand('npm', { args, env: process.env as Record<string, string> });
+  // Test files run side by side, and a second build would remove `dist/` under the first. The lock ends with its input.
+  const lock = spawn('flock', [join(folder, 'lock'), 'sh', '-c', 'echo && exec cat'], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  try {
+    await once(lock.stdout, 'data', { signal: AbortSignal.timeout(600_000) });
+    const args = ['pack', '--silent', '--pack-destination', folder];
+    if (!isCurrent(tarball)) await runCommand('npm', { args, env: process.env as Record<string, string> });
+  } finally {
+    lock.stdin.end();
+  }
   return tarball;
 }
 

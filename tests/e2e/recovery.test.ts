@@ -123,7 +123,7 @@ test('at ten random moments, a restore gives the objects of that moment byte for
     if (round > 0)
       await expect(admin('restore', '-to', moment.time)).rejects.toThrow('the history before the restore');
     await admin('restore', '--to', moment.time, ...(round > 0 ? ['-again'] : []));
-    expect(await readObjects(clientOf(server)), moment.time).toEqual(moment.objects);
+    expect(await readObjects(clientOf(server, attemptsUnderFaults)), moment.time).toEqual(moment.objects);
   }
   await expect(admin('archive', '-once')).rejects.toThrow('archive it to a new directory or prefix');
   expect(await admin('archive', join(config.directory, 'next'), '-once')).toContain('can be restored');
@@ -174,7 +174,9 @@ test('an archive in the bucket of a second s3d has no gap after the leader is ki
   await rm(join(config.basePath, 'db'), { recursive: true });
   await Promise.all(cluster.config.db.map(({ id }) => cluster.startDatabase(id)));
   await admin('restore', '-to', time);
-  expect(await readObjects(clientOf(await cluster.startNode(0)))).toEqual(new Map([before, after]));
+  expect(await readObjects(clientOf(await cluster.startNode(0), attemptsUnderFaults))).toEqual(
+    new Map([before, after]),
+  );
 
   const store = await openStore(cluster.config, []);
   const part = (await store.list()).find((name) => name.endsWith('.rows'))!;

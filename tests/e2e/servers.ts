@@ -45,17 +45,15 @@ export async function closePlace({ store, work }: Place): Promise<void> {
 /** Starts three database processes or PostgreSQL, and five shard nodes with a gateway each. */
 export async function startDistributed(
   databases: 3 | 'postgres' = 3,
+  extra = '',
 ): Promise<Store & { readonly cluster: Cluster }> {
   const config = await writeTestConfig({
     nodes: 5,
     databases,
-    extra: '[objects]\ninline = "4KiB"',
+    extra: `[objects]\ninline = "4KiB"\n${extra}`,
   });
   const cluster = await Cluster.start(config.file);
-  const endpoints = [...cluster.nodes.values()].map((server) => ({
-    url: server.url,
-    caFile: cluster.caFile,
-  }));
+  const endpoints = cluster.config.nodes.map(({ id }) => cluster.endpoint(id));
   const [first, ...rest] = endpoints;
   if (first === undefined) throw new Error('the cluster has no gateway');
   return {

@@ -2,9 +2,10 @@ import { createHash, randomBytes } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { awsSdk } from '../harness/aws_sdk.ts';
 import { testRegion } from '../harness/test_config.ts';
-import { aws } from './clients/aws_cli.ts';
 import type { Endpoint } from '../harness/endpoint.ts';
 import { randomFile, sha256OfFile } from './clients/files.ts';
 import { minioJs } from './clients/minio_js.ts';
@@ -84,7 +85,7 @@ describe.each(backends)('tools that keep their data in S3, on the $backend backe
   });
 
   test('pyarrow: Parquet written in pieces and read by columns', async () => {
-    await aws(writeTo, 's3', 'mb', 's3://pyarrow');
+    await awsSdk(writeTo).send(new CreateBucketCommand({ Bucket: 'pyarrow' }));
     const script = `
 import pyarrow as pa, pyarrow.parquet as pq, pyarrow.dataset as ds
 from pyarrow import fs
@@ -108,7 +109,7 @@ print(s3.get_file_info("pyarrow/one.parquet").size)
   });
 
   test('DuckDB httpfs: Parquet written, globbed and queried', async () => {
-    await aws(writeTo, 's3', 'mb', 's3://duckdb');
+    await awsSdk(writeTo).send(new CreateBucketCommand({ Bucket: 'duckdb' }));
     const script = `
 import duckdb, duckdb_extension_httpfs, pathlib
 db = duckdb.connect(config={"extension_directory": os.environ.get("TMPDIR", "/tmp"), "allow_unsigned_extensions": "true"})
@@ -128,7 +129,7 @@ print(db.execute("SELECT count(*), sum(id) FROM 's3://duckdb/t/*.parquet' WHERE 
   });
 
   test('a container registry keeps its images', async () => {
-    await aws(writeTo, 's3', 'mb', 's3://registry');
+    await awsSdk(writeTo).send(new CreateBucketCommand({ Bucket: 'registry' }));
     const content = randomBytes(33 * MiB);
     const layer = { digest: digestOf(content), content };
     const config = Buffer.from(

@@ -7,7 +7,7 @@ import { PostgresServer, postgresPassword, postgresTable } from '../../harness/p
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig } from '../../harness/test_config.ts';
-import { awsSdk } from '../../harness/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../../harness/aws_sdk.ts';
 import { askAdmin } from '../../harness/cluster_status.ts';
 import { patience } from './support.ts';
 
@@ -90,7 +90,8 @@ test('a store moves from s3db to PostgreSQL and back, with all its objects', asy
   await expect.poll(health, patience).toMatchObject({ status: 503 });
   expect(await db('status', '-config', onPostgres)).toMatch(/does not answer.*exit 1$/s);
   await postgres.start();
-  await addAndVerify(3);
+  await expect.poll(health, patience).toMatchObject({ status: 200, body: { writable: true } });
+  await addAndVerify(attemptsUnderFaults);
   expect(await store.kill('SIGTERM')).toMatchObject({ code: 0 });
 
   replica = await start('-db', '-config', back);
