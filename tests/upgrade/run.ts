@@ -22,6 +22,7 @@ const [backup, waitUntilWhole, restore] = ['db backup', 'until ', 'db restore'].
   string,
   string,
 ];
+const finish = documented('heal start');
 const [first, second] = members as [Member, Member];
 const last = members.at(-1) ?? first;
 
@@ -39,6 +40,7 @@ try {
   await store('before-');
   await cluster.shell('old', backup);
   await roll('new');
+  await cluster.shell('new', finish);
   await store('after-');
   await useNewFeatures();
   await roll('old');
