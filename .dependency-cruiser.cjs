@@ -62,7 +62,7 @@ const floors = {
 /** What each top folder may import. `cmd` may import all. */
 const allowed = {
   base: [],
-  console: ['base'],
+  console: ['base', 'admin'],
   auth: ['base'],
   transport: ['base'],
   wal: ['base'],
@@ -104,6 +104,20 @@ module.exports = {
       severity: 'error',
       from: { path: '^sdk/typescript/' },
       to: { pathNot: '^sdk/typescript/', dependencyTypesNot: ['core'] },
+    },
+    {
+      name: 'console-imports-types',
+      comment: 'the console may import only types from admin/',
+      severity: 'error',
+      from: { path: '^console/' },
+      to: { path: '^admin/', dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'commands-import-types',
+      comment: 'a command may import only the types of an api.ts, so that it loads no schemas',
+      severity: 'error',
+      from: { path: '^cmd/', pathNot: isTest },
+      to: { path: '^admin/(.*/)?api\\.ts$', dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'no-tests-from-code',

@@ -193,7 +193,7 @@ bench-keys: $(WASM) ## the metadata database with 10 million keys: pages, start,
 	node tests/bench/database_keys.ts
 
 .PHONY: sdk
-sdk: $(INSTALLED) ## generate sdk/openapi.json, both SDKs and the REST reference from admin/openapi/
+sdk: $(INSTALLED) ## generate sdk/openapi.json, both SDKs and the REST reference from admin/*/api.ts
 	node sdk/generator/run.ts
 
 build: $(WASM) ## dist/, as the package holds it

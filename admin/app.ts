@@ -1,13 +1,12 @@
 import { Hono } from 'hono';
 import { bucketRoutes } from './buckets/bucket_routes.ts';
-import type { ClusterView } from './cluster/cluster_view.ts';
+import { uploadRoutes } from './buckets/upload_routes.ts';
+import { usageRoutes } from './buckets/usage_routes.ts';
 import { configRoutes } from './settings/routes.ts';
 import { consoleApplication } from './console/application.ts';
 import { consoleRoutes } from './console/routes.ts';
 import { diagnosticsRoutes } from './diagnostics/routes.ts';
 import { healthRoutes } from './cluster/health_routes.ts';
-import { describeNode, describePlacement, describeRepair, describeRisks } from './cluster/descriptions.ts';
-import { knownRepair } from './cluster/known_repair.ts';
 import { jobRoutes } from './jobs/routes.ts';
 import { joinRoutes } from './cluster/join_routes.ts';
 import { adminLockRoutes } from './locks/routes.ts';
@@ -43,7 +42,6 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.use('*', login);
 
   app.route('/', metricsRoutes(options));
-  app.get('/cluster', async (c) => c.json(await describeCluster(options.view)));
   app.get('/openapi.json', async (c) => c.json((await import('./openapi/document.ts')).openApiDocument()));
   app.route('/', consoleRoutes(options));
   app.route('/', nodeRoutes(options));
@@ -54,27 +52,12 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', adminLockRoutes(options));
   app.route('/', userRoutes(options));
   app.route('/', bucketRoutes(options));
+  app.route('/', usageRoutes(options));
+  app.route('/', uploadRoutes(options));
   app.route('/', maintenanceRoutes(options));
   app.route('/', objectRoutes(options));
 
   app.notFound((c) => c.json({ error: 'NotFound', message: `no such path: ${c.req.path}` }, 404));
   app.onError(answerErrors(options.logger));
   return app;
-}
-
-async function describeCluster(view: ClusterView): Promise<object> {
-  const [databases, nodes, repair, risks] = await Promise.all([
-    view.databases(),
-    view.nodes(),
-    knownRepair(view),
-    describeRisks(view),
-  ]);
-  return {
-    cluster_id: view.clusterId,
-    db: databases.map(({ progress: _progress, disk: _disk, ...shown }) => shown),
-    nodes: nodes.map(describeNode),
-    repair: repair === undefined ? null : describeRepair(repair),
-    ...describePlacement(view, repair),
-    ...risks,
-  };
 }

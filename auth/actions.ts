@@ -87,7 +87,7 @@ const lowerKeyActions: ReadonlySet<string> = new Set(keyActions.map((action) => 
 export function isKeyAction(pattern: string): boolean {
   const wanted = pattern.toLowerCase();
   return /[*?]/.test(wanted)
-    ? lowerKeyActions.values().some(wildcardMatcher(wanted))
+    ? [...lowerKeyActions].some(wildcardMatcher(wanted))
     : lowerKeyActions.has(wanted);
 }
 

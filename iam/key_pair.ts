@@ -19,9 +19,6 @@ export function isPossibleKeyId(accessKeyId: string): boolean {
   return /^S3D[A-Z2-7]{17}$/.test(accessKeyId);
 }
 
-/** Access key ids that can be imported. They have none of the characters that separate the fields of a signature. */
-export const importableKeyId = /^[\w.@+-]{3,128}$/;
-
 /** Encodes each byte as one letter, which keeps 5 of its bits. */
 function base32(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => letters[byte & 31]).join('');

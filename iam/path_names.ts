@@ -1,7 +1,10 @@
 /**
- * Names of users and keys in the paths of the admin listener. Clients and servers resolve the segments `.` and `..`,
+ * Names of users and keys. In the paths of the admin listener, clients and servers resolve the segments `.` and `..`,
  * even if they are encoded, so these are written `~.` and `~..`. No name has a tilde.
  */
+
+/** Access key ids that can be imported. They have none of the characters that separate the fields of a signature. */
+export const importableKeyId = /^[\w.@+-]{3,128}$/;
 
 export function isDotSegment(name: string): boolean {
   return name === '.' || name === '..';

@@ -3,7 +3,8 @@ import { makeRoom } from '../base/make_room.ts';
 import type { Account, AccountDirectory, Credential, CredentialStore } from '../auth/credentials.ts';
 import { BackendError } from '../backend/errors.ts';
 import { UnavailableError } from '../s3db/errors.ts';
-import { importableKeyId, isPossibleKeyId } from './key_pair.ts';
+import { isPossibleKeyId } from './key_pair.ts';
+import { importableKeyId } from './path_names.ts';
 import type { SecretSealer } from './sealed_secret.ts';
 import type { KeyHolder, UserStore } from './user_store.ts';
 

@@ -18,7 +18,7 @@ export interface PortableKey {
   readonly accessKeyId: string;
   readonly secretAccessKey?: string | undefined;
   readonly disabled: boolean;
-  readonly createdMs?: number | undefined;
+  readonly createdMs: number;
   readonly terms?: KeyTerms | undefined;
 }
 
@@ -30,7 +30,8 @@ export interface ImportedUser extends Omit<UserRow, 'keys' | 'email'>, Changes<P
   readonly keys: readonly ImportedKey[];
 }
 
-export interface ImportedKey extends Omit<PortableKey, 'disabled' | 'terms'> {
+export interface ImportedKey extends Omit<PortableKey, 'disabled' | 'createdMs' | 'terms'> {
+  readonly createdMs?: number | undefined;
   readonly disabled?: boolean | undefined;
   readonly terms?: Changes<KeyTerms> | undefined;
 }
@@ -141,14 +142,14 @@ function merge(
   { stored, sealer, nowMs }: ImportOptions,
 ): Pick<ImportOutcome, 'skippedKeys' | 'widened'> & {
   readonly row: UserRow;
-  readonly changedKeys: PortableKey[];
+  readonly changedKeys: Pick<PortableKey, 'accessKeyId' | 'terms'>[];
 } {
   const { name, accountId, admin, policy } = user;
   const storedRow = stored.users.get(name)?.row;
   const email = changed(storedRow?.email, user.email);
   const keys = new Map(storedRow?.keys.map((key) => [key.accessKeyId, key]));
   const serviceKeys = new Set([...keys.keys()].filter((id) => stored.terms.has(id)));
-  const changedKeys: PortableKey[] = [];
+  const changedKeys: Pick<PortableKey, 'accessKeyId' | 'terms'>[] = [];
   const skippedKeys: string[] = [];
   const widened: string[] = [];
   for (const key of user.keys) {
@@ -176,7 +177,7 @@ function merge(
     };
     if (isDeepStrictEqual(after, before) && isDeepStrictEqual(terms, termsBefore)) continue;
     keys.set(accessKeyId, after);
-    changedKeys.push({ accessKeyId, disabled, terms });
+    changedKeys.push({ accessKeyId, terms });
     if (before !== undefined)
       widened.push(...widenedForKey({ ...before, terms: termsBefore }, { ...after, terms }, user));
     if (terms === undefined) serviceKeys.delete(accessKeyId);

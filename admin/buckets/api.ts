@@ -19,7 +19,6 @@ const objectSummary = named('ObjectSummary', {
   modified: time,
   storage_class: text,
 });
-export type ObjectSummary = Json<typeof objectSummary>;
 
 const objectPage = named('ObjectPage', {
   objects: z.array(objectSummary),
@@ -183,7 +182,8 @@ const folderUsage = named('FolderUsage', {
   old_bytes: z.int(),
   delete_markers: z.int(),
 });
-export type FolderUsage = Json<typeof folderUsage>;
+/** Not read-only, because both sides add to it. */
+export type FolderCounts = z.input<typeof folderUsage>;
 
 const unfinishedUpload = named('UnfinishedUpload', {
   key: text,
@@ -205,7 +205,10 @@ const page = {
   marker: text.optional().describe('next_marker of the previous page.'),
 };
 
-/** What buckets hold. These routes show names and sizes, but no content. */
+/**
+ * What buckets hold. Routes that show object keys set a subject, which puts them into the audit log. They are bound by
+ * the policy of the caller's key, but not by that of a bucket: its owner can't lock the operator out.
+ */
 export const usage = {
   'GET /usage': {
     id: 'listUsage',

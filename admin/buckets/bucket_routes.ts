@@ -1,4 +1,4 @@
-import { Hono } from 'hono';
+import type { Hono } from 'hono';
 import type { BucketInfo, Owner } from '../../backend/backend.ts';
 import { checkListingText } from '../../backend/engine/object_keys.ts';
 import { given } from '../../base/given.ts';
@@ -6,30 +6,28 @@ import { requireGrant } from '../../s3/authorization.ts';
 import type { Call } from '../../s3/exchange.ts';
 import type { Reply } from '../../s3/http/reply.ts';
 import { createBucket, headerSettings } from '../../s3/operations/buckets/create_bucket.ts';
-import { needsGrant } from '../http/key_rights.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { answerRestError } from '../http/rest_errors.ts';
-import { invalidParameter, pageLimit } from '../http/rest_query.ts';
+import { Router } from '../http/router.ts';
+import { invalidParameter } from '../http/validation.ts';
 import { answerByS3, jsonReply } from '../http/s3_entrance.ts';
+import { objects, type Bucket } from './api.ts';
 
 /** Returns the routes for the buckets of all accounts. None of them shows what a bucket contains. */
 export function bucketRoutes(options: AdminOptions): Hono<AdminEnv> {
   const { backend, region, accounts, resetTagIndex } = options;
-  const app = new Hono<AdminEnv>();
+  const router = new Router(objects);
 
-  app.get('/buckets', needsGrant('s3:ListAllMyBuckets'), async (c) => {
-    const { owner, prefix, marker } = c.req.query();
+  router.serve('GET /buckets', async ({ query: { owner, prefix, marker, max_buckets: maxBuckets } }, c) => {
     checkListingText('prefix', prefix);
     checkListingText('marker', marker);
-    if (owner === '') throw invalidParameter('owner', 'expected the ID of an account');
     const page = await backend.listBuckets({
       // The account isn't looked up, because buckets outlive the last user of their account.
       owner: owner === undefined ? c.var.owner : { id: owner, displayName: '' },
       ofAllOwners: owner === undefined,
-      maxBuckets: pageLimit(c, { name: 'max_buckets', max: 10_000 }),
+      maxBuckets,
       ...given({ prefix, startAfter: marker }),
     });
-    return c.json({ buckets: page.buckets.map(describeBucket), next_marker: page.next ?? null });
+    return { buckets: page.buckets.map(describeBucket), next_marker: page.next ?? null };
   });
 
   const findAccount = async (name: string): Promise<Owner> => {
@@ -38,10 +36,7 @@ export function bucketRoutes(options: AdminOptions): Hono<AdminEnv> {
     throw invalidParameter('owner', `no account has the ID or email address '${name.slice(0, 128)}'`);
   };
 
-  app.post('/buckets', (c) => {
-    const { name: bucket, owner: account } = c.req.query();
-    if (bucket === undefined)
-      return c.json({ error: 'InvalidArgument', message: 'expected ?name=BUCKET' }, 400);
+  router.serveRaw('POST /buckets', ({ query: { name: bucket, owner: account } }, c) => {
     c.set('subject', { bucket, ...given({ owner: account }) });
     const handle = async (call: Call): Promise<Reply> => {
       const caller = requireGrant(call, 's3:CreateBucket', bucket);
@@ -54,17 +49,15 @@ export function bucketRoutes(options: AdminOptions): Hono<AdminEnv> {
   });
 
   if (resetTagIndex !== undefined) {
-    app.post('/buckets/:bucket/tag-index/reset', async (c) => {
-      await resetTagIndex(c.req.param('bucket'));
-      return c.json({ status: 'ok' });
+    router.serve('POST /buckets/{bucket}/tag-index/reset', async ({ path }) => {
+      await resetTagIndex(path.bucket);
+      return { status: 'ok' } as const;
     });
   }
-
-  app.onError(answerRestError);
-  return app;
+  return router;
 }
 
-export function describeBucket(bucket: BucketInfo): object {
+export function describeBucket(bucket: BucketInfo): Bucket {
   return {
     name: bucket.name,
     created: new Date(bucket.createdMs).toISOString(),

@@ -1,4 +1,4 @@
-import { Hono, type Context } from 'hono';
+import type { Context, Hono } from 'hono';
 import type { ObjectSummary } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { S3Error } from '../../s3/errors.ts';
@@ -12,11 +12,13 @@ import { putObject, storeObject } from '../../s3/operations/objects/put_object.t
 import { defaultContentType } from '../../s3/request/metadata.ts';
 import { objectBody } from '../../s3/request/object_body.ts';
 import { tagFilterHeaders } from '../../s3/request/tag_filter.ts';
+import { checkedTags, maxObjectTags } from '../../s3/request/tags.ts';
 import { isSubresource } from '../../s3/routes.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { answerRestError } from '../http/rest_errors.ts';
-import { checkQuery, invalidParameter, pageLimit, tagParameters } from '../http/rest_query.ts';
+import { Router } from '../http/router.ts';
 import { answerByS3, jsonReply } from '../http/s3_entrance.ts';
+import { invalidParameter } from '../http/validation.ts';
+import { objects as api, type ObjectPage, type StoredObject } from './api.ts';
 
 /** Headers of S3's answer to a read that are passed on. Others would let a cache keep the content, or a client decode it. */
 const passedHeader = /^(?:x-amz-|(?:accept-ranges|content-(?:length|range|type)|etag|last-modified)$)/;
@@ -26,22 +28,28 @@ const passedHeader = /^(?:x-amz-|(?:accept-ranges|content-(?:length|range|type)|
  * everything else as JSON. Each route runs an operation of S3, and only changes the format of its request and answer.
  */
 export function objectRoutes(options: AdminOptions): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
+  const router = new Router(api);
 
-  app.get('/objects/:bucket', (c) => {
-    checkQuery(c, ['prefix', 'delimiter', 'marker', 'max_keys', 'tag']);
-    const { prefix, delimiter, marker, max_keys: limit } = c.req.query();
-    const maxKeys = limit === undefined ? undefined : String(pageLimit(c, { name: 'max_keys', max: 1000 }));
-    return answerByS3(c, options, {
-      method: 'GET',
-      bucket: c.req.param('bucket'),
-      query: { 'list-type': '2', prefix, delimiter, 'start-after': marker, 'max-keys': maxKeys },
-      headers: tagsAsHeader(c, 'x-s3d-tag-filter'),
-      operation: { name: listObjectsV2.name, handle: list },
-    });
-  });
+  router.serveRaw(
+    'GET /objects/{bucket}',
+    ({ path, query: { prefix, delimiter, marker, max_keys: maxKeys } }, c) => {
+      return answerByS3(c, options, {
+        method: 'GET',
+        ...path,
+        query: {
+          'list-type': '2',
+          prefix,
+          delimiter,
+          'start-after': marker,
+          'max-keys': maxKeys?.toString(),
+        },
+        headers: tagsAsHeader(c, 'x-s3d-tag-filter'),
+        operation: { name: listObjectsV2.name, handle: list },
+      });
+    },
+  );
 
-  app.post('/objects/:bucket/:key{.+}', (c) =>
+  router.serveRaw('POST /objects/{bucket}/{key}', (_, c) =>
     answerByS3(c, options, {
       method: 'PUT',
       ...objectOf(c),
@@ -50,7 +58,7 @@ export function objectRoutes(options: AdminOptions): Hono<AdminEnv> {
     }),
   );
 
-  app.get('/objects/:bucket/:key{.+}', (c) => {
+  router.serveRaw('GET /objects/{bucket}/{key}', (_, c) => {
     // Hono also calls this handler for HEAD.
     const { method } = c.req;
     const { name, handle } = method === 'HEAD' ? headObject : getObject;
@@ -58,17 +66,15 @@ export function objectRoutes(options: AdminOptions): Hono<AdminEnv> {
     return answerByS3(c, options, { method, ...objectOf(c), operation });
   });
 
-  app.delete('/objects/:bucket/:key{.+}', (c) =>
+  router.serveRaw('DELETE /objects/{bucket}/{key}', (_, c) =>
     answerByS3(c, options, { method: 'DELETE', ...objectOf(c), operation: deleteObject }),
   );
-
-  app.onError(answerRestError);
-  return app;
+  return router;
 }
 
 async function list(call: Call): Promise<Reply> {
   const { objects, prefixes, next = null } = await askedPage(call);
-  const page = { objects: objects.map(describeObject), prefixes, next_marker: next };
+  const page: ObjectPage = { objects: objects.map(describeObject), prefixes, next_marker: next };
   return jsonReply(200, page, tagFilterHeaders(call));
 }
 
@@ -79,10 +85,10 @@ async function store(call: Call): Promise<Reply> {
   }
   const body = objectBody(call);
   const { etag, headers } = await storeObject(call, () => body);
-  return jsonReply(201, { etag, size: body.sizeBytes }, headers);
+  return jsonReply(201, { etag, size: body.sizeBytes } satisfies StoredObject, headers);
 }
 
-function describeObject(object: ObjectSummary): object {
+function describeObject(object: ObjectSummary): ObjectPage['objects'][number] {
   return {
     key: object.key,
     size: object.sizeBytes,
@@ -104,10 +110,18 @@ function asDownload(reply: Reply): Reply {
   return { ...reply, headers };
 }
 
-/** Converts the parameters `tag` into the header in which S3 expects them. */
+/**
+ * Converts the parameters `tag=KEY=VALUE` into the header in which S3 expects them. An `=` in the key is written `\=`; tags
+ * can't contain backslashes.
+ */
 function tagsAsHeader(c: Context<AdminEnv>, header: string): Record<string, string> {
-  const tags = tagParameters(c);
-  if (tags === undefined) return {};
+  const pairs = c.req.queries('tag')?.map((text): [string, string] => {
+    const at = text.search(/(?<!\\)=/);
+    if (at < 0) throw invalidParameter('tag', 'expected KEY=VALUE');
+    return [text.slice(0, at).replaceAll('\\=', '='), text.slice(at + 1)];
+  });
+  if (pairs === undefined) return {};
+  const tags = checkedTags(pairs, maxObjectTags);
   if (c.req.header(header) !== undefined) throw invalidParameter('tag', `expected either this or ${header}`);
   return { [header]: [...tags].map((tag) => tag.map(encodeURIComponent).join('=')).join('&') };
 }

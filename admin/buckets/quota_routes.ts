@@ -1,63 +1,34 @@
-import { given } from '../../base/given.ts';
-import { Hono, type Context } from 'hono';
-import { z } from 'zod';
+import type { Hono } from 'hono';
+import type { Bucket } from '../../backend/backend.ts';
 import { quotaOf, quotaText } from '../../backend/quotas/quota.ts';
+import { given } from '../../base/given.ts';
+import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { readJson } from '../http/request_body.ts';
-import { answerRestError } from '../http/rest_errors.ts';
+import { objects, type BucketDetails } from './api.ts';
 
-const amount = z.int().min(0);
-const quota = z
-  .strictObject({ max_bytes: amount.optional(), max_objects: amount.optional() })
-  .refine((body) => body.max_bytes !== undefined || body.max_objects !== undefined, {
-    error: 'expected max_bytes, max_objects or both',
-  });
-
-/**
- * `GET`, `PUT` and `DELETE /buckets/:bucket/quota`: the limits of a bucket and how much it stores. The routes work for
- * buckets of all accounts, because quotas are set by the operator and not by the bucket's owner.
- */
-export function quotaRoutes(options: AdminOptions): Hono<AdminEnv> {
-  const { backend } = options;
-  const app = new Hono<AdminEnv>();
+/** Routes for the limits of a bucket. They work for all accounts, because the operator sets quotas and not the owner. */
+export function quotaRoutes({ backend, usages }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(objects);
   const authorize = (): void => undefined;
+  const setQuota = async (bucket: string, quota: string | undefined): Promise<{ readonly status: 'ok' }> => {
+    await backend.updateBucketSettings({ bucket, authorize, change: () => ({ quota }) });
+    return { status: 'ok' };
+  };
 
-  app.get('/buckets/:bucket/quota', async (c) => {
-    const bucket = await backend.headBucket({ bucket: nameOf(c), authorize });
-    const setting = bucket.settings.get('quota');
-    const { maxBytes, maxObjects } = setting === undefined ? {} : quotaOf(setting);
-    const used = (await options.usages()).find((usage) => usage.bucket === bucket.name);
-    return c.json({
-      bucket: bucket.name,
-      max_bytes: maxBytes ?? null,
-      max_objects: maxObjects ?? null,
-      used_bytes: used?.bytes ?? 0,
-      used_objects: used?.versions ?? 0,
-    });
+  router.serve('GET /buckets/{bucket}/quota', async ({ path }) => {
+    const bucket = await backend.headBucket({ ...path, authorize });
+    const { bytes = 0, versions = 0 } = (await usages()).find((usage) => usage.bucket === bucket.name) ?? {};
+    return { bucket: bucket.name, ...describeLimits(bucket), used_bytes: bytes, used_objects: versions };
   });
-
-  app.put('/buckets/:bucket/quota', async (c) => {
-    const { max_bytes: maxBytes, max_objects: maxObjects } = quota.parse(await readJson(c));
-    const text = quotaText({
-      ...given({ maxBytes, maxObjects }),
-    });
-    await backend.updateBucketSettings({ bucket: nameOf(c), authorize, change: () => ({ quota: text }) });
-    return c.json({ status: 'ok' });
-  });
-
-  app.delete('/buckets/:bucket/quota', async (c) => {
-    await backend.updateBucketSettings({
-      bucket: nameOf(c),
-      authorize,
-      change: () => ({ quota: undefined }),
-    });
-    return c.json({ status: 'ok' });
-  });
-
-  app.onError(answerRestError);
-  return app;
+  router.serve('PUT /buckets/{bucket}/quota', ({ path, body }) =>
+    setQuota(path.bucket, quotaText(given({ maxBytes: body.max_bytes, maxObjects: body.max_objects }))),
+  );
+  router.serve('DELETE /buckets/{bucket}/quota', ({ path }) => setQuota(path.bucket, undefined));
+  return router;
 }
 
-function nameOf(c: Context<AdminEnv>): string {
-  return c.req.param('bucket') ?? '';
+export function describeLimits({ settings }: Bucket): Pick<BucketDetails, 'max_bytes' | 'max_objects'> {
+  const quota = settings.get('quota');
+  const { maxBytes = null, maxObjects = null } = quota === undefined ? {} : quotaOf(quota);
+  return { max_bytes: maxBytes, max_objects: maxObjects };
 }

@@ -42,7 +42,7 @@ export const mayFail = named('MayFail', {
   zones: z.int().optional(),
   databases: z.int().optional().describe('Absent with PostgreSQL.'),
 });
-export type MayFail = Json<typeof mayFail>;
+export type MayFailAnswer = Json<typeof mayFail>;
 
 export const protection = named('Protection', {
   may_fail: mayFail.describe('What may fail now with all objects readable.'),
@@ -133,7 +133,6 @@ const erasureSet = named('ErasureSet', {
   weight: z.number(),
   virtual_nodes: z.int(),
 });
-export type ErasureSet = Json<typeof erasureSet>;
 
 /** Fields that only a cluster has, and not in earlier versions. */
 export const risks = z.object({

@@ -1,10 +1,26 @@
-import { given } from '../../base/given.ts';
-import type { ClusterView, NodeView, RebalanceView, RepairView } from './cluster_view.ts';
+import type { Cluster, Disk, NodeList, Rebalance, Repair, Risks, ShardNode } from './api.ts';
+import type { ClusterView, DiskView, NodeView, RebalanceView, RepairView } from './cluster_view.ts';
 import { knownProtection, knownRepair } from './known_repair.ts';
 import { describeRing, describeSets } from './ring_view.ts';
 
-/** Returns the answer to `GET /nodes`. */
-export async function describeNodes(view: ClusterView): Promise<object> {
+export async function describeCluster(view: ClusterView): Promise<Cluster> {
+  const [databases, nodes, repair, risks] = await Promise.all([
+    view.databases(),
+    view.nodes(),
+    knownRepair(view),
+    describeRisks(view),
+  ]);
+  return {
+    cluster_id: view.clusterId,
+    db: databases.map(({ progress: _progress, disk: _disk, ...shown }) => shown),
+    nodes: nodes.map(describeNode),
+    repair: repair === undefined ? null : describeRepair(repair),
+    ...describePlacement(view, repair),
+    ...risks,
+  };
+}
+
+export async function describeNodes(view: ClusterView): Promise<NodeList> {
   const [nodes, repair, risks] = await Promise.all([view.nodes(), knownRepair(view), describeRisks(view)]);
   return {
     nodes: nodes.map(describeNode),
@@ -18,7 +34,7 @@ export async function describeNodes(view: ClusterView): Promise<object> {
  * Returns the fields `failed_disks`, `protection` and `notes`, which only a cluster has. They name paths and weak points,
  * so they are for administrators only.
  */
-export async function describeRisks(view: ClusterView): Promise<object> {
+export async function describeRisks(view: ClusterView): Promise<Risks> {
   const [disks, protection, notes] = await Promise.all([
     view.failedDisks?.(),
     knownProtection(view),
@@ -32,11 +48,14 @@ export async function describeRisks(view: ClusterView): Promise<object> {
     state,
     reason,
   }));
-  return given({ failed_disks: failed, protection, notes });
+  return { failed_disks: failed, protection, notes };
 }
 
-/** Returns a node as JSON for `/cluster` and `/nodes`. */
-export function describeNode(node: NodeView): object {
+export function describeDisk({ name, freeBytes, isFull }: DiskView): Disk {
+  return { name, free_bytes: freeBytes ?? null, full: isFull };
+}
+
+export function describeNode(node: NodeView): ShardNode {
   return {
     id: node.id,
     state: node.state,
@@ -47,20 +66,24 @@ export function describeNode(node: NodeView): object {
     port: node.port,
     weight: node.weight,
     membership: node.membership,
-    ...given({ set: node.set, zone: node.zone, rack: node.rack }),
+    set: node.set,
+    zone: node.zone,
+    rack: node.rack,
   };
 }
 
 /** Returns the fields `ring` and `sets` of `/cluster`, as far as the backend has them. */
-export function describePlacement(view: ClusterView, repair: RepairView | undefined): object {
+export function describePlacement(
+  view: ClusterView,
+  repair: RepairView | undefined,
+): Pick<Cluster, 'ring' | 'sets'> {
   const ring = view.ring?.();
   if (ring === undefined) return {};
   const moving = repair?.rebalance.active === true ? repair.rebalance.moving : undefined;
   return { ring: describeRing(ring, moving), ...describeSets(view.sets?.()) };
 }
 
-/** Returns the state of repair, rebalancing and audit as JSON for `/cluster` and `/nodes`. */
-export function describeRepair(repair: RepairView): object {
+export function describeRepair(repair: RepairView): Repair {
   const { rebalance, audit } = repair;
   return {
     objects: repair.objects,
@@ -68,13 +91,11 @@ export function describeRepair(repair: RepairView): object {
     eta_s: repair.etaSeconds,
     by_spare: repair.bySpare,
     reasons: repair.reasons,
-    ...(repair.comparing === undefined || repair.comparing.length === 0
-      ? {}
-      : { comparing: repair.comparing }),
+    comparing: repair.comparing?.length === 0 ? undefined : repair.comparing,
     rebalance: describeRebalance(rebalance),
     audit: {
       halted: audit.halted,
-      ...given({ reason: audit.reason }),
+      reason: audit.reason,
       finished: audit.finishedMs === undefined ? null : new Date(audit.finishedMs).toISOString(),
       orphans: audit.orphans,
       deleted: audit.deleted,
@@ -83,20 +104,20 @@ export function describeRepair(repair: RepairView): object {
   };
 }
 
-export function describeRebalance(rebalance: RebalanceView): object {
-  const { crowded = 0, fullNodes = [] } = rebalance;
+/** Fields that have nothing to say are left out. */
+export function describeRebalance(rebalance: RebalanceView): Rebalance {
   return {
     active: rebalance.active,
-    ...(rebalance.counting === true ? { counting: true } : {}),
-    ...(rebalance.stopped === true ? { stopped: true } : {}),
+    counting: rebalance.counting === true || undefined,
+    stopped: rebalance.stopped === true || undefined,
     objects_left: rebalance.objectsLeft,
     bytes_left: rebalance.bytesLeft,
     eta_s: rebalance.etaSeconds,
     objects_moved: rebalance.movedObjects,
     bytes_moved: rebalance.movedBytes,
     waiting: rebalance.waiting,
-    ...(crowded === 0 ? {} : { crowded }),
-    ...(rebalance.unchecked === true ? { unchecked: true } : {}),
-    ...(fullNodes.length === 0 ? {} : { full_nodes: fullNodes }),
+    crowded: rebalance.crowded === 0 ? undefined : rebalance.crowded,
+    unchecked: rebalance.unchecked === true || undefined,
+    full_nodes: rebalance.fullNodes?.length === 0 ? undefined : rebalance.fullNodes,
   };
 }

@@ -1,15 +1,11 @@
-import { Hono, type Context, type MiddlewareHandler } from 'hono';
+import type { Context, Hono, MiddlewareHandler } from 'hono';
 import { BackendError } from '../../backend/errors.ts';
+import { Router } from '../http/router.ts';
+import { health, type Health, type Readiness } from './api.ts';
 import type { ClusterView } from './cluster_view.ts';
-import { describeNode, describeRepair, describeRisks } from './descriptions.ts';
+import { describeDisk, describeNode, describeRepair, describeRisks } from './descriptions.ts';
 import { knownRepair } from './known_repair.ts';
 import type { AdminEnv } from '../options.ts';
-
-interface Readiness {
-  readonly status: 'ok' | 'unavailable';
-  readonly obstacles?: readonly string[];
-  readonly warnings?: readonly string[];
-}
 
 /**
  * Health checks, which need no credentials. `/health/live` only shows that the process answers. `/health/ready` shows
@@ -17,18 +13,18 @@ interface Readiness {
  * `/health/ready`, and details if `login` lets the caller pass.
  */
 export function healthRoutes(view: ClusterView, login: MiddlewareHandler<AdminEnv>): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
-  app.get('/health/live', (c) => c.json({ status: 'ok' }));
-  app.get('/health/ready', async (c) => answer(c, await readiness(view, view.obstacles())));
-  app.get('/health/write', async (c) => answer(c, await readiness(view, writeObstacles(view))));
-  app.get('/health', async (c) => {
+  const router = new Router(health);
+  router.serve('GET /health/live', () => ({ status: 'ok' }));
+  router.serve('GET /health/ready', async (_, c) => answer(c, await readiness(view, view.obstacles())));
+  router.serve('GET /health/write', async (_, c) => answer(c, await readiness(view, writeObstacles(view))));
+  router.serve('GET /health', async (_, c) => {
     const [ready, details] = await Promise.all([
       readiness(view, view.obstacles()),
       isAdministrator(c, login).then((isAllowed) => (isAllowed ? describeHealth(view) : {})),
     ]);
     return answer(c, { ...ready, ...details });
   });
-  return app;
+  return router;
 }
 
 /** Returns a function that tells whether `/health/ready` or `/health/write` would answer 200. */
@@ -36,15 +32,16 @@ export function healthOf(view: ClusterView): (check: 'ready' | 'write') => Promi
   return async (check) => (await (check === 'ready' ? view.obstacles() : writeObstacles(view))).length === 0;
 }
 
-function answer(c: Context, body: Readiness): Response {
-  return c.json(body, body.status === 'ok' ? 200 : 503);
+function answer(c: Context, body: Health): Health {
+  if (body.status !== 'ok') c.status(503);
+  return body;
 }
 
 async function readiness(view: ClusterView, found: Promise<readonly string[]>): Promise<Readiness> {
   const obstacles = await found;
   if (obstacles.length > 0) return { status: 'unavailable', obstacles };
   const warnings = (await view.warnings?.()) ?? [];
-  return { status: 'ok', ...(warnings.length === 0 ? {} : { warnings }) };
+  return { status: 'ok', warnings: warnings.length === 0 ? undefined : warnings };
 }
 
 async function writeObstacles(view: ClusterView): Promise<readonly string[]> {
@@ -69,7 +66,7 @@ async function isAdministrator(
   return hasPassed;
 }
 
-async function describeHealth(view: ClusterView): Promise<object> {
+async function describeHealth(view: ClusterView): Promise<Omit<Health, keyof Readiness>> {
   const [obstacles, disks, databases, nodes, repair, risks] = await Promise.all([
     writeObstacles(view),
     view.disks(),
@@ -82,11 +79,7 @@ async function describeHealth(view: ClusterView): Promise<object> {
   return {
     writable: obstacles.length === 0,
     write_obstacles: obstacles,
-    disks: disks.map(({ name, freeBytes, isFull }) => ({
-      name,
-      free_bytes: freeBytes ?? null,
-      full: isFull,
-    })),
+    disks: disks.map(describeDisk),
     replication: databases.map(({ id, role, up, progress }) => ({
       id,
       role,

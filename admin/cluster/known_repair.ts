@@ -1,6 +1,7 @@
 import { withTimeout } from '../../base/waiting.ts';
+import type { Protection } from './api.ts';
 import type { ClusterView, RepairView } from './cluster_view.ts';
-import { describeProtection, type ProtectionAnswer } from './protection.ts';
+import { describeProtection } from './protection.ts';
 
 /** Time after which the state of repair counts as unknown. */
 const readMs = 3000;
@@ -16,7 +17,7 @@ export function knownRepair(view: Pick<ClusterView, 'repair'>): Promise<RepairVi
 }
 
 /** Returns the field `protection`: null if the metadata database doesn't answer, and undefined without shard nodes. */
-export async function knownProtection(view: ClusterView): Promise<ProtectionAnswer | null | undefined> {
+export async function knownProtection(view: ClusterView): Promise<Protection | null | undefined> {
   if (view.protection === undefined) return undefined;
   const protection = await ifKnown(view.protection(), protectionMs);
   return protection === undefined ? null : describeProtection(protection);

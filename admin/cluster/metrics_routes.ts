@@ -1,19 +1,20 @@
-import { Hono, type MiddlewareHandler } from 'hono';
+import type { Hono, MiddlewareHandler } from 'hono';
+import { BackendError } from '../../backend/errors.ts';
 import { badDeprecatedParameter, selectMetrics, wantsDeprecated } from '../../base/deprecated_metrics.ts';
+import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
+import { health } from './api.ts';
 
 /** Serves the metrics to Prometheus. */
 export function metricsRoutes({ registry }: Pick<AdminOptions, 'registry'>): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
-  app.get('/metrics', async (c) => {
+  const router = new Router(health);
+  router.serveRaw('GET /metrics', async (_, c) => {
     const deprecated = wantsDeprecated(c.req.query('deprecated'));
-    if (deprecated === undefined) {
-      return c.json({ error: 'InvalidArgument', message: badDeprecatedParameter }, 400);
-    }
+    if (deprecated === undefined) throw new BackendError('InvalidArgument', badDeprecatedParameter);
     c.header('Content-Type', registry.contentType);
     return c.body(selectMetrics(await registry.metrics(), { deprecated }));
   });
-  return app;
+  return router;
 }
 
 /** Reports the requests of all routes that were refused for their credentials. */

@@ -1,5 +1,5 @@
 import { counted } from '../../base/counted.ts';
-import { given } from '../../base/given.ts';
+import type { MayFailAnswer, Protection } from './api.ts';
 
 const kinds = ['node', 'host', 'rack', 'zone', 'database'] as const;
 
@@ -33,19 +33,7 @@ export interface ProtectionView {
   readonly unverified: readonly string[];
 }
 
-export type MayFailAnswer = { readonly [Kind in keyof MayFail as `${Kind}s`]: MayFail[Kind] };
-
-/** The field `protection` of the answers. */
-export interface ProtectionAnswer {
-  readonly may_fail: MayFailAnswer;
-  readonly may_fail_for_writes: MayFailAnswer;
-  readonly at_best: MayFailAnswer;
-  readonly less_protected_objects: number;
-  readonly nodes_with_losses: readonly number[];
-  readonly unverified: readonly string[];
-}
-
-export function describeProtection(view: ProtectionView): ProtectionAnswer {
+export function describeProtection(view: ProtectionView): Protection {
   return {
     may_fail: describeMayFail(view.reads),
     may_fail_for_writes: describeMayFail(view.writes),
@@ -57,7 +45,7 @@ export function describeProtection(view: ProtectionView): ProtectionAnswer {
 }
 
 export function describeMayFail({ node, host, rack, zone, database }: MayFail): MayFailAnswer {
-  return { nodes: node, hosts: host, ...given({ racks: rack, zones: zone, databases: database }) };
+  return { nodes: node, hosts: host, racks: rack, zones: zone, databases: database };
 }
 
 /** Returns the figures in words, such as `2 nodes, 1 host or 1 database`. */
@@ -70,7 +58,7 @@ export function mayFailText(figures: MayFailAnswer): string {
 }
 
 /** Returns the lines that say what may fail. There are none if that is unknown. */
-export function protectionLines(protection: ProtectionAnswer | null | undefined): string[] {
+export function protectionLines(protection: Protection | null | undefined): string[] {
   if (protection === null || protection === undefined) return [];
   const { may_fail: reads, may_fail_for_writes: writes, less_protected_objects: objects } = protection;
   const atBest = mayFailText(protection.at_best);

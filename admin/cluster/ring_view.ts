@@ -1,3 +1,5 @@
+import type { NodeList, Ring } from './api.ts';
+
 /** Division of the hash ring among the shard nodes. RING.md explains the terms. */
 export interface RingView {
   /** Number of nodes in a complete erasure set. Undefined for the free ring. */
@@ -52,7 +54,7 @@ export interface MovingView {
 const maxPartitions = 256;
 
 /** Returns the ring as JSON for `/cluster`. */
-export function describeRing(ring: RingView, moving: MovingView | undefined): object {
+export function describeRing(ring: RingView, moving: MovingView | undefined): Ring {
   return {
     placement: ring.setSize === undefined ? 'ring' : 'sets',
     set_size: ring.setSize ?? null,
@@ -68,7 +70,7 @@ export function describeRing(ring: RingView, moving: MovingView | undefined): ob
 }
 
 /** Returns the field `sets` of `/cluster` and `/nodes`, which only a cluster with erasure sets has. */
-export function describeSets(sets: readonly SetView[] = []): object {
+export function describeSets(sets: readonly SetView[] = []): Pick<NodeList, 'sets'> {
   if (sets.length === 0) return {};
   return { sets: sets.map(({ virtualNodes, ...set }) => ({ ...set, virtual_nodes: virtualNodes })) };
 }

@@ -1,10 +1,8 @@
 import { Hono } from 'hono';
-import { AuthError } from '../../auth/errors.ts';
 import type { LoginThrottle } from '../http/login_throttle.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { assetRoutes } from './asset_routes.ts';
 import { eventRoutes } from './event_routes.ts';
-import { ConsoleError } from './requests.ts';
 import { s3Routes } from './s3_routes.ts';
 import { sessionRoutes } from './session_routes.ts';
 import { shareRoutes } from './share_routes.ts';
@@ -34,12 +32,5 @@ export function consoleApplication(admin: AdminOptions, throttle: LoginThrottle)
   app.route('/console', s3Routes(options));
   app.route('/console', shareRoutes(options));
   app.route('/console', eventRoutes(options));
-  app.onError((error, c) => {
-    if (error instanceof ConsoleError)
-      return c.json({ error: error.code, message: error.message }, error.status);
-    // A malformed target has no canonical form to sign.
-    if (error instanceof AuthError) return c.json({ error: error.code, message: error.message }, 400);
-    throw error;
-  });
   return app;
 }

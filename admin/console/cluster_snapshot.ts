@@ -4,6 +4,7 @@ import { failedDiskText } from '../cluster/failed_disks.ts';
 import { knownProtection, knownRepair } from '../cluster/known_repair.ts';
 import type { AdminOptions } from '../options.ts';
 import { protectionLines } from '../cluster/protection.ts';
+import type { Snapshot } from './api.ts';
 
 type Sources = Pick<AdminOptions, 'view' | 'registry'>;
 
@@ -50,7 +51,7 @@ async function readSnapshot({ view, registry }: Sources): Promise<string> {
       bytes_in: await total(registry, { name: 's3d_s3_bytes_total', direction: 'in' }),
       bytes_out: await total(registry, { name: 's3d_s3_bytes_total', direction: 'out' }),
     },
-  });
+  } satisfies Snapshot);
 }
 
 async function total(

@@ -1,6 +1,7 @@
 import type { CredentialStore } from '../../auth/credentials.ts';
 import type { S3App } from '../../s3/app.ts';
 import type { Sessions } from '../http/sessions.ts';
+import type { Person } from './api.ts';
 
 /** Parts of a gateway that the routes under `/console` need. */
 export interface ConsoleOptions {
@@ -9,6 +10,5 @@ export interface ConsoleOptions {
   readonly clock: () => number;
   /** Returns the app of the S3 listener, or undefined while the gateway starts or stops. */
   readonly s3App: () => S3App | undefined;
-  /** The S3 listener, to which share links point by default. `url` is its address behind a proxy. */
-  readonly s3Listener: { readonly port: number; readonly tls: boolean; readonly url?: string | undefined };
+  readonly s3Listener: Person['s3'];
 }

@@ -3,6 +3,7 @@ import { bodyLimit } from 'hono/body-limit';
 import { z } from 'zod';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import type { ConsoleOptions } from './options.ts';
+import { HttpError } from '../http/errors.ts';
 import { noSession } from '../http/session_proof.ts';
 import type { Session } from '../http/sessions.ts';
 
@@ -12,15 +13,9 @@ const statuses = { InvalidArgument: 400, InvalidSession: 401, AccessDenied: 403,
 const maxBodyBytes = 16 * 1024;
 
 /** A request to a route under `/console` was refused. */
-export class ConsoleError extends Error {
-  override readonly name = 'ConsoleError';
-  readonly code: keyof typeof statuses;
-  readonly status: (typeof statuses)[keyof typeof statuses];
-
+export class ConsoleError extends HttpError {
   constructor(code: keyof typeof statuses, message: string) {
-    super(message);
-    this.code = code;
-    this.status = statuses[code];
+    super(message, { code, status: statuses[code] });
   }
 }
 

@@ -5,6 +5,7 @@ import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
 import { askToWait, auditAction, auditRefusal, clientOf, loggedKeyId } from '../http/login.ts';
 import type { LoginThrottle } from '../http/login_throttle.ts';
 import type { AdminEnv } from '../options.ts';
+import type { Person, Tokens } from './api.ts';
 import { ConsoleError, jsonBody, required, smallBody, type RouteOptions } from './requests.ts';
 import { proofOf, sessionCookie } from '../http/session_proof.ts';
 import { sessionLifetimeMs, type Session } from '../http/sessions.ts';
@@ -41,7 +42,11 @@ export function sessionRoutes(options: RouteOptions, throttle: LoginThrottle): H
       'Set-Cookie',
       sessionCookie(c.env.incoming, { value: session.cookie, lifetimeMs: sessionLifetimeMs }),
     );
-    c.res = c.json({ ...describe(session, options), csrf_token: session.csrf, link_token: session.link });
+    c.res = c.json({
+      ...describe(session, options),
+      csrf_token: session.csrf,
+      link_token: session.link,
+    } satisfies Person & Tokens);
     auditAction(logger, c, { client, accessKeyId });
     return c.res;
   });
@@ -63,7 +68,7 @@ export function sessionRoutes(options: RouteOptions, throttle: LoginThrottle): H
   return app;
 }
 
-function describe({ credential, expiresMs }: Session, options: RouteOptions): object {
+function describe({ credential, expiresMs }: Session, options: RouteOptions): Person {
   return {
     access_key_id: credential.accessKeyId,
     name: credential.displayName,

@@ -2,6 +2,7 @@ import { Hono } from 'hono';
 import { z } from 'zod';
 import { auditAction, clientOf } from '../http/login.ts';
 import type { AdminEnv } from '../options.ts';
+import type { Link } from './api.ts';
 import { ConsoleError, jsonBody, objectFields, required, smallBody, type RouteOptions } from './requests.ts';
 import { proofOf } from '../http/session_proof.ts';
 import { presignedUrl } from '../../s3/client/signing.ts';
@@ -24,7 +25,7 @@ export function shareRoutes({ sessions, region, clock, logger }: RouteOptions): 
     const url = presignedUrl(object, { credential, region, nowMs, expiresSeconds });
     const expires = new Date(nowMs + expiresSeconds * 1000).toISOString();
     c.set('subject', { bucket, key, endpoint, expires });
-    c.res = c.json({ url, expires });
+    c.res = c.json({ url, expires } satisfies Link);
     auditAction(logger, c, { client: clientOf(c.env.incoming), accessKeyId: credential.accessKeyId });
     return c.res;
   });

@@ -3,16 +3,8 @@ import { describeNode, describeRepair } from '../cluster/descriptions.ts';
 import { knownProtection } from '../cluster/known_repair.ts';
 import type { AdminOptions } from '../options.ts';
 import { describeSets } from '../cluster/ring_view.ts';
+import type { DiagnosticReport } from './api.ts';
 import type { DiagnosticsSource, LogEntry } from './source.ts';
-
-/** Everything that `s3d admin diagnose` saves of one gateway. */
-export interface Report {
-  readonly config: object;
-  readonly system: object;
-  readonly status: object;
-  readonly metrics: string;
-  readonly log: readonly LogEntry[];
-}
 
 /** Time for each part. A part that hangs must not keep the operator from getting the others. */
 const partMs = 10_000;
@@ -26,7 +18,7 @@ const requestFields = [
 export async function makeReport(
   { view, registry, config: settings }: AdminOptions,
   { source, log }: { readonly source: DiagnosticsSource; readonly log: readonly LogEntry[] },
-): Promise<Report> {
+): Promise<DiagnosticReport> {
   const parts: Readonly<Record<string, () => Promise<unknown>>> = {
     obstacles: () => view.obstacles(),
     write_obstacles: () => view.writeObstacles(),
@@ -45,7 +37,7 @@ export async function makeReport(
     Promise.all(Object.entries(parts).map(async ([name, read]) => [name, await orReason(read)] as const)),
     orReason(() => registry.metrics()),
   ]);
-  const report: Report = {
+  const report: DiagnosticReport = {
     ...described,
     status: { cluster_id: view.clusterId, ...Object.fromEntries(status), ...describeSets(view.sets?.()) },
     metrics: typeof metrics === 'string' ? metrics : `# ${metrics.unknown}\n`,
@@ -54,7 +46,7 @@ export async function makeReport(
   // Messages of libraries may repeat a URL or a password of the config.
   return JSON.parse(JSON.stringify(report), (_name, value: unknown) =>
     typeof value === 'string' ? source.scrub(value) : value,
-  ) as Report;
+  ) as DiagnosticReport;
 }
 
 function summaryOf(entry: LogEntry): LogEntry {

@@ -1,35 +1,32 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
-import { Hono, type Context } from 'hono';
+import type { Context, Hono } from 'hono';
 import { BackendError } from '../../backend/errors.ts';
-import type { RequestRecord } from '../../s3/watch/request_record.ts';
+import { preflight } from '../../s3/cors/preflight.ts';
+import { routes } from '../../s3/routes.ts';
+import type { RequestFilter } from '../../s3/watch/request_record.ts';
+import { serveWebsite } from '../../s3/website/serve.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { answerRestError } from '../http/rest_errors.ts';
-import { checkQuery } from '../http/rest_query.ts';
-import { filterParameters, readChoice, readFilter, readInteger } from './queries.ts';
+import { Router } from '../http/router.ts';
+import { invalidParameter } from '../http/validation.ts';
+import { diagnostics, maxLogLines } from './api.ts';
 import { makeReport } from './report.ts';
-import { groupings, RequestGroups, type RequestGroup } from './request_groups.ts';
-import { logLevels, type Collected, type Feed, type LogEntry, type Topic } from './source.ts';
+import { RequestGroups } from './request_groups.ts';
+import type { Collected, Feed, LogEntry, Topic } from './source.ts';
 import { sendStream, type StreamLine } from './stream.ts';
-
-/** Answer to `GET /diagnostics/top`. */
-export interface TopAnswer {
-  readonly interval_ms: number;
-  readonly groups: readonly RequestGroup[];
-  readonly running_count: number;
-  readonly running: readonly RequestRecord[];
-}
 
 /** Each feed has its queues, and costs every request some time. */
 const maxFeeds = 16;
-const maxLogLines = 10_000;
-const maxRunning = 100;
+const operations = [
+  'none',
+  ...[...routes.map(({ operation }) => operation), preflight, serveWebsite].map(({ name }) => name),
+];
 
 /** Routes that show what this process does: its requests, its log, and a report for whoever helps with a problem. */
 export function diagnosticsRoutes(options: AdminOptions): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
+  const router = new Router(diagnostics);
   const source = options.diagnostics;
-  if (source === undefined) return app;
+  if (source === undefined) return router;
 
   let feeds = 0;
   const withFeed = async <T>(topic: Topic, use: (feed: Feed) => Promise<T>): Promise<T> => {
@@ -60,49 +57,40 @@ export function diagnosticsRoutes(options: AdminOptions): Hono<AdminEnv> {
   const readLog = (topic: Topic): Promise<LogEntry[]> =>
     withFeed(topic, async (feed) => recentLog(await feed.take(), topic));
 
-  app.get('/diagnostics/trace', (c) => {
-    checkQuery(c, filterParameters);
-    return stream(c, { kind: 'requests', filter: readFilter(c) });
-  });
+  router.serveRaw('GET /diagnostics/trace', ({ query }, c) =>
+    stream(c, { kind: 'requests', filter: checked(query) }),
+  );
 
-  app.get('/diagnostics/top', async (c) => {
-    checkQuery(c, [...filterParameters, 'by', 'interval_ms', 'limit']);
-    const by = readChoice(c, 'by', groupings) ?? 'operation';
-    const intervalMs = readInteger(c, 'interval_ms', { min: 100, max: 20_000 }) ?? 2000;
-    const limit = readInteger(c, 'limit', { min: 1, max: maxRunning }) ?? 10;
-    return withFeed({ kind: 'groups', filter: readFilter(c), by, limit }, async (feed) => {
+  router.serve('GET /diagnostics/top', ({ query: { by, interval_ms: intervalMs, limit, ...filter } }) =>
+    withFeed({ kind: 'groups', filter: checked(filter), by, limit }, async (feed) => {
       const startMs = performance.now();
       await sleep(intervalMs, undefined, { ref: false });
       const { groups, running, runningCount } = await feed.take();
-      const answer: TopAnswer = {
+      return {
         interval_ms: Math.round(performance.now() - startMs),
         groups: RequestGroups.merge(groups),
         running_count: runningCount,
         running: running.toSorted((a, b) => b.duration_ms - a.duration_ms).slice(0, limit),
       };
-      return c.json(answer);
-    });
-  });
+    }),
+  );
 
-  app.get('/diagnostics/logs', async (c) => c.json({ entries: await readLog(logTopic(c)) }));
-  app.get('/diagnostics/logs/follow', (c) => stream(c, logTopic(c)));
+  router.serve('GET /diagnostics/logs', async ({ query }) => ({
+    entries: await readLog({ kind: 'log', ...query }),
+  }));
+  router.serveRaw('GET /diagnostics/logs/follow', ({ query }, c) => stream(c, { kind: 'log', ...query }));
 
-  app.get('/diagnostics/report', async (c) => {
+  router.serve('GET /diagnostics/report', async () => {
     const log = await readLog({ kind: 'log', level: 'debug', limit: maxLogLines });
-    return c.json(await makeReport(options, { source, log }));
+    return makeReport(options, { source, log });
   });
-
-  app.onError(answerRestError);
-  return app;
+  return router;
 }
 
-function logTopic(c: Context): Topic {
-  checkQuery(c, ['level', 'limit']);
-  return {
-    kind: 'log',
-    level: readChoice(c, 'level', logLevels) ?? 'debug',
-    limit: readInteger(c, 'limit', { min: 0, max: maxLogLines }) ?? 100,
-  };
+/** Refuses a filter that can't match anything, because silence would look like an idle store. */
+function checked(filter: RequestFilter): RequestFilter {
+  if (filter.operation === undefined || operations.includes(filter.operation)) return filter;
+  throw invalidParameter('operation', 'expected the name of an S3 operation, such as PutObject');
 }
 
 /** Returns the last lines of all threads together. */

@@ -1,4 +1,4 @@
-import type { Context, MiddlewareHandler } from 'hono';
+import type { Context } from 'hono';
 import { isBeyondKey, isGranted } from '../../auth/policy.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { AdminEnv } from '../options.ts';
@@ -15,11 +15,4 @@ export function requireGrants(c: Context<AdminEnv>, actions: readonly string[]):
   const action = actions.find((one) => !keyGrants(c, one));
   if (action !== undefined)
     throw new BackendError('AccessDenied', `the policy of the access key does not grant ${action}`);
-}
-
-export function needsGrant(action: string): MiddlewareHandler<AdminEnv> {
-  return (c, next) => {
-    requireGrants(c, [action]);
-    return next();
-  };
 }

@@ -1,11 +1,11 @@
-import { Hono, type Context } from 'hono';
+import type { Hono } from 'hono';
 import { BackendError } from '../../backend/errors.ts';
-import { ControlRefusedError } from '../http/refused_error.ts';
 import type { ClusterView } from '../cluster/cluster_view.ts';
 import { describeRebalance, describeRepair } from '../cluster/descriptions.ts';
 import { knownProtection } from '../cluster/known_repair.ts';
-import { readJson } from '../http/request_body.ts';
+import { Router } from '../http/router.ts';
 import type { AdminEnv } from '../options.ts';
+import { maintenance as api, type Heal, type Scrub } from './api.ts';
 import type { ClusterMaintenance, Maintenance, ScrubState } from './ports.ts';
 
 const withoutNodes = {
@@ -17,66 +17,65 @@ const withoutNodes = {
 
 /** Routes that show and steer repair, scrubbing and rebalancing. */
 export function backgroundRoutes(view: ClusterView, maintenance: Maintenance): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
+  const router = new Router(api);
   const cluster = (work: keyof typeof withoutNodes): ClusterMaintenance => {
     if (maintenance.cluster === undefined) throw new BackendError('NotImplemented', withoutNodes[work]);
     return maintenance.cluster;
   };
 
-  app.get('/heal', async (c) => {
+  router.serve('GET /heal', async (): Promise<Heal> => {
     const [{ left, finishedMs, hasRepairs }, repair, protection] = await Promise.all([
       cluster('heal').heal(),
       view.repair(),
       knownProtection(view),
     ]);
-    return c.json({
+    return {
       active: left !== undefined || hasRepairs,
       comparison_left: left ?? null,
       last_comparison: timeText(finishedMs),
       repair: describeRepair(repair),
       protection,
-    });
+    };
   });
-  app.post('/heal/start', async (c) => {
-    await requireNoBody(c);
-    return c.json({ skipped_nodes: await cluster('heal').startHeal() }, 202);
+  router.serve('POST /heal/start', async ({ body }) => {
+    refuseBody(body);
+    return { skipped_nodes: await cluster('heal').startHeal() };
   });
 
-  app.get('/scrub', async (c) => c.json(describeScrub(await cluster('scrub').scrub())));
+  router.serve('GET /scrub', async () => describeScrub(await cluster('scrub').scrub()));
   for (const order of ['start', 'pause', 'resume'] as const) {
-    app.post(`/scrub/${order}`, async (c) => {
-      await requireNoBody(c);
+    router.serve(`POST /scrub/${order}`, async ({ body }) => {
+      refuseBody(body);
       await cluster('scrub').orderScrub(order);
-      return c.json(describeScrub(await cluster('scrub').scrub()), 202);
+      return describeScrub(await cluster('scrub').scrub());
     });
   }
 
-  app.get('/rebalance', async (c) => {
+  router.serve('GET /rebalance', async () => {
     const [{ isStopped, isPending }, { rebalance }] = await Promise.all([
       cluster('rebalance').rebalance(),
       view.repair(),
     ]);
     // The view may be a second old, and a client asks right after its change.
     const pending = isPending && !rebalance.active ? { active: true, counting: true } : {};
-    return c.json(describeRebalance({ ...rebalance, ...pending, stopped: isStopped }));
+    return describeRebalance({ ...rebalance, ...pending, stopped: isStopped });
   });
   for (const order of ['start', 'stop'] as const) {
-    app.post(`/rebalance/${order}`, async (c) => {
-      await requireNoBody(c);
+    router.serve(`POST /rebalance/${order}`, async ({ body }) => {
+      refuseBody(body);
       await cluster('rebalance').switchRebalance(order);
-      return c.json({ status: 'accepted' }, 202);
+      return { status: 'accepted' } as const;
     });
   }
-  return app;
+  return router;
 }
 
 /** A body would be an attempt to restrict the order, which is always for the whole cluster. */
-async function requireNoBody(c: Context<AdminEnv>): Promise<void> {
-  if ((await readJson(c)) !== undefined)
-    throw new ControlRefusedError('InvalidArgument', 'expected no request body');
+function refuseBody(body: unknown): void {
+  if (body !== undefined) throw new BackendError('InvalidArgument', 'expected no request body');
 }
 
-function describeScrub({ isPaused, bytesPerSecond, intervalMs, nodes }: ScrubState): object {
+function describeScrub({ isPaused, bytesPerSecond, intervalMs, nodes }: ScrubState): Scrub {
   return {
     paused: isPaused,
     bytes_per_s: bytesPerSecond,

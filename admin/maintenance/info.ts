@@ -1,15 +1,16 @@
 import { withTimeout } from '../../base/waiting.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import { describeNode, describeRepair, describeRisks } from '../cluster/descriptions.ts';
+import { describeDisk, describeNode, describeRepair, describeRisks } from '../cluster/descriptions.ts';
 import { failedDiskText } from '../cluster/failed_disks.ts';
 import { knownRepair } from '../cluster/known_repair.ts';
 import type { AdminOptions } from '../options.ts';
+import type { StoreInfo } from './api.ts';
 import type { Maintenance } from './ports.ts';
 
 const usageMs = 3000;
 
 /** Returns the answer to `GET /info`. What needs the metadata database is null while that doesn't answer. */
-export async function describeStore(options: AdminOptions, maintenance: Maintenance): Promise<object> {
+export async function describeStore(options: AdminOptions, maintenance: Maintenance): Promise<StoreInfo> {
   const { view, backend, region } = options;
   const [
     version,
@@ -45,11 +46,7 @@ export async function describeStore(options: AdminOptions, maintenance: Maintena
     erasure_code: maintenance.cluster?.code ?? null,
     nodes: nodes.map(describeNode),
     db: databases.map(({ id, role, up }) => ({ id, role, up })),
-    disks: disks.map(({ name, freeBytes, isFull }) => ({
-      name,
-      free_bytes: freeBytes ?? null,
-      full: isFull,
-    })),
+    disks: disks.map(describeDisk),
     usage,
     repair: repair === undefined ? null : describeRepair(repair),
     ...risks,
@@ -59,7 +56,7 @@ export async function describeStore(options: AdminOptions, maintenance: Maintena
   };
 }
 
-async function totalUsage({ usages }: AdminOptions): Promise<object | null> {
+async function totalUsage({ usages }: AdminOptions): Promise<StoreInfo['usage']> {
   try {
     const all = await withTimeout(usages(), { ms: usageMs, late: () => undefined });
     if (all === undefined) return null;

@@ -1,4 +1,4 @@
-import { Hono } from 'hono';
+import type { Hono } from 'hono';
 import { ContentDamagedError, ContentMissingError, type Locator } from '../../backend/data_store.ts';
 import { inlineId } from '../../backend/distributed/inline_content.ts';
 import type { InspectOptions } from '../../backend/distributed/inspect_shards.ts';
@@ -9,7 +9,8 @@ import { given } from '../../base/given.ts';
 import type { ClusterView } from '../cluster/cluster_view.ts';
 import type { AdminEnv } from '../options.ts';
 import { describeMayFail } from '../cluster/protection.ts';
-import { checkQuery, invalidParameter, pageLimit } from '../http/rest_query.ts';
+import { Router } from '../http/router.ts';
+import { maintenance as api, type PartLayout } from './api.ts';
 import type { Maintenance } from './ports.ts';
 
 const maxParts = 100;
@@ -22,15 +23,9 @@ type Sources = Maintenance & { readonly view: ClusterView };
 
 /** Route that shows where the parts of an object are stored, and in what state. */
 export function inspectRoutes(view: ClusterView, maintenance: Maintenance): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
-  app.get('/buckets/:bucket/inspect', async (c) => {
-    checkQuery(c, ['key', 'version_id', 'from_part', 'quick']);
-    const bucket = c.req.param('bucket');
-    const { key, version_id: versionId, quick = 'false' } = c.req.query();
-    if (key === undefined) throw invalidParameter('key', 'expected the key of an object');
-    if (quick !== 'true' && quick !== 'false') throw invalidParameter('quick', 'expected true or false');
-    const from =
-      c.req.query('from_part') === undefined ? 1 : pageLimit(c, { name: 'from_part', max: 10_000 });
+  const router = new Router(api);
+  router.serve('GET /buckets/{bucket}/inspect', async ({ path: { bucket }, query }, c) => {
+    const { key, version_id: versionId, from_part: from, quick } = query;
     if (maintenance.servedBuckets.includes(bucket)) {
       throw new BackendError(
         'NotImplemented',
@@ -40,14 +35,14 @@ export function inspectRoutes(view: ClusterView, maintenance: Maintenance): Hono
     c.set('subject', given({ key, versionId }));
     const object = await maintenance.inspector.object({ bucket, key, ...given({ versionId }) });
     const wanted = object.parts.filter(({ partNumber }) => partNumber >= from);
-    const parts: object[] = [];
+    const parts: PartLayout[] = [];
     const endMs = performance.now() + pageMs;
     for (const part of wanted.slice(0, maxParts)) {
       const signal = AbortSignal.timeout(partMs);
       parts.push(await describePart({ ...maintenance, view }, { part, reads: quick === 'false', signal }));
       if (performance.now() >= endMs || c.req.raw.signal.aborted) break;
     }
-    return c.json({
+    return {
       bucket,
       key,
       version_id: object.versionId,
@@ -57,15 +52,15 @@ export function inspectRoutes(view: ClusterView, maintenance: Maintenance): Hono
       part_count: object.parts.length,
       parts,
       next_part: wanted[parts.length]?.partNumber ?? null,
-    });
+    };
   });
-  return app;
+  return router;
 }
 
 async function describePart(
   maintenance: Sources,
   { part, ...options }: InspectOptions & { readonly part: InspectedObject['parts'][number] },
-): Promise<object> {
+): Promise<PartLayout> {
   const { locator, storedBytes, isEncrypted, isCompressed } = await maintenance.inspector.content(
     part.contentId,
   );
@@ -83,7 +78,9 @@ async function describePart(
 async function describeStorage(
   maintenance: Sources,
   { locator, ...options }: InspectOptions & { readonly locator: Locator },
-): Promise<object> {
+): Promise<
+  Pick<PartLayout, 'storage' | 'state' | 'erasure_code' | 'may_lose' | 'shards' | 'may_fail' | 'crowded'>
+> {
   const { cluster } = maintenance;
   if (cluster === undefined || inlineId(locator) !== undefined) {
     const state = options.reads ? await stateOfCopy(maintenance, { locator, ...options }) : 'unchecked';
@@ -105,7 +102,8 @@ async function describeStorage(
     erasure_code: { data: content.data, parity: content.parity },
     may_lose: mayLose,
     shards,
-    ...(protection && { may_fail: describeMayFail(protection.mayFail), crowded: protection.isCrowded }),
+    may_fail: protection && describeMayFail(protection.mayFail),
+    crowded: protection?.isCrowded,
   };
 }
 
@@ -113,7 +111,7 @@ async function describeStorage(
 async function stateOfCopy(
   { inspector }: Maintenance,
   { locator, signal }: InspectOptions & { readonly locator: Locator },
-): Promise<string> {
+): Promise<PartLayout['state']> {
   try {
     await inspector.readThrough(locator, signal);
     return 'ok';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { isKeyAction, unknownAction } from '../../auth/actions.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
-import { fromPathParameter } from '../../iam/path_names.ts';
+import { fromPathParameter, importableKeyId } from '../../iam/path_names.ts';
 import { named, outcome, text, type Json, type Routes } from '../http/route.ts';
 
 const action = text
@@ -50,9 +50,12 @@ const user = named('User', {
 });
 export type User = Json<typeof user>;
 
+const userList = named('UserList', { users: z.array(user) });
+export type UserList = Json<typeof userList>;
+
 const portableKey = z
   .strictObject({
-    access_key_id: text.regex(/^[\w.@+-]{3,128}$/, 'expected 3 to 128 letters, digits and _.@+-'),
+    access_key_id: text.regex(importableKeyId, 'expected 3 to 128 letters, digits and _.@+-'),
     secret_access_key: text
       .regex(/^[^\p{Cc}\p{Cs}]{8,256}$/u, 'expected 8 to 256 characters, and no control characters')
       .optional(),
@@ -86,7 +89,6 @@ const userExport = named('UserExport', {
   version: z.literal(1).meta({ type: 'integer', minimum: 1, maximum: 1 }),
   users: z.array(portableUser).max(2000),
 });
-export type UserExport = Json<typeof userExport>;
 
 const warnings = z.array(text).optional().describe('What was accepted, but is probably not what was meant.');
 const userImport = named('UserImport', {
@@ -117,7 +119,7 @@ export const users = {
   'GET /users': {
     id: 'listUsers',
     summary: 'Lists the users that were created at run time.',
-    answer: named('UserList', { users: z.array(user) }),
+    answer: userList,
   },
   'POST /users': {
     id: 'createUser',

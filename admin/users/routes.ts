@@ -1,45 +1,25 @@
-import { Hono, type Context } from 'hono';
-import { z } from 'zod';
-import { AuthError } from '../../auth/errors.ts';
+import type { Context, Hono } from 'hono';
+import { given } from '../../base/given.ts';
 import { pastedCharacter } from '../../base/pasted_characters.ts';
-import { ControlRefusedError } from '../http/refused_error.ts';
-import type { AdminEnv, AdminOptions } from '../options.ts';
-import { readJson } from '../http/request_body.ts';
 import type { NewKey } from '../../iam/key_pair.ts';
-import { fromPathParameter } from '../../iam/path_names.ts';
-import { SealedSecretError } from '../../iam/sealed_secret.ts';
 import { listProblems, type ImportedUser } from '../../iam/user_import.ts';
-import {
-  describeIssue,
-  describeKey,
-  describeUser,
-  exportRequest,
-  importRequest,
-  newServiceKey,
-  newUser,
-  policyChange,
-  repetitions,
-} from '../../iam/user_json.ts';
 import { UserRefusedError } from '../../iam/user_refusals.ts';
 import type { UserStore } from '../../iam/user_store.ts';
 import { grantWarnings, userWarnings, type AccountMember } from '../../iam/user_warnings.ts';
+import { Router } from '../http/router.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { users as api, type NewKeyAnswer, type UserImport } from './api.ts';
+import { describeKey, describeUser, importedUser } from './user_json.ts';
 
-const maxImportBytes = 4 * 1024 * 1024;
 /** Limit for the warnings of an answer, and for the lines in an entry of the audit log. */
 const maxLines = 100;
 
-/**
- * Routes for users and keys that are created at run time; `openapi/users.ts` lists them. A secret is shown when its key
- * is created, and in an export that asks for it.
- */
-export function userRoutes(options: AdminOptions): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
-  const { users } = options;
-  if (users === undefined) return app;
+export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(api);
+  if (users === undefined) return router;
 
-  app.get('/users', async (c) => c.json({ users: (await users.export()).map(describeUser) }));
-  app.post('/users', async (c) => {
-    const { account_id: accountId, policy, ...rest } = newUser.parse(await readJson(c));
+  router.serve('GET /users', async () => ({ users: (await users.export()).map(describeUser) }));
+  router.serve('POST /users', async ({ body: { account_id: accountId, policy, ...rest } }, c) => {
     const user = { ...rest, accountId, policy: policy ?? [{ bucket: '*', actions: ['s3:*'] }] };
     c.set('subject', { user: user.name, accountId, admin: user.admin });
     const warnings = [...userWarnings([user], await users.members())];
@@ -51,83 +31,83 @@ export function userRoutes(options: AdminOptions): Hono<AdminEnv> {
     }
     return answerKey(c, await users.add(user), warnings);
   });
-  // This isn't a GET, so that the caller's key is read afresh and the audit log has the request.
-  app.post('/users/export', async (c) => {
-    const { secrets } = exportRequest.parse((await readJson(c)) ?? {});
+  router.serve('POST /users/export', async ({ body: { secrets } }, c) => {
     c.set('subject', { secrets });
     c.header('Cache-Control', 'no-store');
-    return c.json({ version: 1, users: (await users.export({ secrets })).map(describeUser) });
+    return { version: 1, users: (await users.export({ secrets })).map(describeUser) } as const;
   });
-  app.post('/users/import', async (c) => {
-    const {
-      users: wanted,
-      overwrite,
-      dry_run: isDryRun,
-    } = importRequest.parse(await readJson(c, maxImportBytes));
-    const repeated = repetitions(wanted);
-    if (repeated.length > 0) throw new ControlRefusedError('InvalidArgument', listProblems(repeated));
+  router.serve('POST /users/import', async ({ body }, c): Promise<UserImport> => {
+    const { overwrite, dry_run: isDryRun } = body;
+    const wanted = body.users.map(importedUser);
+    refuseRepetitions(wanted);
     const warnings = limited(importWarnings(wanted, { members: await users.members(), store: users }));
-    const { skippedKeys, unchanged, ...changes } = await users.import(wanted, { overwrite, isDryRun });
-    c.set('subject', { ...changes, widened: limited(changes.widened), isDryRun });
-    return c.json({ ...changes, unchanged, skipped_keys: skippedKeys, dry_run: isDryRun, warnings });
+    const { created, replaced, widened, unchanged, skippedKeys } = await users.import(wanted, {
+      overwrite,
+      isDryRun,
+    });
+    c.set('subject', { created, replaced, widened: limited(widened), isDryRun });
+    return { created, replaced, widened, unchanged, skipped_keys: skippedKeys, dry_run: isDryRun, warnings };
   });
-  app.delete('/users/:name', (c) => change(c, () => users.remove(named(c, 'name'))));
-  app.post('/users/:name/policy', async (c) => {
-    const { policy } = policyChange.parse(await readJson(c));
-    await users.setPolicy(named(c, 'name'), policy);
-    return c.json({ status: 'done', ...warningsField(grantWarnings(policy)) });
+  router.serve('DELETE /users/{name}', ({ path }) => done(users.remove(path.name)));
+  router.serve('POST /users/{name}/policy', async ({ path, body: { policy } }) => ({
+    ...(await done(users.setPolicy(path.name, policy))),
+    ...warningsField(grantWarnings(policy)),
+  }));
+  router.serve('POST /users/{name}/keys', async ({ path, body }, c) => {
+    refuseLimits(body);
+    return answerKey(c, await users.addKey(path.name));
   });
-  app.post('/users/:name/keys', async (c) => {
-    refuseLimits(await readJson(c));
-    return answerKey(c, await users.addKey(named(c, 'name')));
-  });
-  // Earlier versions ignore the body of the route above: they would answer it with a key that has no limits.
-  app.post('/users/:name/service-keys', async (c) => {
-    const terms = newServiceKey.parse(await readJson(c));
-    c.set('subject', { terms });
-    return answerKey(c, await users.addKey(named(c, 'name'), terms), grantWarnings(terms.policy ?? []));
-  });
-  app.get('/keys', async (c) => {
-    const keys = (await users.export()).flatMap(({ name, keys: ofUser }) =>
-      ofUser.map((key) => ({ ...describeKey(key), user: name, expired: users.hasExpired(key.terms) })),
-    );
-    return c.json({ keys });
-  });
-  app.post('/keys/:id/rotate', async (c) => {
-    refuseLimits(await readJson(c));
-    return answerKey(c, await users.rotateKey(named(c, 'id')));
-  });
-  app.post('/keys/:id/disable', (c) => change(c, () => users.setDisabled(named(c, 'id'), true)));
-  app.post('/keys/:id/enable', (c) => change(c, () => users.setDisabled(named(c, 'id'), false)));
-  app.delete('/keys/:id', (c) => change(c, () => users.removeKey(named(c, 'id'))));
-  app.onError(answerRefusal);
-  return app;
-}
-
-function named(c: Context<AdminEnv>, parameter: 'name' | 'id'): string {
-  return fromPathParameter(c.req.param(parameter) ?? '');
-}
-
-/** Makes a change that needs no body. The body is read all the same, because that verifies the request. */
-async function change(c: Context<AdminEnv>, apply: () => Promise<void>): Promise<Response> {
-  await readJson(c);
-  await apply();
-  return c.json({ status: 'done' });
-}
-
-function answerKey(c: Context<AdminEnv>, key: NewKey, warnings: readonly string[] = []): Response {
-  const { accessKeyId, secretAccessKey } = key;
-  c.set('subject', { ...c.get('subject'), createdKey: accessKeyId });
-  return c.json(
-    { access_key_id: accessKeyId, secret_access_key: secretAccessKey, ...warningsField(warnings) },
-    201,
+  router.serve(
+    'POST /users/{name}/service-keys',
+    async ({ path, body: { expires, description, policy } }, c) => {
+      const terms = given({ expiresMs: expires, description, policy });
+      c.set('subject', { terms });
+      return answerKey(c, await users.addKey(path.name, terms), grantWarnings(policy ?? []));
+    },
   );
+  router.serve('GET /keys', async () => ({
+    keys: (await users.export()).flatMap(({ name, keys }) =>
+      keys.map((key) => ({ ...describeKey(key), user: name, expired: users.hasExpired(key.terms) })),
+    ),
+  }));
+  router.serve('POST /keys/{id}/rotate', async ({ path, body }, c) => {
+    refuseLimits(body);
+    return answerKey(c, await users.rotateKey(path.id));
+  });
+  router.serve('POST /keys/{id}/disable', ({ path }) => done(users.setDisabled(path.id, true)));
+  router.serve('POST /keys/{id}/enable', ({ path }) => done(users.setDisabled(path.id, false)));
+  router.serve('DELETE /keys/{id}', ({ path }) => done(users.removeKey(path.id)));
+  return router;
+}
+
+async function done(change: Promise<void>): Promise<{ readonly status: 'done' }> {
+  await change;
+  return { status: 'done' };
+}
+
+function answerKey(c: Context<AdminEnv>, key: NewKey, warnings: readonly string[] = []): NewKeyAnswer {
+  c.set('subject', { ...c.get('subject'), createdKey: key.accessKeyId });
+  return {
+    access_key_id: key.accessKeyId,
+    secret_access_key: key.secretAccessKey,
+    ...warningsField(warnings),
+  };
+}
+
+/** Refuses an import that has a user name or an access key ID more than once. */
+function refuseRepetitions(users: readonly ImportedUser[]): void {
+  const seen = new Set<string>();
+  const repeated = users
+    .flatMap(({ name, keys }) => [`user '${name}'`, ...keys.map((key) => `key '${key.accessKeyId}'`)])
+    .filter((name) => seen.size === seen.add(name).size)
+    .map((name) => `${name} is there twice`);
+  if (repeated.length > 0) throw new UserRefusedError('InvalidArgument', listProblems(repeated));
 }
 
 /** Refuses limits where they would be ignored, because the caller would take the new key for a limited one. */
 function refuseLimits(body: unknown): void {
   if (typeof body !== 'object' || body === null || !('policy' in body || 'expires' in body)) return;
-  throw new ControlRefusedError(
+  throw new UserRefusedError(
     'InvalidArgument',
     'this route takes no policy and no expiry; POST /users/NAME/service-keys makes a key that has them',
   );
@@ -148,7 +128,7 @@ function* importWarnings(
   }
 }
 
-function warningsField(warnings: readonly string[]): object {
+function warningsField(warnings: readonly string[]): Pick<NewKeyAnswer, 'warnings'> {
   return warnings.length === 0 ? {} : { warnings: limited(warnings) };
 }
 
@@ -158,21 +138,4 @@ function limited(lines: Iterable<string>): string[] {
     .take(maxLines + 1)
     .toArray();
   return first.length > maxLines ? first.with(maxLines, `only the first ${maxLines} are shown`) : first;
-}
-
-function answerRefusal(error: Error, c: Context): Response {
-  if (error instanceof UserRefusedError) {
-    const isMissing = error.code === 'NoSuchUser' || error.code === 'NoSuchKey';
-    const status = isMissing ? 404 : error.code === 'InvalidArgument' ? 400 : 409;
-    return c.json({ error: error.code, message: error.message }, status);
-  }
-  if (error instanceof z.ZodError) {
-    return c.json({ error: 'InvalidArgument', message: listProblems(error.issues, describeIssue) }, 400);
-  }
-  if (error instanceof AuthError || error instanceof ControlRefusedError) {
-    return c.json({ error: error.code, message: error.message }, 400);
-  }
-  if (error instanceof SealedSecretError)
-    return c.json({ error: 'InvalidSecret', message: error.message }, 409);
-  throw error;
 }

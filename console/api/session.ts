@@ -1,28 +1,7 @@
+import type { Person, Tokens } from '../../admin/console/api.ts';
 import { ApiError, hasCode, send, type RequestOptions } from './http.ts';
 
 const storageKey = 's3d.session';
-
-export interface Grant {
-  readonly bucket: string;
-  readonly actions: readonly string[];
-}
-
-interface Person {
-  readonly access_key_id: string;
-  readonly name: string;
-  readonly account_id: string;
-  readonly admin: boolean;
-  readonly policy: readonly Grant[];
-  readonly expires: string;
-  readonly region: string;
-  readonly s3: { readonly port: number; readonly tls: boolean; readonly url?: string };
-}
-
-/** Tokens of a session. They are worthless without its cookie, which scripts can't read. */
-interface Tokens {
-  readonly csrf_token: string;
-  readonly link_token: string;
-}
 
 /** Sends requests with the rights of the person who signed in. */
 export class Session {

@@ -1,10 +1,11 @@
 import type { VNode } from 'preact';
+import type { Snapshot } from '../../admin/console/api.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';
 import { Alert, Facts, Heading, Table } from '../ui/parts.tsx';
 import { Chart } from './chart.tsx';
-import { useLiveCluster, type Snapshot } from './live.ts';
+import { useLiveCluster } from './live.ts';
 
 const tones: Readonly<Record<string, string>> = {
   up: 'good',

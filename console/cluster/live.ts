@@ -1,4 +1,5 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
+import type { Snapshot } from '../../admin/console/api.ts';
 import { messageOf } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
 import { useEvent } from '../ui/hooks.ts';
@@ -8,40 +9,7 @@ const reconnectMs = 2000;
 /** Time without an event after which the connection counts as lost. */
 const silenceMs = 30_000;
 
-export type Rates = Readonly<Record<'requests' | 'bytes_in' | 'bytes_out', number>>;
-
-/** The fields of an event of `/console/events` that are shown. */
-export interface Snapshot {
-  readonly cluster_id: string;
-  readonly obstacles: readonly string[];
-  readonly warnings: readonly string[];
-  readonly db: readonly { id: number; role: string; up: boolean }[];
-  readonly nodes: readonly {
-    id: number;
-    state: string;
-    membership: string;
-    host: string;
-    port: number;
-    used_bytes: number | null;
-    free_bytes: number | null;
-    shards: number | null;
-    zone?: string;
-    rack?: string;
-  }[];
-  readonly repair: {
-    objects: number;
-    bytes: number;
-    eta_s: number;
-    reasons: readonly string[];
-    comparing?: readonly string[];
-    rebalance: { active: boolean; objects_left: number; crowded?: number };
-    audit: { halted: boolean; reason?: string; orphans: number };
-  } | null;
-  /** What may fail now, one line each. */
-  readonly protection: readonly string[];
-  /** Totals since the gateway started. */
-  readonly traffic: Rates & { readonly uptime_ms: number };
-}
+export type Rates = Omit<Snapshot['traffic'], 'uptime_ms'>;
 
 interface Live {
   readonly snapshot?: Snapshot;

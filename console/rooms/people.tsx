@@ -1,18 +1,12 @@
 import type { VNode } from 'preact';
+import type { UserList } from '../../admin/users/api.ts';
 import type { Session } from '../api/session.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { Alert, Empty, Heading, Name, Table } from '../ui/parts.tsx';
 
-interface User {
-  readonly name: string;
-  readonly account_id: string;
-  readonly admin: boolean;
-  readonly keys: readonly { readonly access_key_id: string; readonly disabled: boolean }[];
-}
-
 /** Lists the users that were created at run time. */
 export function People({ session }: { readonly session: Session }): VNode {
-  const { value, error } = useLoaded(() => session.json<{ users: User[] }>('/users'), []);
+  const { value, error } = useLoaded(() => session.json<UserList>('/users'), []);
   const rows = (value?.users ?? []).map((user) => [
     <Name text={user.name} />,
     <Name text={user.account_id} />,

@@ -10,7 +10,7 @@ import { checkedChecksum, checksumHeader, contentMd5, declaredChecksum } from '.
  * Prepares the body of a PutObject or UploadPart for the backend, without reading it yet.
  * @throws S3Error MissingContentLength, EntityTooLarge, InvalidDigest, InvalidRequest; AuthError InvalidArgument
  */
-export function objectBody(call: Call): IncomingBody {
+export function objectBody(call: Call): IncomingBody & { readonly sizeBytes: number } {
   checkFraming(call.headers.map, call.payload);
   const sizeBytes = declaredSize(call);
   const { maxPutBytes } = call.services.limits;

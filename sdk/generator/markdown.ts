@@ -11,7 +11,7 @@ export function markdownReference(document: OpenApiDocument): string {
   const subjects = Map.groupBy(routes, ({ operation }) => operation.tags.join(', '));
   const blocks = [
     '# REST reference',
-    '<!-- `make sdk` generates this page from admin/openapi/. -->',
+    '<!-- `make sdk` generates this page from admin/SUBJECT/api.ts. -->',
     `${document.info.description} [api.md](api.md) has examples.`,
     'A route accepts `basic` and `sigv4`, unless it says otherwise. Errors have an [ErrorBody](#errorbody).',
     table(

@@ -10,7 +10,7 @@ import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { given } from '../../base/given.ts';
 import type { Operation } from '../../s3db/database.ts';
 import { isHealed } from '../../cmd/commands/maintenance/heal.ts';
-import { nodeStatus, type StatusAnswer } from '../../cmd/commands/nodes/node_status.ts';
+import { nodeStatus } from '../../cmd/commands/nodes/node_status.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
 import { createRegistry } from '../metrics/registry.ts';
 import { distributedView } from './distributed_view.ts';
@@ -69,7 +69,7 @@ function clusterOf({ hosts, zones, dbs = 'abc', rs, storageClass, down = [], dow
     return { content, locator };
   };
   const view = () => distributedView(sources);
-  const answer = async () => (await describeNodes(view())) as StatusAnswer;
+  const answer = () => describeNodes(view());
   const status = async () => nodeStatus(await answer()).join('\n');
   const healed = async () => isHealed((await answer()).repair!);
   return { sources, apply, store, view, status, healed, protection: () => view().protection!() };

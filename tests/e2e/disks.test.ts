@@ -8,7 +8,7 @@ import { Agent } from 'node:https';
 import { parse } from 'smol-toml';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
-import type { HealthAnswer } from '../../cmd/commands/diagnostics/findings.ts';
+import type { Health } from '../../admin/cluster/api.ts';
 import { isOnSystemDisk } from '../../server/disks/marks.ts';
 import { canMountDisks, Disk } from '../harness/disks.ts';
 import { rawRequest } from '../harness/raw_request.ts';
@@ -39,7 +39,10 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
       { host: '127.0.0.1', port: port + 1000, ca },
       { target: path, isAnonymous: true, unsigned: { authorization: login } },
     );
-  const health = async () => JSON.parse((await admin('/health')).text) as Required<HealthAnswer>;
+  const health = async () =>
+    JSON.parse((await admin('/health')).text) as {
+      [Field in keyof Health]-?: Exclude<Health[Field], undefined>;
+    };
   const failed = async (): Promise<string[]> =>
     (await health()).failed_disks.map(({ path, state }) => `${path} ${state}`).sort();
   const directories = (at: number, state: string): string[] =>

@@ -19,10 +19,10 @@ test('requests are signed for the admin listener, and for S3 where a gateway is 
   const urls = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
   const key = { accessKeyId: 'AK', secretAccessKey: 'secret', source: 'f' };
   const client = new AdminClient({ ...key, urls, ca: undefined, region: 'r' });
-  expect(await client.send('POST', '/nodes', { id: 1 })).toEqual({ done: true });
+  expect(await client.call('POST /nodes', { body: { id: 1, host: 'h', port: 1 } })).toEqual({ done: true });
   known = 's3';
-  expect(await client.send('POST', '/nodes', { id: 1 })).toEqual({ done: true });
+  expect(await client.call('POST /nodes', { body: { id: 1, host: 'h', port: 1 } })).toEqual({ done: true });
   known = 's3-of-the-future';
-  await expect(client.get('/nodes')).rejects.toThrow('expecting "s3-of-the-future"');
+  await expect(client.call('GET /nodes')).rejects.toThrow('expecting "s3-of-the-future"');
   expect(services).toEqual(['s3d-admin', 's3d-admin', 's3', 's3d-admin']);
 });

@@ -1,4 +1,4 @@
-import type { Answer, InputArgument, Line } from '../../../admin/api.ts';
+import type { Answer, Input, InputArgument, Line } from '../../../admin/api.ts';
 import { adminService } from '../../../admin/http/authenticate.ts';
 import { toPathSegment } from '../../../iam/path_names.ts';
 import type { Call } from '../../cli/call.ts';
@@ -28,27 +28,14 @@ export class AdminClient {
    * @throws UsageError with the listener's error, or if the listener can't be reached
    */
   async call<L extends Line>(line: L, ...[input]: InputArgument<L>): Promise<Answer<L>> {
-    const { method, path, body } = requestOf(line, input);
-    return (await this.send(method, path, body)) as Answer<L>;
-  }
-
-  async get<T = object>(path: string): Promise<T> {
-    return (await this.send('GET', path)) as T;
-  }
-
-  /**
-   * Sends a request and returns the parsed answer.
-   * @throws UsageError with the listener's error, or if the listener can't be reached
-   */
-  async send(method: string, path: string, body?: object): Promise<object> {
-    const call = { ...this.access, url: this.#url, method, path, body };
+    const call = { ...this.access, url: this.#url, ...requestOf(line, input) };
     const answer = callAdmin({ ...call, service: adminService }).catch((error: unknown) => {
       // During an upgrade of the cluster, this program may reach gateways that know only the service name of S3.
       const isOlder = error instanceof UsageError && error.message.includes('expecting "s3"');
       if (!isOlder) throw error;
       return callAdmin({ ...call, service: 's3' });
     });
-    return answer.catch((error: unknown) => {
+    return (answer as Promise<Answer<L>>).catch((error: unknown) => {
       if (!(error instanceof UsageError) || error.kind !== 'denied') throw error;
       throw new UsageError(`${error.message}; the key is from ${this.access.source}`, { kind: 'denied' });
     });
@@ -76,10 +63,11 @@ function requestOf(
 }
 
 /** Runs a command that makes one change: sends the request, and prints its answer or, for people, `done`. */
-export async function change(
+export async function change<L extends Line>(
   call: Call,
-  request: { readonly method: string; readonly path: string; readonly body?: object; readonly done: string },
+  line: L,
+  request: Input<L> & { readonly done: string },
 ): Promise<void> {
   const client = await AdminClient.open(call);
-  call.output.result(await client.send(request.method, request.path, request.body), request.done);
+  call.output.result(await client.call(line, ...([request] as InputArgument<L>)), request.done);
 }

@@ -1,4 +1,3 @@
-import type { DatabaseView } from '../../../admin/cluster/cluster_view.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { exitCodes } from '../../../server/errors.ts';
@@ -18,9 +17,7 @@ export async function status(call: Call): Promise<number> {
 
 /** Returns what a gateway knows of the databases. Asking them directly takes their key, which only the config has. */
 async function fromGateway(call: Call): Promise<EngineStatus> {
-  const { db } = await (
-    await AdminClient.open(call)
-  ).get<{ readonly db: readonly DatabaseView[] }>('/cluster');
+  const { db } = await (await AdminClient.open(call)).call('GET /cluster');
   if (db.length === 0)
     return { lines: ['the filesystem backend has no databases'], healthy: true, problems: [], databases: [] };
   const problems = [

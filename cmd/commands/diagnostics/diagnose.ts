@@ -2,7 +2,7 @@ import { open, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Header, Pax } from 'tar';
-import type { Report } from '../../../admin/diagnostics/report.ts';
+import type { DiagnosticReport } from '../../../admin/diagnostics/api.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
@@ -19,7 +19,7 @@ export async function diagnose(call: Call): Promise<number> {
   const folder = `s3d-diagnose-${time.replace(/[-:]|\.\d+/g, '')}`;
   const file = resolve(call.args[0] ?? `${folder}.tar.gz`);
   const asked = await askEach(await Gateway.select(call), (gateway) =>
-    gateway.json<Report>('/diagnostics/report'),
+    gateway.json<DiagnosticReport>('/diagnostics/report'),
   );
   reportFailures(call, asked);
   const gateways = asked.answers.map(({ gateway }) => gateway.name);
@@ -39,7 +39,7 @@ export async function diagnose(call: Call): Promise<number> {
   return missing.length === 0 ? exitCodes.ok : exitCodes.failure;
 }
 
-function entriesOf(folder: string, report: Report): Entry[] {
+function entriesOf(folder: string, report: DiagnosticReport): Entry[] {
   return [
     [`${folder}/config.json`, jsonText(report.config)],
     [`${folder}/system.json`, jsonText(report.system)],

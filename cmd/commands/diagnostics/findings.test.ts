@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
+import type { Health } from '../../../admin/cluster/api.ts';
 import { describeRepair } from '../../../admin/cluster/descriptions.ts';
 import { nothingToMove, nothingToRepair, type RepairView } from '../../../admin/cluster/cluster_view.ts';
-import { findingsOf, type HealthAnswer } from './findings.ts';
+import { findingsOf } from './findings.ts';
 
 const repair = (view: Partial<RepairView>): object => ({
   repair: describeRepair({ ...nothingToRepair, ...view }),
@@ -45,9 +46,9 @@ it.each<[object, string[]]>([
     ],
   ],
 ])('finds in %j: %j', (answer, expected) => {
-  expect(
-    findingsOf(answer as HealthAnswer).map(({ severity, problem }) => `${severity}: ${problem}`),
-  ).toEqual(expected);
+  expect(findingsOf(answer as Health).map(({ severity, problem }) => `${severity}: ${problem}`)).toEqual(
+    expected,
+  );
 });
 
 it('does not advise deleting objects for the full disk of a database', () => {
@@ -55,7 +56,7 @@ it('does not advise deleting objects for the full disk of a database', () => {
     write_obstacles: ["the disk of the database's leader is full"],
     disks: ['db 1', 'node 1'].map((name) => ({ name, free_bytes: 5, full: true })),
   };
-  expect(findingsOf(answer as HealthAnswer).map(({ remedy }) => remedy?.split(',')[0])).toEqual([
+  expect(findingsOf(answer as Health).map(({ remedy }) => remedy?.split(',')[0])).toEqual([
     'enlarge the disk',
     'enlarge the disk',
     'add space',
@@ -70,7 +71,7 @@ it('names a failed disk instead of advising to start a process that runs', () =>
     replication: [3, 4].map((id) => ({ id, up: false })),
     failed_disks: [failed, { ...failed, role: 'db', id: 4, path: '/mnt/a\nb', state: 'opening' }],
   };
-  expect(findingsOf(answer as HealthAnswer)).toMatchObject([
+  expect(findingsOf(answer as Health)).toMatchObject([
     {
       severity: 'warning',
       problem: 'the disk of node 3 on c, /mnt/my disk, is missing: no mark',
@@ -89,9 +90,7 @@ it('advises one command for the node and the replica of one disk', () => {
   const answer: object = {
     failed_disks: ['/mnt/b/shards', '/mnt/b/db', '/mnt/c/db'].map((path) => ({ ...failed, path })),
   };
-  const paths = findingsOf(answer as HealthAnswer).map(
-    ({ remedy = '' }) => /replace (\S+)`/.exec(remedy)?.[1],
-  );
+  const paths = findingsOf(answer as Health).map(({ remedy = '' }) => /replace (\S+)`/.exec(remedy)?.[1]);
   expect(paths).toEqual(['/mnt/b', '/mnt/b', '/mnt/c/db']);
 });
 
@@ -100,7 +99,7 @@ it('warns until a replaced disk has its shards and its vote again', () => {
     replication: [{ id: 2, role: 'learner', up: true, lag_entries: 0 }],
     protection: { may_fail: { databases: 0 }, at_best: { databases: 1 }, nodes_with_losses: [1] },
   };
-  expect(findingsOf(answer as HealthAnswer)).toMatchObject([
+  expect(findingsOf(answer as Health)).toMatchObject([
     { severity: 'warning', problem: 'node 1 has lost shards, which are being looked for and rebuilt' },
     { severity: 'warning', problem: 'a database is catching up, and does not vote yet' },
   ]);
@@ -111,5 +110,5 @@ it.each([
   ['down', 'repair needs about 0 s once the nodes are up; stop no node until then'],
 ])('says when repair ends while a node is %s', (state, remedy) => {
   const answer: object = { ...repair({ objects: 1 }), nodes: [{ ...node, state }] };
-  expect(findingsOf(answer as HealthAnswer).at(-1)?.remedy).toBe(remedy);
+  expect(findingsOf(answer as Health).at(-1)?.remedy).toBe(remedy);
 });

@@ -1,30 +1,11 @@
 import { basename, dirname } from 'node:path';
-import type { FailedDiskView } from '../../../admin/cluster/cluster_view.ts';
+import type { FailedDisk, Health } from '../../../admin/cluster/api.ts';
 import { failedDiskText } from '../../../admin/cluster/failed_disks.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import { inText, shellQuote } from '../../../server/config/command_line.ts';
 import { isLoopback } from '../../../server/config/network.ts';
-import { roomText, type StatusAnswer } from '../nodes/node_status.ts';
-
-/** Answer to `GET /health`. Only administrators get the fields after `warnings`. */
-export interface HealthAnswer extends Partial<StatusAnswer> {
-  readonly status: 'ok' | 'unavailable';
-  readonly obstacles?: readonly string[];
-  readonly warnings?: readonly string[];
-  readonly write_obstacles?: readonly string[];
-  readonly disks?: readonly {
-    readonly name: string;
-    readonly free_bytes: number | null;
-    readonly full: boolean;
-  }[];
-  readonly replication?: readonly {
-    readonly id: number;
-    readonly role: string;
-    readonly up: boolean;
-    readonly lag_entries: number | null;
-  }[];
-}
+import { roomText } from '../nodes/node_status.ts';
 
 export interface Finding {
   /** `error`: requests fail. `warning`: they work, but the operator is needed. `note`: good to know. */
@@ -54,7 +35,7 @@ const dbStatus = 'admin db status';
 const recentProblems = 'admin logs -level warn';
 
 /** Returns what is wrong in the view of one gateway. */
-export function findingsOf(health: HealthAnswer): Finding[] {
+export function findingsOf(health: Health): Finding[] {
   const { obstacles = [], write_obstacles: writeObstacles = [], warnings = [] } = health;
   const ofWrites = writeObstacles.filter((text) => !obstacles.includes(text));
   return [
@@ -92,13 +73,13 @@ function obstacle(effect: string, text: string): Finding {
 }
 
 /** Returns the path for `disk replace`. `init` puts `shards` and `db` side by side on a disk, and one command serves both. */
-function replacedPath({ host, path }: FailedDiskView, all: readonly FailedDiskView[]): string {
+function replacedPath({ host, path }: FailedDisk, all: readonly FailedDisk[]): string {
   const disk = dirname(path);
   const isOfInit = all.some((one) => one.host === host && one.path === `${disk}/shards`);
   return isOfInit && ['shards', 'db'].includes(basename(path)) ? disk : path;
 }
 
-function failedDiskFinding(disk: FailedDiskView, all: readonly FailedDiskView[]): Finding {
+function failedDiskFinding(disk: FailedDisk, all: readonly FailedDisk[]): Finding {
   const command = `s3d disk replace ${shellQuote(replacedPath(disk, all))}`;
   // A command in single quotes is completed for this shell, which would be wrong for another host.
   const replace = isLoopback(disk.host) ? inText(command) : `\`${command}\``;
@@ -111,12 +92,12 @@ function failedDiskFinding(disk: FailedDiskView, all: readonly FailedDiskView[])
 }
 
 /** Returns whether the finding about its disk explains why a node or database doesn't answer. Its process runs then. */
-function hasFailedDisk(health: HealthAnswer, user: Pick<FailedDiskView, 'role' | 'id'>): boolean {
+function hasFailedDisk(health: Health, user: Pick<FailedDisk, 'role' | 'id'>): boolean {
   return health.failed_disks?.some(({ role, id }) => role === user.role && id === user.id) ?? false;
 }
 
 /** Returns what answers again after the loss of its disk, but can't stand in for another failure yet. */
-function refillFindings({ protection, replication = [] }: HealthAnswer): Finding[] {
+function refillFindings({ protection, replication = [] }: Health): Finding[] {
   if (protection === undefined || protection === null) return [];
   const found = { severity: 'warning', remedy: 'wait, and take no other disk out until then' } as const;
   // A read replica is a learner too, but its absence costs nothing.
@@ -136,7 +117,7 @@ function refillFindings({ protection, replication = [] }: HealthAnswer): Finding
   ];
 }
 
-function databaseFindings(health: HealthAnswer): Finding[] {
+function databaseFindings(health: Health): Finding[] {
   return (health.replication ?? []).flatMap(({ id, up, lag_entries: lag }): Finding[] => {
     if (hasFailedDisk(health, { role: 'db', id })) return [];
     const found = { severity: 'warning', commands: [dbStatus] } as const;
@@ -150,7 +131,7 @@ function databaseFindings(health: HealthAnswer): Finding[] {
   });
 }
 
-function nodeFindings(health: HealthAnswer): Finding[] {
+function nodeFindings(health: Health): Finding[] {
   const { nodes = [] } = health;
   // A drained node holds nothing, and is meant to be switched off.
   const needed = nodes.filter(({ membership }) => membership !== 'removed' && membership !== 'drained');
@@ -167,7 +148,7 @@ function nodeFindings(health: HealthAnswer): Finding[] {
     }));
 }
 
-function diskFindings({ disks = [], nodes = [] }: HealthAnswer): Finding[] {
+function diskFindings({ disks = [], nodes = [] }: Health): Finding[] {
   return disks.flatMap(({ name, free_bytes: freeBytes, full }): Finding[] => {
     if (freeBytes === null) {
       // In a cluster, this is a node or a database that has its own finding.
@@ -192,7 +173,7 @@ function diskFindings({ disks = [], nodes = [] }: HealthAnswer): Finding[] {
   });
 }
 
-function repairFindings({ repair, nodes = [] }: HealthAnswer): Finding[] {
+function repairFindings({ repair, nodes = [] }: Health): Finding[] {
   if (repair === undefined || repair === null) return [];
   const {
     objects,
@@ -221,7 +202,7 @@ function repairFindings({ repair, nodes = [] }: HealthAnswer): Finding[] {
   return findings;
 }
 
-function placementFindings({ repair }: HealthAnswer): Finding[] {
+function placementFindings({ repair }: Health): Finding[] {
   const { crowded = 0, full_nodes: full = [] } = repair?.rebalance ?? {};
   const found = { severity: 'warning', commands: [nodeStatus] } as const;
   const findings: Finding[] = [];

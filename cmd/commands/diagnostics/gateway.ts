@@ -6,7 +6,6 @@ import type { Call } from '../../cli/call.ts';
 import { kindOfStatus, UsageError } from '../../../server/errors.ts';
 import { unreachable } from '../client/https_call.ts';
 import { AdminClient } from '../client/admin_client.ts';
-import type { StatusAnswer } from '../nodes/node_status.ts';
 import { readStoreAccess, type StoreAccess } from '../client/store_access.ts';
 
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
@@ -112,7 +111,7 @@ export class Gateway {
 async function urlsOfNodes(call: Call, access: StoreAccess): Promise<readonly string[]> {
   if (access.urls.length > 1) throw call.mistake('-all takes only one -url');
   const known = new URL(access.urls[0] ?? '');
-  const { nodes } = await new AdminClient(access).get<StatusAnswer>('/nodes');
+  const { nodes } = await new AdminClient(access).call('GET /nodes');
   const hosts = nodes.filter(({ membership }) => membership !== 'removed').map(({ host }) => host);
   const urls = hosts.map((host) => `${known.protocol}//${formatAddress({ host, port: portOfUrl(known) })}`);
   return urls.length === 0 ? access.urls : urls;

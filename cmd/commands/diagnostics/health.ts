@@ -1,9 +1,9 @@
+import type { Health } from '../../../admin/cluster/api.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
 import type { Call } from '../../cli/call.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
-import type { StatusAnswer } from '../nodes/node_status.ts';
-import { findingsOf, type Finding, type HealthAnswer } from './findings.ts';
+import { findingsOf, type Finding } from './findings.ts';
 import { askEach, Gateway } from './gateway.ts';
 
 /** A finding with the gateways that have it. Its commands are whole command lines. */
@@ -46,12 +46,12 @@ export async function health(call: Call): Promise<number> {
 
 async function examine(
   gateway: Gateway,
-): Promise<Pick<HealthAnswer, 'protection'> & { readonly findings: Finding[] }> {
-  const answer = await gateway.json<HealthAnswer>('/health', { alsoStatus: 503 });
+): Promise<Pick<Health, 'protection'> & { readonly findings: Finding[] }> {
+  const answer = await gateway.json<Health>('/health', { alsoStatus: 503 });
   if (answer.nodes !== undefined) return { ...answer, findings: findingsOf(answer) };
   // `/health` leaves out its details for a key that it doesn't accept, and in older versions. This route says why.
   try {
-    return { findings: findingsOf({ ...answer, ...(await gateway.client.get<StatusAnswer>('/nodes')) }) };
+    return { findings: findingsOf({ ...answer, ...(await gateway.client.call('GET /nodes')) }) };
   } catch (error) {
     if (!(error instanceof UsageError) || error.kind !== 'unavailable') throw error;
     const problem = `the gateway gives no details: ${error.message}`;

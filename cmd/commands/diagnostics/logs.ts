@@ -1,3 +1,4 @@
+import type { Answer } from '../../../admin/api.ts';
 import type { LogEntry } from '../../../admin/diagnostics/source.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes } from '../../../server/errors.ts';
@@ -31,7 +32,7 @@ export async function logs(call: Call): Promise<number> {
     });
   }
   const asked = await askEach(gateways, (gateway) =>
-    gateway.json<{ readonly entries: readonly LogEntry[] }>('/diagnostics/logs', { query }),
+    gateway.json<Answer<'GET /diagnostics/logs'>>('/diagnostics/logs', { query }),
   );
   const lines = asked.answers.flatMap(({ gateway, answer }) =>
     answer.entries.map((entry) => ({ entry, gateway })),

@@ -1,6 +1,6 @@
 import { readableMs } from '../../../base/durations.ts';
 import { RequestGroups, type RequestGroup } from '../../../admin/diagnostics/request_groups.ts';
-import type { TopAnswer } from '../../../admin/diagnostics/routes.ts';
+import type { RequestTotals } from '../../../admin/diagnostics/api.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { percentileMs } from '../../../base/latency_histogram.ts';
 import { visibleText } from '../../../base/visible_text.ts';
@@ -49,7 +49,7 @@ export async function top(call: Call): Promise<number> {
   let isComplete = true;
   for (let done = 0; done < count; done++) {
     const asked = await askEach(gateways, (gateway) =>
-      gateway.json<TopAnswer>('/diagnostics/top', { query }),
+      gateway.json<RequestTotals>('/diagnostics/top', { query }),
     );
     if (asked.answers.length > 0) {
       const measurement = combine(asked, { by, limit });
@@ -65,7 +65,7 @@ export async function top(call: Call): Promise<number> {
 }
 
 function combine(
-  { answers }: Answers<TopAnswer>,
+  { answers }: Answers<RequestTotals>,
   { by, limit }: { readonly by: string; readonly limit: number },
 ): Measurement {
   const intervalMs = Math.round(sum(answers.map(({ answer }) => answer.interval_ms)) / answers.length);

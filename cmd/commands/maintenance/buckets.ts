@@ -1,3 +1,4 @@
+import type { Bucket, BucketDetails, FolderCounts } from '../../../admin/buckets/api.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
@@ -5,49 +6,23 @@ import { columns } from '../../cli/columns.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { bucketPath } from './bucket_path.ts';
 
-interface ListedBucket {
-  readonly name: string;
-  readonly created: string;
-  readonly owner: string;
-  readonly owner_name: string;
-}
-
-interface Amount {
-  readonly bytes: number;
-  readonly versions: number;
-}
-
-interface BucketDetails extends ListedBucket {
-  readonly region: string;
-  readonly public: boolean;
-  readonly versioning: string | null;
-  readonly settings: readonly string[];
-  readonly max_bytes: number | null;
-  readonly max_objects: number | null;
-  readonly usage: Amount | null;
-}
-
 const figures = ['objects', 'bytes', 'old_versions', 'old_bytes', 'delete_markers'] as const;
-type Folder = { readonly prefix: string } & Record<(typeof figures)[number], number>;
 
 /** Yields the buckets of all accounts. */
-export async function* allBuckets(client: AdminClient): AsyncGenerator<ListedBucket> {
-  for (let path: string | undefined = '/buckets'; path !== undefined;) {
-    const page: { readonly buckets: readonly ListedBucket[]; readonly next_marker: string | null } =
-      await client.get(path);
+export async function* allBuckets(client: AdminClient): AsyncGenerator<Bucket> {
+  let marker: string | undefined;
+  do {
+    const page = await client.call('GET /buckets', { query: { marker } });
     yield* page.buckets;
-    path = page.next_marker === null ? undefined : `/buckets?marker=${encodeURIComponent(page.next_marker)}`;
-  }
+    marker = page.next_marker ?? undefined;
+  } while (marker !== undefined);
 }
 
 export async function listBuckets(call: Call): Promise<void> {
   const client = await AdminClient.open(call);
-  const counted = await client.get<{
-    readonly buckets: readonly (Amount & { readonly bucket: string })[];
-    readonly served_directories: readonly string[];
-  }>('/usage');
+  const counted = await client.call('GET /usage');
   const usages = new Map(counted.buckets.map(({ bucket, ...amount }) => [bucket, amount]));
-  const buckets: (ListedBucket & { readonly usage: Amount | null })[] = [];
+  const buckets: (Bucket & Pick<BucketDetails, 'usage'>)[] = [];
   for await (const bucket of allBuckets(client)) {
     const usage = usages.get(bucket.name) ?? { bytes: 0, versions: 0 };
     buckets.push({ ...bucket, usage: counted.served_directories.includes(bucket.name) ? null : usage });
@@ -62,7 +37,9 @@ export async function listBuckets(call: Call): Promise<void> {
 }
 
 export async function bucketInfo(call: Call): Promise<void> {
-  const bucket = await (await AdminClient.open(call)).get<BucketDetails>(bucketPath(call.arg(0)));
+  const bucket = await (
+    await AdminClient.open(call)
+  ).call('GET /buckets/{bucket}', { path: bucketPath(call.arg(0)) });
   const { usage, max_bytes: maxBytes, max_objects: maxObjects } = bucket;
   const limits = [
     maxBytes === null ? [] : readableBytes(maxBytes),
@@ -95,13 +72,13 @@ export async function diskUsage(call: Call): Promise<void> {
   const prefix = call.args[1] ?? '';
   const total = emptyFolder(prefix);
   const loose = emptyFolder(prefix);
-  let open: Folder | undefined;
+  let open: FolderCounts | undefined;
   let marker: string | undefined;
   do {
-    const page = await client.get<{
-      readonly folders: readonly Folder[];
-      readonly next_marker: string | null;
-    }>(bucketPath(call.arg(0), { route: 'usage', prefix, marker, max_versions: call.text('page-size') }));
+    const page = await client.call('GET /buckets/{bucket}/usage', {
+      path: bucketPath(call.arg(0)),
+      query: { prefix, marker, max_versions: call.text('page-size') },
+    });
     if (marker === undefined && !call.output.isJson)
       call.output.note(line(['size', 'objects', 'old size', 'old versions'], 'folder'));
     for (const folder of page.folders) {
@@ -123,20 +100,20 @@ export async function diskUsage(call: Call): Promise<void> {
   call.output.listing({ total }, folderLine(total, '(total)'));
 }
 
-function emptyFolder(prefix: string): Folder {
+function emptyFolder(prefix: string): FolderCounts {
   return { prefix, objects: 0, bytes: 0, old_versions: 0, old_bytes: 0, delete_markers: 0 };
 }
 
-function addTo(sum: Folder, folder: Folder): void {
+function addTo(sum: FolderCounts, folder: FolderCounts): void {
   for (const figure of figures) sum[figure] += folder[figure];
 }
 
-function printFolder(call: Call, folder: Folder, name = folder.prefix): void {
+function printFolder(call: Call, folder: FolderCounts, name = folder.prefix): void {
   call.output.listing(folder, folderLine(folder, name));
 }
 
 function folderLine(
-  { bytes, objects, old_bytes: oldBytes, old_versions: old }: Folder,
+  { bytes, objects, old_bytes: oldBytes, old_versions: old }: FolderCounts,
   name: string,
 ): string {
   return line([readableBytes(bytes), String(objects), readableBytes(oldBytes), String(old)], name);

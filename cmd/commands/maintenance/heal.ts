@@ -1,20 +1,14 @@
+import type { Repair } from '../../../admin/cluster/api.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import type { WorkState } from '../../cli/follow.ts';
 import { AdminClient } from '../client/admin_client.ts';
-import { misplacement, shortness, type RepairStatus, type StatusAnswer } from '../nodes/node_status.ts';
+import { misplacement, shortness } from '../nodes/node_status.ts';
 import { watch } from './watch.ts';
 
-interface Heal extends Pick<StatusAnswer, 'protection'> {
-  readonly active: boolean;
-  readonly comparison_left: number | null;
-  readonly last_comparison: string | null;
-  readonly repair: RepairStatus;
-}
-
 /** Returns whether no object is less protected, and no pass is left that may find one. */
-export function isHealed({ objects, comparing, rebalance }: RepairStatus): boolean {
+export function isHealed({ objects, comparing, rebalance }: Repair): boolean {
   const { crowded = 0, unchecked = false } = rebalance;
   return objects === 0 && crowded === 0 && comparing === undefined && !unchecked;
 }
@@ -23,17 +17,15 @@ export function isHealed({ objects, comparing, rebalance }: RepairStatus): boole
 export async function heal(call: Call): Promise<number | undefined> {
   const client = await AdminClient.open(call);
   if (call.verb === 'start') {
-    const answer = (await client.send('POST', '/heal/start')) as {
-      readonly skipped_nodes: readonly number[];
-    };
+    const answer = await client.call('POST /heal/start');
     for (const id of answer.skipped_nodes)
       call.output.warn(`node ${id} is not up; it is compared when it is back`);
   }
-  const { nodes } = await client.get<StatusAnswer>('/nodes');
+  const { nodes } = await client.call('GET /nodes');
   let mostObjects = 1;
-  return watch<Heal>(call, {
-    client,
+  return watch(call, {
     name: 'heal',
+    read: () => client.call('GET /heal'),
     state: ({ active, comparison_left: left, repair }): WorkState => {
       const objects = repair.objects + (repair.rebalance.crowded ?? 0);
       mostObjects = Math.max(mostObjects, objects);

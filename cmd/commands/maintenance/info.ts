@@ -1,3 +1,4 @@
+import type { StoreInfo } from '../../../admin/maintenance/api.ts';
 import { readableSeconds } from '../../../base/durations.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
@@ -5,25 +6,12 @@ import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { AdminClient } from '../client/admin_client.ts';
-import { moves, shortness, type StatusAnswer } from '../nodes/node_status.ts';
-
-interface Info extends StatusAnswer {
-  readonly version: string;
-  readonly uptime_s: number;
-  readonly backend: string;
-  readonly cluster_id: string;
-  readonly region: string;
-  readonly erasure_code: { readonly data: number; readonly parity: number } | null;
-  readonly db: readonly { readonly id: number; readonly role: string; readonly up: boolean }[];
-  readonly disks: readonly { readonly name: string; readonly free_bytes: number | null }[];
-  readonly usage: { readonly bytes: number; readonly versions: number } | null;
-  readonly problems: readonly string[];
-}
+import { moves, shortness } from '../nodes/node_status.ts';
 
 const unknown = 'unknown: the metadata database does not answer';
 
 export async function info(call: Call): Promise<void> {
-  const answer = await (await AdminClient.open(call)).get<Info>('/info');
+  const answer = await (await AdminClient.open(call)).call('GET /info');
   const { usage, erasure_code: code, problems } = answer;
   call.output.result(
     answer,
@@ -50,14 +38,17 @@ export async function info(call: Call): Promise<void> {
   );
 }
 
-function diskRows({ disks }: Info): string[][] {
+function diskRows({ disks }: StoreInfo): string[][] {
   const lines = disks.map(
     ({ name, free_bytes: free }) => `${name}: ${free === null ? 'unknown' : `${readableBytes(free)} free`}`,
   );
   return labelled('capacity', lines);
 }
 
-function clusterRows({ nodes: all, db, repair }: Info, code: NonNullable<Info['erasure_code']>): string[][] {
+function clusterRows(
+  { nodes: all, db, repair }: StoreInfo,
+  code: NonNullable<StoreInfo['erasure_code']>,
+): string[][] {
   const nodes = all.filter(({ membership }) => membership !== 'removed');
   const sum = (values: readonly (number | null)[]): number =>
     values.reduce<number>((total, value) => total + (value ?? 0), 0);

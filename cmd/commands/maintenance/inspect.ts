@@ -1,45 +1,11 @@
-import { mayFailText, type MayFailAnswer } from '../../../admin/cluster/protection.ts';
+import type { MayFailAnswer } from '../../../admin/cluster/api.ts';
+import type { ObjectLayout, PartLayout } from '../../../admin/maintenance/api.ts';
+import { mayFailText } from '../../../admin/cluster/protection.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { bucketPath } from './bucket_path.ts';
-
-interface Layout {
-  readonly bucket: string;
-  readonly key: string;
-  readonly version_id: string;
-  readonly size: number;
-  readonly modified: string;
-  readonly storage_class: string;
-  readonly part_count: number;
-  readonly parts: readonly Part[];
-  readonly next_part: number | null;
-}
-
-interface Part {
-  readonly number: number;
-  readonly content_id: string;
-  readonly size: number;
-  readonly stored_bytes: number;
-  readonly encrypted: boolean;
-  readonly compressed: boolean;
-  readonly storage: 'shards' | 'inline' | 'file';
-  readonly state: string;
-  readonly erasure_code?: { readonly data: number; readonly parity: number };
-  readonly may_lose?: number;
-  readonly may_fail?: MayFailAnswer;
-  readonly crowded?: boolean;
-  readonly shards?: readonly {
-    readonly index: number;
-    readonly node: number | null;
-    readonly state: string;
-    readonly reason?: string;
-    readonly host?: string;
-    readonly zone?: string;
-    readonly rack?: string;
-  }[];
-}
 
 /** States of parts, the worst first, with what each means for the object. */
 const verdicts = new Map([
@@ -89,18 +55,18 @@ function weakest(ofParts: readonly MayFailAnswer[]): MayFailAnswer | null {
 }
 
 /** Reads all pages. An object has at most 10,000 parts. */
-async function readLayout(call: Call): Promise<Layout> {
+async function readLayout(call: Call): Promise<ObjectLayout> {
   const client = await AdminClient.open(call);
-  const query = { route: 'inspect', key: call.arg(1), quick: String(call.has('quick')) };
-  let layout = await client.get<Layout>(
-    bucketPath(call.arg(0), { ...query, version_id: call.text('version-id') }),
-  );
+  const path = bucketPath(call.arg(0));
+  const query = { key: call.arg(1), quick: String(call.has('quick')), version_id: call.text('version-id') };
+  let layout = await client.call('GET /buckets/{bucket}/inspect', { path, query });
   while (layout.next_part !== null) {
     const { parts, part_count: count, version_id: version, next_part: next } = layout;
     call.output.progress(`${parts.length} of ${count} parts checked`, parts.length / count);
-    const page = await client.get<Layout>(
-      bucketPath(call.arg(0), { ...query, version_id: version, from_part: String(next) }),
-    );
+    const page = await client.call('GET /buckets/{bucket}/inspect', {
+      path,
+      query: { ...query, version_id: version, from_part: next },
+    });
     if (page.modified !== layout.modified)
       throw new UsageError('the object was replaced meanwhile; try again', { kind: 'unavailable' });
     layout = { ...page, parts: [...parts, ...page.parts] };
@@ -108,7 +74,7 @@ async function readLayout(call: Call): Promise<Layout> {
   return layout;
 }
 
-function partLines(part: Part): string[] {
+function partLines(part: PartLayout): string[] {
   const { erasure_code: code, shards = [] } = part;
   const places = {
     file: 'in a file',

@@ -7,13 +7,13 @@ import { bucketPath } from './bucket_path.ts';
 export async function quota(call: Call): Promise<void> {
   const limits = given({ max_bytes: call.bytes('max-bytes'), max_objects: call.number('max-objects') });
   const client = await AdminClient.open(call);
-  const path = bucketPath(call.arg(0), { route: 'quota' });
-  if (call.has('clear')) await client.send('DELETE', path);
-  else if (Object.keys(limits).length > 0) await client.send('PUT', path, limits);
-  const answer = await client.get<Record<string, number | string | null>>(path);
-  const shown = (field: string): string => String(answer[field] ?? 'no limit');
+  const path = bucketPath(call.arg(0));
+  if (call.has('clear')) await client.call('DELETE /buckets/{bucket}/quota', { path });
+  else if (Object.keys(limits).length > 0)
+    await client.call('PUT /buckets/{bucket}/quota', { path, body: limits });
+  const answer = await client.call('GET /buckets/{bucket}/quota', { path });
   call.output.result(answer, [
-    `bytes    ${shown('used_bytes')} of ${shown('max_bytes')}`,
-    `objects  ${shown('used_objects')} of ${shown('max_objects')}`,
+    `bytes    ${answer.used_bytes} of ${answer.max_bytes ?? 'no limit'}`,
+    `objects  ${answer.used_objects} of ${answer.max_objects ?? 'no limit'}`,
   ]);
 }

@@ -1,23 +1,23 @@
+import type { Rebalance } from '../../../admin/cluster/api.ts';
 import type { Call } from '../../cli/call.ts';
 import type { WorkState } from '../../cli/follow.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';
-import { moves, stoppedText, type RepairStatus } from '../nodes/node_status.ts';
+import { moves, stoppedText } from '../nodes/node_status.ts';
 import { watch } from './watch.ts';
-
-type Rebalance = RepairStatus['rebalance'];
 
 /** Runs `s3d admin rebalance status|start|stop`. */
 export async function rebalance(call: Call): Promise<number | undefined> {
   const client = await AdminClient.open(call);
-  if (call.verb !== 'status') await client.send('POST', `/rebalance/${call.verb}`);
-  return watch(call, { client, name: 'rebalance', state, lines });
+  const { verb } = call;
+  if (verb === 'start' || verb === 'stop') await client.call(`POST /rebalance/${verb}`);
+  return watch(call, { name: 'rebalance', read: () => client.call('GET /rebalance'), state, lines });
 }
 
 /** Warns that the emptying of a node, which the store has just accepted, won't begin. */
 export async function warnIfStopped(call: Call): Promise<void> {
   try {
-    const { stopped } = await (await AdminClient.open(call)).get<Rebalance>('/rebalance');
+    const { stopped } = await (await AdminClient.open(call)).call('GET /rebalance');
     if (stopped === true) call.output.warn(stoppedText);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;

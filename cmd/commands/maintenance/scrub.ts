@@ -1,6 +1,6 @@
 import { readableSeconds } from '../../../base/durations.ts';
 import { counted } from '../../../base/counted.ts';
-import type { ShownConfig } from '../../../admin/settings/api.ts';
+import type { Scrub } from '../../../admin/maintenance/api.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
@@ -9,40 +9,25 @@ import { UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { watch } from './watch.ts';
 
-interface Scrub {
-  readonly paused: boolean;
-  readonly bytes_per_s: number;
-  readonly interval_s: number;
-  readonly nodes: readonly {
-    readonly id: number;
-    readonly state: string;
-    readonly started: string | null;
-    readonly finished: string | null;
-    readonly checked_bytes: number | null;
-    readonly total_bytes: number | null;
-    readonly damaged_ranges: number | null;
-    readonly damaged_shards: number | null;
-  }[];
-}
-
 const pausedText = "scrubbing is paused; 's3d admin scrub resume' lets it go on";
 
 /** Runs `s3d admin scrub status|start|pause|resume`. */
 export async function scrub(call: Call): Promise<number | undefined> {
   const client = await AdminClient.open(call);
-  if (call.verb !== 'status') await client.send('POST', `/scrub/${call.verb}`);
-  return watch(call, { client, name: 'scrub', state, lines });
+  const { verb } = call;
+  if (verb === 'start' || verb === 'pause' || verb === 'resume') await client.call(`POST /scrub/${verb}`);
+  return watch(call, { name: 'scrub', read: () => client.call('GET /scrub'), state, lines });
 }
 
 export async function scrubRate(call: Call): Promise<void> {
   const client = await AdminClient.open(call);
   // A store without a scrubber refuses this, whereas it would accept the setting.
-  await client.get('/scrub');
+  await client.call('GET /scrub');
   const [rate] = call.args;
   const answer = await (rate === undefined
-    ? client.get('/config')
-    : client.send('PUT', '/config', { 'scrub.rate': rate }));
-  const { value } = (answer as { readonly settings: ShownConfig }).settings['scrub.rate'] ?? {};
+    ? client.call('GET /config')
+    : client.call('PUT /config', { body: { 'scrub.rate': rate } }));
+  const { value } = answer.settings['scrub.rate'] ?? {};
   call.output.result({ rate: value }, `each node scrubs at most ${String(value)}`);
 }
 

@@ -1,3 +1,4 @@
+import type { UploadPage } from '../../../admin/buckets/api.ts';
 import { readableSeconds } from '../../../base/durations.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
@@ -7,28 +8,17 @@ import { AdminClient } from '../client/admin_client.ts';
 import { allBuckets } from './buckets.ts';
 import { bucketPath } from './bucket_path.ts';
 
-interface UploadPage {
-  readonly uploads: readonly {
-    readonly key: string;
-    readonly upload_id: string;
-    readonly idle_s: number;
-    readonly parts: number;
-    readonly bytes: number;
-  }[];
-  readonly next_marker: string | null;
-}
-
 type ReadPage = (
   client: AdminClient,
   place: { readonly bucket: string; readonly marker: string | undefined },
-) => Promise<object>;
+) => Promise<UploadPage>;
 
 export function listUploads(call: Call): Promise<void> {
   const prefix = call.text('prefix');
   return printUploads(call, {
     outcome: 'unfinished',
     read: (client, { bucket, marker }) =>
-      client.get(bucketPath(bucket, { route: 'uploads', prefix, marker })),
+      client.call('GET /buckets/{bucket}/uploads', { path: bucketPath(bucket), query: { prefix, marker } }),
   });
 }
 
@@ -39,7 +29,10 @@ export async function cleanUploads(call: Call): Promise<void> {
   return printUploads(call, {
     outcome: body.dry_run ? 'would be aborted' : 'aborted',
     read: (client, { bucket, marker }) =>
-      client.send('POST', bucketPath(bucket, { route: 'uploads/clean' }), { ...body, marker }),
+      client.call('POST /buckets/{bucket}/uploads/clean', {
+        path: bucketPath(bucket),
+        body: { ...body, marker },
+      }),
   });
 }
 
@@ -54,7 +47,7 @@ async function printUploads(
   for await (const { name: bucket } of named === undefined ? allBuckets(client) : [{ name: named }]) {
     let marker: string | undefined;
     do {
-      const page = (await read(client, { bucket, marker }).catch((error: unknown) => {
+      const page = await read(client, { bucket, marker }).catch((error: unknown) => {
         const wasDeleted =
           named === undefined &&
           error instanceof UsageError &&
@@ -62,7 +55,7 @@ async function printUploads(
           !error.message.includes('no such path');
         if (!wasDeleted) throw error;
         return { uploads: [], next_marker: null };
-      })) as UploadPage;
+      });
       for (const upload of page.uploads) {
         total.uploads += 1;
         total.bytes += upload.bytes;

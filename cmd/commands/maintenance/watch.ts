@@ -1,11 +1,11 @@
 import type { Call } from '../../cli/call.ts';
 import { follow, type WorkState } from '../../cli/follow.ts';
-import type { AdminClient } from '../client/admin_client.ts';
 
 /** Background work of the store, as one route shows it. */
-export interface Work<Answer> {
-  /** The name of its route and of its commands. */
+interface Work<Answer> {
+  /** The name of its commands. */
   readonly name: 'heal' | 'scrub' | 'rebalance';
+  readonly read: () => Promise<Answer>;
   /** @throws UsageError if waiting is useless */
   readonly state: (answer: Answer) => WorkState;
   readonly lines: (answer: Answer) => string[];
@@ -17,9 +17,8 @@ export interface Work<Answer> {
  */
 export async function watch<Answer extends object>(
   call: Call,
-  { client, ...work }: Work<Answer> & { readonly client: AdminClient },
+  { read, ...work }: Work<Answer>,
 ): Promise<number | undefined> {
-  const read = (): Promise<Answer> => client.get<Answer>(`/${work.name}`);
   let answer = await read();
   if (call.has('wait')) {
     const again = `s3d admin ${work.name} status -wait`;

@@ -1,12 +1,13 @@
 import { describe, expect, test } from 'vitest';
+import type { NodeList } from '../../../admin/cluster/api.ts';
 import { describeRepair } from '../../../admin/cluster/descriptions.ts';
 import { nothingToRepair, type RepairView } from '../../../admin/cluster/cluster_view.ts';
-import { nodeStatus, type StatusAnswer } from './node_status.ts';
+import { nodeStatus } from './node_status.ts';
 
 /** The lines below the table of nodes, for what a gateway answers. */
 function linesOf(repair: Partial<RepairView>): string[] {
   const answer = { nodes: [], repair: describeRepair({ ...nothingToRepair, ...repair }) };
-  return nodeStatus(JSON.parse(JSON.stringify(answer)) as StatusAnswer).slice(2);
+  return nodeStatus(JSON.parse(JSON.stringify(answer)) as NodeList).slice(2);
 }
 
 describe('s3d admin node status', () => {
@@ -25,8 +26,8 @@ describe('s3d admin node status', () => {
       { ...node, id: 1, state: 'up', membership: 'active' },
       { ...node, id: 2, state: 'down', membership: 'active' },
       { ...node, id: 3, state: 'down', membership: 'removed' },
-    ];
-    const repair = describeRepair(nothingToRepair) as unknown as StatusAnswer['repair'];
+    ] as const;
+    const repair = describeRepair(nothingToRepair);
     const lines = nodeStatus({ nodes, repair }).slice(5);
     expect(lines[0]).toContain('node 2 is down');
     expect(lines.join()).not.toMatch(/node 3|every object is whole/);

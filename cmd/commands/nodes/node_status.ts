@@ -1,76 +1,15 @@
 import { auditWarnings } from '../../../admin/cluster/audit_view.ts';
-import type { FailedDiskView } from '../../../admin/cluster/cluster_view.ts';
+import type { NodeList, Rebalance, Repair } from '../../../admin/cluster/api.ts';
 import { failedDiskText } from '../../../admin/cluster/failed_disks.ts';
-import { protectionLines, type ProtectionAnswer } from '../../../admin/cluster/protection.ts';
-import { setWarnings, type SetView } from '../../../admin/cluster/ring_view.ts';
+import { protectionLines } from '../../../admin/cluster/protection.ts';
+import { setWarnings } from '../../../admin/cluster/ring_view.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import { columns } from '../../cli/columns.ts';
 import { formatAddress } from '../../../base/address.ts';
 
-/** Answer to `GET /nodes`, with the fields that are printed. */
-export interface StatusAnswer {
-  readonly nodes: readonly {
-    readonly id: number;
-    readonly state: string;
-    readonly membership: string;
-    readonly host: string;
-    readonly port: number;
-    readonly weight: number;
-    readonly shards: number | null;
-    readonly used_bytes: number | null;
-    readonly free_bytes: number | null;
-    readonly zone?: string;
-    readonly rack?: string;
-  }[];
-  /** Absent on the free ring. */
-  readonly sets?: readonly Omit<SetView, 'virtualNodes'>[];
-  /** Null if the metadata database doesn't answer. */
-  readonly repair: RepairStatus | null;
-  /** Absent for the filesystem backend and in earlier versions, like the following fields. */
-  readonly failed_disks?: readonly FailedDiskView[];
-  readonly protection?: ProtectionAnswer | null;
-  readonly notes?: readonly string[];
-}
-
-export interface RepairStatus {
-  readonly objects: number;
-  readonly bytes: number;
-  readonly eta_s: number;
-  readonly by_spare: readonly number[];
-  readonly reasons: readonly string[];
-  /** Reasons why more objects may have missing shards than are known yet. Undefined if all objects were checked. */
-  readonly comparing?: readonly string[];
-  readonly rebalance: {
-    readonly active: boolean;
-    /** True while the number of objects to move isn't known yet. */
-    readonly counting?: boolean;
-    readonly stopped?: boolean;
-    readonly objects_left: number;
-    readonly bytes_left: number;
-    readonly eta_s: number;
-    readonly objects_moved: number;
-    readonly waiting: number;
-    readonly crowded?: number;
-    readonly unchecked?: boolean;
-    readonly full_nodes?: readonly number[];
-  };
-  readonly audit: {
-    readonly halted: boolean;
-    readonly reason?: string;
-    readonly finished: string | null;
-    readonly orphans: number;
-    readonly deleted: number;
-    readonly asking: readonly {
-      readonly node: number;
-      readonly orphans: number;
-      readonly shards: number;
-    }[];
-  };
-}
-
 /** Returns a table of the nodes, and lines about missing or misplaced data with reasons and the estimated time. */
-export function nodeStatus(answer: StatusAnswer): string[] {
+export function nodeStatus(answer: NodeList): string[] {
   const { nodes, sets, repair, failed_disks: failedDisks = [], notes = [] } = answer;
   const domains = (['zone', 'rack'] as const).filter((level) =>
     nodes.some((node) => node[level] !== undefined),
@@ -104,7 +43,7 @@ export function nodeStatus(answer: StatusAnswer): string[] {
   ];
 }
 
-function setLines(sets: StatusAnswer['sets']): string[] {
+function setLines(sets: NodeList['sets']): string[] {
   if (sets === undefined) return [];
   const rows = sets.map((set) => [
     `set ${set.id}`,
@@ -118,7 +57,7 @@ function setLines(sets: StatusAnswer['sets']): string[] {
   return ['', ...columns([head, ...rows]), ...setWarnings(sets)];
 }
 
-export function shortness(repair: RepairStatus, nodes: StatusAnswer['nodes']): string[] {
+export function shortness(repair: Repair, nodes: NodeList['nodes']): string[] {
   const { comparing = [] } = repair;
   const away = nodes.filter((node) => node.membership !== 'removed' && node.state !== 'up');
   const missing = away.map(
@@ -144,7 +83,7 @@ export const stoppedText =
   "rebalancing is stopped: new nodes aren't filled, and drains and removals wait, until 's3d admin rebalance start'; repair goes on";
 
 /** Returns what keeps objects from being where they belong, apart from a running rebalancing. */
-export function misplacement(rebalance: RepairStatus['rebalance']): string[] {
+export function misplacement(rebalance: Rebalance): string[] {
   const { crowded = 0, unchecked, full_nodes: full = [] } = rebalance;
   return [
     ...(crowded === 0
@@ -159,7 +98,7 @@ export function roomText(fullNodes: readonly number[]): string {
   return `shards wait for room: ${fullNodes.map((id) => `node ${id}`).join(', ')} ${fullNodes.length === 1 ? 'is' : 'are'} full`;
 }
 
-export function moves(repair: Pick<RepairStatus, 'rebalance' | 'reasons' | 'objects'>): string[] {
+export function moves(repair: Pick<Repair, 'rebalance' | 'reasons' | 'objects'>): string[] {
   const lines = [...rebalancing(repair), ...misplacement(repair.rebalance)];
   if (lines.length > 0) return lines;
   return [repair.objects > 0 ? 'no object is being moved' : 'every object is where it belongs'];
@@ -169,7 +108,7 @@ function rebalancing({
   rebalance,
   reasons,
   objects,
-}: Pick<RepairStatus, 'rebalance' | 'reasons' | 'objects'>): string[] {
+}: Pick<Repair, 'rebalance' | 'reasons' | 'objects'>): string[] {
   if (rebalance.stopped === true) return [stoppedText];
   if (!rebalance.active) return [];
   const waiting = rebalance.waiting === 0 ? '' : `, ${rebalance.waiting} wait for a node`;

@@ -1,3 +1,4 @@
+import type { NodeList } from '../../../admin/cluster/api.ts';
 import { parseAddress } from '../../../base/address.ts';
 import { given } from '../../../base/given.ts';
 import type { Call } from '../../cli/call.ts';
@@ -5,10 +6,10 @@ import { follow, type WorkState } from '../../cli/follow.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient, change } from '../client/admin_client.ts';
 import { warnIfStopped } from '../maintenance/rebalance.ts';
-import { nodeStatus, stoppedText, type StatusAnswer } from './node_status.ts';
+import { nodeStatus, stoppedText } from './node_status.ts';
 
 export async function status(call: Call): Promise<void> {
-  const answer = await (await AdminClient.open(call)).get<StatusAnswer>('/nodes');
+  const answer = await (await AdminClient.open(call)).call('GET /nodes');
   call.output.result(answer, nodeStatus(answer));
 }
 
@@ -20,36 +21,31 @@ export function add(call: Call): Promise<void> {
     ...given({ weight: call.number('weight'), set: call.number('set') }),
     ...placeOf(call),
   };
-  return change(call, {
-    method: 'POST',
-    path: '/nodes',
-    body,
-    done: `node ${id} is a member; shards are moved to it`,
-  });
+  return change(call, 'POST /nodes', { body, done: `node ${id} is a member; shards are moved to it` });
 }
 
 export async function drain(call: Call): Promise<void> {
   const id = idOf(call);
-  await change(call, { method: 'POST', path: `/nodes/${id}/drain`, done: `node ${id} is being drained` });
+  await change(call, 'POST /nodes/{id}/drain', { path: { id }, done: `node ${id} is being drained` });
   await warnIfStopped(call);
 }
 
 export function activate(call: Call): Promise<void> {
   const id = idOf(call);
-  return change(call, { method: 'POST', path: `/nodes/${id}/activate`, done: `node ${id} is active` });
+  return change(call, 'POST /nodes/{id}/activate', { path: { id }, done: `node ${id} is active` });
 }
 
 export function replace(call: Call): Promise<void> {
   const id = idOf(call);
   const done = `node ${id} is looked for at ${call.text('address') ?? ''}; what it lacks is rebuilt there`;
-  return change(call, { method: 'POST', path: `/nodes/${id}/replace`, body: addressOf(call), done });
+  return change(call, 'POST /nodes/{id}/replace', { path: { id }, body: addressOf(call), done });
 }
 
 export function weigh(call: Call): Promise<void> {
   const id = idOf(call);
   const body = { weight: call.toNumber(call.arg(1), 'the weight') };
   const done = `node ${id} has another weight; shards are moved`;
-  return change(call, { method: 'POST', path: `/nodes/${id}/weight`, body, done });
+  return change(call, 'POST /nodes/{id}/weight', { path: { id }, body, done });
 }
 
 export function locate(call: Call): Promise<void> {
@@ -57,24 +53,24 @@ export function locate(call: Call): Promise<void> {
   const body = placeOf(call);
   if (Object.keys(body).length === 0) throw call.mistake('-zone or -rack expected');
   const done = `the host of node ${id} has its new place; zones and racks count once every node has one`;
-  return change(call, { method: 'POST', path: `/nodes/${id}/locate`, body, done });
+  return change(call, 'POST /nodes/{id}/locate', { path: { id }, body, done });
 }
 
 export async function balance(call: Call): Promise<void> {
   const done = 'placement is balanced, and nodes of weight 1 weigh by capacity; shards are moved';
-  await change(call, { method: 'POST', path: '/nodes/balance', done });
+  await change(call, 'POST /nodes/balance', { done });
   await warnIfStopped(call);
 }
 
 export async function remove(call: Call): Promise<number | undefined> {
   const id = idOf(call);
   const done = `node ${id} is being emptied, and removed once every object is whole elsewhere`;
-  await change(call, { method: 'DELETE', path: `/nodes/${id}`, done });
+  await change(call, 'DELETE /nodes/{id}', { path: { id }, done });
   await warnIfStopped(call);
   if (!call.has('wait')) return undefined;
   const client = await AdminClient.open(call);
   const left = await follow(call.output, {
-    read: async () => removalState(id, await client.get<StatusAnswer>('/nodes')),
+    read: async () => removalState(id, await client.call('GET /nodes')),
     again: `s3d admin node remove ${id} -wait`,
   });
   if (left === undefined)
@@ -82,7 +78,7 @@ export async function remove(call: Call): Promise<number | undefined> {
   return left;
 }
 
-function removalState(id: number, { nodes, repair }: StatusAnswer): WorkState {
+function removalState(id: number, { nodes, repair }: NodeList): WorkState {
   const { membership = 'removed' } = nodes.find((node) => node.id === id) ?? {};
   if (membership === 'removed') return { isDone: true, text: '' };
   if (membership !== 'removing')

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { RepairStatus } from './node_status.ts';
+import type { Repair, ShardNode } from '../../../admin/cluster/api.ts';
 import { databaseReasons, nodeReasons } from './ok_to_stop.ts';
 
 const up = { state: 'up', membership: 'active' };
@@ -16,8 +16,8 @@ test.each([
   [{ state: 'down' }, {}, { objects: 2 }, []],
   [{ membership: 'removed' }, { state: 'down' }, {}, []],
 ])('the node %j, beside %j and with the repair %j, is held by %j', (own, other, repair, reasons) => {
-  const nodes = [own, other].map((node, id) => ({ id, ...up, ...node }));
-  expect(nodeReasons(0, { nodes, repair: repair && ({ ...healed, ...repair } as RepairStatus) })).toEqual(
+  const nodes = [own, other].map((node, id) => ({ id, ...up, ...node }) as ShardNode);
+  expect(nodeReasons(0, { nodes, repair: repair && ({ ...healed, ...repair } as Repair) })).toEqual(
     reasons.map((reason) => expect.stringContaining(reason) as string),
   );
 });

@@ -1,4 +1,5 @@
 /** Commands that tell a rolling update whether it may stop the next shard node or database. */
+import type { NodeList, ShardNode } from '../../../admin/cluster/api.ts';
 import { counted } from '../../../base/counted.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import type { Call } from '../../cli/call.ts';
@@ -6,19 +7,18 @@ import { exitCodes, UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { s3dbConfig, withReplicas } from '../database/open.ts';
 import { isHealed } from '../maintenance/heal.ts';
-import type { StatusAnswer } from './node_status.ts';
 
 /** Entries by which a replica may seem to be behind, because the replicas don't answer at the same moment. */
 const maxLagEntries = 1000;
 
 type Replica = Pick<StatusInfo, 'role' | 'leader_id' | 'commit_index' | 'last_index' | 'read_replicas'>;
-type Node = Pick<StatusAnswer['nodes'][number], 'id' | 'state' | 'membership'>;
+type Node = Pick<ShardNode, 'id' | 'state' | 'membership'>;
 
 /** Runs `s3d admin node ok-to-stop`. */
 export async function node(call: Call): Promise<number> {
   const id = call.toNumber(call.arg(0), 'N');
   const client = await AdminClient.open(call);
-  const reasons = await client.get<StatusAnswer>('/nodes').then(
+  const reasons = await client.call('GET /nodes').then(
     (status) => nodeReasons(id, status),
     (error: unknown) => {
       if (error instanceof UsageError && error.kind === 'unavailable') return [error.message];
@@ -51,7 +51,7 @@ function report(call: Call, name: string, reasons: readonly string[]): number {
  */
 export function nodeReasons(
   id: number,
-  { nodes, repair }: { readonly nodes: readonly Node[]; readonly repair: StatusAnswer['repair'] },
+  { nodes, repair }: { readonly nodes: readonly Node[]; readonly repair: NodeList['repair'] },
 ): string[] {
   const own = nodes.find((one) => one.id === id);
   if (own === undefined) throw new UsageError(`there is no node ${id}`, { kind: 'not_found' });

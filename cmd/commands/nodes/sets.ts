@@ -9,10 +9,14 @@ export async function changeSet(call: Call): Promise<void> {
   if (!/^\d{1,5}$/.test(id)) throw call.mistake(`the id of a set expected, got '${id}'`);
   if (verb === 'remove') {
     const done = `set ${id} is being emptied, and its nodes are removed once every object is whole in another set`;
-    await change(call, { method: 'DELETE', path: `/sets/${id}`, done });
+    await change(call, 'DELETE /sets/{id}', { path: { id }, done });
     return warnIfStopped(call);
   }
-  const done = verb === 'drain' ? `set ${id} is being drained` : `the nodes of set ${id} are active`;
-  await change(call, { method: 'POST', path: `/sets/${id}/${verb}`, done });
-  if (verb === 'drain') await warnIfStopped(call);
+  if (verb === 'activate')
+    return change(call, 'POST /sets/{id}/activate', {
+      path: { id },
+      done: `the nodes of set ${id} are active`,
+    });
+  await change(call, 'POST /sets/{id}/drain', { path: { id }, done: `set ${id} is being drained` });
+  return warnIfStopped(call);
 }

@@ -1,4 +1,5 @@
 import { open, rm, stat } from 'node:fs/promises';
+import type { Answer } from '../../../admin/api.ts';
 import { counted } from '../../../base/counted.ts';
 import { hasCode } from '../../../base/files/system_errors.ts';
 import { readTextFile, TextEncodingError } from '../../../base/files/text_file.ts';
@@ -12,18 +13,13 @@ import { printWarnings } from './users.ts';
 /** A file has blanks that the request lacks, so it may be larger than the 4 MiB that the store accepts. */
 const maxFileBytes = 16 * 1024 * 1024;
 
-type ImportAnswer = Readonly<
-  Record<'created' | 'replaced' | 'unchanged' | 'skipped_keys', readonly string[]> &
-    Partial<Record<'widened' | 'warnings', readonly string[]>>
->;
-
 export async function exportUsers(call: Call): Promise<void> {
   const file = call.arg(0);
   const secrets = call.has('secrets');
-  const answer = await (await AdminClient.open(call)).send('POST', '/users/export', { secrets });
+  const answer = await (await AdminClient.open(call)).call('POST /users/export', { body: { secrets } });
   await writeNewFile(file, `${JSON.stringify(answer, undefined, 2)}\n`);
-  const { users } = answer as { readonly users: readonly { readonly keys: readonly object[] }[] };
-  const keys = users.flatMap((user) => user.keys).length;
+  const { users } = answer;
+  const keys = users.flatMap((user) => user.keys ?? []).length;
   const note = secrets
     ? 'with their secrets'
     : 'without their secrets: another store needs an export with -secrets';
@@ -36,7 +32,7 @@ export async function exportUsers(call: Call): Promise<void> {
 export async function importUsers(call: Call): Promise<void> {
   const isDryRun = call.has('dry-run');
   const body = { ...(await readUserFile(call.arg(0))), overwrite: call.has('overwrite'), dry_run: isDryRun };
-  const answer = (await (await AdminClient.open(call)).send('POST', '/users/import', body)) as ImportAnswer;
+  const answer = await (await AdminClient.open(call)).call('POST /users/import', { body });
   const { created, replaced, unchanged, widened, skipped_keys: skipped } = answer;
   const would = isDryRun ? 'would be ' : '';
   call.output.result(answer, [
@@ -71,7 +67,8 @@ async function writeNewFile(file: string, text: string): Promise<void> {
   }
 }
 
-async function readUserFile(file: string): Promise<object> {
+/** The gateway checks the users. */
+async function readUserFile(file: string): Promise<Answer<'POST /users/export'>> {
   const refusal = (problem: string): UsageError => new UsageError(`${file}: ${problem}`, { kind: 'refused' });
   const failed = (error: unknown): never => {
     throw fileError(file, error);
@@ -98,7 +95,7 @@ async function readUserFile(file: string): Promise<object> {
   }
   const repeated = repeatedName(text);
   if (repeated !== undefined) throw refusal(`the field '${repeated}' is there twice in one object`);
-  return content;
+  return content as Answer<'POST /users/export'>;
 }
 
 function fileError(file: string, error: unknown): UsageError {

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { toPathSegment } from '../../../iam/path_names.ts';
+import type { NewKeyAnswer, Policy, User, UserKey } from '../../../admin/users/api.ts';
 import { given } from '../../../base/given.ts';
 import { pastedInLine } from '../../../base/pasted_characters.ts';
 import { repeatedName } from '../../../base/repeated_name.ts';
@@ -9,58 +9,41 @@ import { duration } from '../../../server/config/units.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient, change } from '../client/admin_client.ts';
 
-interface ListedUser {
-  readonly name: string;
-  readonly account_id: string;
-  readonly admin: boolean;
-  readonly policy: unknown;
-  readonly keys: readonly ListedKey[];
-}
-
-interface ListedKey {
-  readonly access_key_id: string;
-  readonly disabled: boolean;
-  readonly created: string;
-  readonly expires?: string;
-  readonly description?: string;
-  readonly policy?: unknown;
-}
-
-type KeyOfUser = ListedKey & { readonly user: string; readonly expired: boolean };
-
 export async function listUsers(call: Call): Promise<void> {
-  const answer = await (
-    await AdminClient.open(call)
-  ).get<{ readonly users: readonly ListedUser[] }>('/users');
+  const answer = await (await AdminClient.open(call)).call('GET /users');
   call.output.listing(answer, answer.users.flatMap(userLines));
 }
 
-export function addUser(call: Call): Promise<void> {
-  const optional = {
+export async function addUser(call: Call): Promise<void> {
+  const body = {
+    name: call.arg(0),
+    account_id: call.text('account') ?? '',
     email: call.text('email'),
     admin: call.has('admin') || undefined,
     policy: policyOf(call),
   };
-  return makeKey(call, '/users', { name: call.arg(0), account_id: call.text('account'), ...given(optional) });
+  printKey(call, await (await AdminClient.open(call)).call('POST /users', { body }));
 }
 
 export function removeUser(call: Call): Promise<void> {
-  return change(call, {
-    method: 'DELETE',
-    path: `/users/${subject(call)}`,
-    done: `user ${call.arg(0)} and its keys are gone`,
-  });
+  const name = call.arg(0);
+  return change(call, 'DELETE /users/{name}', { path: { name }, done: `user ${name} and its keys are gone` });
 }
 
 export async function setPolicy(call: Call): Promise<void> {
-  const body = { policy: policyOf(call) };
-  const answer = await (await AdminClient.open(call)).send('POST', `/users/${subject(call)}/policy`, body);
+  const policy = policyOf(call);
+  if (policy === undefined) throw call.mistake('-policy expected');
+  const client = await AdminClient.open(call);
+  const answer = await client.call('POST /users/{name}/policy', {
+    path: { name: call.arg(0) },
+    body: { policy },
+  });
   call.output.result(answer, `user ${call.arg(0)} has another policy`);
   printWarnings(call, answer);
 }
 
 /** Prints the warnings of an answer to standard error, also with `-json`. */
-export function printWarnings(call: Call, answer: { readonly warnings?: readonly string[] }): void {
+export function printWarnings(call: Call, answer: Pick<NewKeyAnswer, 'warnings'>): void {
   for (const warning of answer.warnings ?? []) call.output.warn(warning);
 }
 
@@ -70,17 +53,21 @@ export async function addKey(call: Call): Promise<void> {
     description: call.text('description'),
     policy: policyOf(call),
   });
-  if (Object.keys(terms).length === 0) return makeKey(call, `/users/${subject(call)}/keys`);
-  return makeKey(call, `/users/${subject(call)}/service-keys`, terms);
+  const client = await AdminClient.open(call);
+  const path = { name: call.arg(0) };
+  const answer = await (Object.keys(terms).length === 0
+    ? client.call('POST /users/{name}/keys', { path })
+    : client.call('POST /users/{name}/service-keys', { path, body: terms }));
+  printKey(call, answer);
 }
 
 export async function listKeys(call: Call): Promise<void> {
   const client = await AdminClient.open(call);
   const [name] = call.args;
-  const answer = await client.get<{ readonly keys: readonly KeyOfUser[] }>('/keys');
+  const answer = await client.call('GET /keys');
   const keys = answer.keys.filter(({ user }) => name === undefined || user === name);
   if (name !== undefined && keys.length === 0) {
-    const { users } = await client.get<{ readonly users: readonly ListedUser[] }>('/users');
+    const { users } = await client.call('GET /users');
     if (!users.some((user) => user.name === name)) {
       throw new UsageError(`no user '${name}' was created at run time`, { kind: 'not_found' });
     }
@@ -100,7 +87,7 @@ export async function listKeys(call: Call): Promise<void> {
   );
 }
 
-function stateOf({ expired, disabled }: KeyOfUser): string {
+function stateOf({ expired, disabled }: UserKey): string {
   if (expired) return 'expired';
   return disabled ? 'disabled' : 'active';
 }
@@ -118,40 +105,34 @@ function expiryOf(call: Call): string | undefined {
   );
 }
 
-export function rotateKey(call: Call): Promise<void> {
-  return makeKey(call, `/keys/${subject(call)}/rotate`);
+export async function rotateKey(call: Call): Promise<void> {
+  const client = await AdminClient.open(call);
+  printKey(call, await client.call('POST /keys/{id}/rotate', { path: { id: call.arg(0) } }));
 }
 
 /** Runs `s3d admin key disable|enable`. */
 export function switchKey(call: Call): Promise<void> {
-  const done = `key ${call.arg(0)} is ${call.verb}d; other gateways follow within 5 seconds`;
-  return change(call, { method: 'POST', path: `/keys/${subject(call)}/${call.verb}`, done });
+  const id = call.arg(0);
+  const verb = call.verb === 'enable' ? 'enable' : 'disable';
+  const done = `key ${id} is ${verb}d; other gateways follow within 5 seconds`;
+  return change(call, `POST /keys/{id}/${verb}`, { path: { id }, done });
 }
 
 export function removeKey(call: Call): Promise<void> {
-  return change(call, {
-    method: 'DELETE',
-    path: `/keys/${subject(call)}`,
-    done: `key ${call.arg(0)} is gone`,
-  });
+  const id = call.arg(0);
+  return change(call, 'DELETE /keys/{id}', { path: { id }, done: `key ${id} is gone` });
 }
 
-/** Returns the name of the user or the ID of the key, as part of a path. */
-function subject(call: Call): string {
-  return toPathSegment(call.arg(0));
-}
-
-async function makeKey(call: Call, path: string, body?: object): Promise<void> {
-  const answer = await (await AdminClient.open(call)).send('POST', path, body);
-  const pair = answer as { readonly access_key_id: string; readonly secret_access_key: string };
-  call.output.result(answer, [
-    `access_key_id = "${pair.access_key_id}"`,
-    `secret_access_key = "${pair.secret_access_key}"`,
+function printKey(call: Call, key: NewKeyAnswer): void {
+  call.output.result(key, [
+    `access_key_id = "${key.access_key_id}"`,
+    `secret_access_key = "${key.secret_access_key}"`,
   ]);
-  printWarnings(call, answer);
+  printWarnings(call, key);
 }
 
-function policyOf(call: Call): unknown {
+/** Reads `-policy`. The gateway checks its fields. */
+function policyOf(call: Call): Policy | undefined {
   const text = call.text('policy');
   if (text === undefined) return undefined;
   let policy: unknown;
@@ -164,10 +145,10 @@ function policyOf(call: Call): unknown {
   }
   const repeated = repeatedName(text);
   if (repeated !== undefined) throw call.mistake(`-policy has the field '${repeated}' twice in one object`);
-  return policy;
+  return policy as Policy;
 }
 
-function userLines(user: ListedUser): string[] {
+function userLines(user: User): string[] {
   return [
     `${user.name}  account ${user.account_id}${user.admin ? '  admin' : ''}  ${JSON.stringify(user.policy)}`,
     ...user.keys.map(

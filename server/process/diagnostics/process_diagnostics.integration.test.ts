@@ -7,6 +7,7 @@ import { Hono } from 'hono';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { diagnosticsRoutes } from '../../../admin/diagnostics/routes.ts';
 import type { StreamLine } from '../../../admin/diagnostics/stream.ts';
+import { answerErrors } from '../../../admin/http/errors.ts';
 import type { AdminEnv, AdminOptions } from '../../../admin/options.ts';
 import type { Exchange } from '../../../s3/exchange.ts';
 import type { Config } from '../../config/config.ts';
@@ -28,6 +29,7 @@ beforeEach(async () => {
     return next();
   });
   app.route('/', diagnosticsRoutes({ diagnostics } as Partial<AdminOptions> as AdminOptions));
+  app.onError(answerErrors(console));
   server = serve({
     fetch: app.fetch,
     hostname: '127.0.0.1',

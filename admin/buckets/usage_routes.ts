@@ -1,48 +1,48 @@
-import { Hono } from 'hono';
-import type { Bucket, VersionSummary } from '../../backend/backend.ts';
-import { quotaOf } from '../../backend/quotas/quota.ts';
+import type { Hono } from 'hono';
+import type { VersionSummary } from '../../backend/backend.ts';
 import { given } from '../../base/given.ts';
-import { describeBucket } from '../buckets/bucket_routes.ts';
+import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { checkQuery, pageLimit } from '../http/rest_query.ts';
+import { usage as api, type FolderCounts } from './api.ts';
+import { describeBucket } from './bucket_routes.ts';
 import { readMarker, writeMarker } from './markers.ts';
-import type { Maintenance } from './ports.ts';
+import { describeLimits } from './quota_routes.ts';
 
 const versionsPerListing = 1000;
-const listingsPerRequest = 10;
 /** No further listing is begun after this time. Those of a served directory can be slow. */
 const pageMs = 3000;
 const authorize = (): void => undefined;
 
 /** Routes that say what buckets hold. */
-export function usageRoutes(
-  { backend, usages }: AdminOptions,
-  { servedBuckets }: Maintenance,
-): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
+export function usageRoutes({ backend, usages, maintenance }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(api);
+  if (maintenance === undefined) return router;
+  const { servedBuckets } = maintenance;
 
-  app.get('/usage', async (c) => c.json({ buckets: await usages(), served_directories: servedBuckets }));
+  router.serve('GET /usage', async () => ({ buckets: await usages(), served_directories: servedBuckets }));
 
-  app.get('/buckets/:bucket', async (c) => {
-    const bucket = await backend.headBucket({ bucket: c.req.param('bucket'), authorize });
+  router.serve('GET /buckets/{bucket}', async ({ path }) => {
+    const bucket = await backend.headBucket({ ...path, authorize });
     const isServed = servedBuckets.includes(bucket.name);
     const { bytes = 0, versions = 0 } = (await usages()).find((usage) => usage.bucket === bucket.name) ?? {};
-    return c.json({
+    return {
       ...describeBucket(bucket),
-      ...describeSettings(bucket),
+      region: bucket.region,
+      public: bucket.public,
+      versioning: bucket.settings.get('versioning') ?? null,
+      settings: [...bucket.settings.keys()].sort(),
+      ...describeLimits(bucket),
       serves_directory: isServed,
       usage: isServed ? null : { bytes, versions },
-    });
+    };
   });
 
-  app.get('/buckets/:bucket/usage', async (c) => {
-    checkQuery(c, ['prefix', 'marker', 'max_versions']);
-    const bucket = c.req.param('bucket');
-    const prefix = c.req.query('prefix') ?? '';
+  router.serve('GET /buckets/{bucket}/usage', async ({ path: { bucket }, query }, c) => {
+    const { prefix } = query;
     c.set('subject', { prefix });
-    const folders = new Map<string, FolderUsage>();
-    let left = pageLimit(c, { name: 'max_versions', max: versionsPerListing * listingsPerRequest });
-    let { key: keyMarker, id: versionIdMarker } = readMarker(c.req.query('marker'));
+    const folders = new Map<string, FolderCounts>();
+    let left = query.max_versions;
+    let { key: keyMarker, id: versionIdMarker } = readMarker(query.marker);
     const endMs = performance.now() + pageMs;
     do {
       const maxKeys = Math.min(left, versionsPerListing);
@@ -58,39 +58,17 @@ export function usageRoutes(
       versionIdMarker = page.nextVersionIdMarker;
       left -= maxKeys;
     } while (keyMarker !== undefined && left > 0 && performance.now() < endMs);
-    return c.json({
+    return {
       folders: [...folders.values()],
       next_marker: writeMarker({ key: keyMarker, id: versionIdMarker }),
-    });
+    };
   });
-  return app;
-}
-
-function describeSettings({ settings, region, public: isPublic }: Bucket): object {
-  const quota = settings.get('quota');
-  const { maxBytes, maxObjects } = quota === undefined ? {} : quotaOf(quota);
-  return {
-    region,
-    public: isPublic,
-    versioning: settings.get('versioning') ?? null,
-    settings: [...settings.keys()].sort(),
-    max_bytes: maxBytes ?? null,
-    max_objects: maxObjects ?? null,
-  };
-}
-
-interface FolderUsage {
-  readonly prefix: string;
-  objects: number;
-  bytes: number;
-  old_versions: number;
-  old_bytes: number;
-  delete_markers: number;
+  return router;
 }
 
 /** Counts a version for the folder below the prefix that it is in, or else for the prefix itself. */
 function count(
-  folders: Map<string, FolderUsage>,
+  folders: Map<string, FolderCounts>,
   { version, prefix }: { readonly version: VersionSummary; readonly prefix: string },
 ): void {
   const slash = version.key.indexOf('/', prefix.length);

@@ -1,4 +1,4 @@
-import { invalidParameter } from '../http/rest_query.ts';
+import { invalidParameter } from '../http/validation.ts';
 
 /** Position in a listing: an object key, and the ID of one of its versions or uploads. Without a key, there is none. */
 interface Position {

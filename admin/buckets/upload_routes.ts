@@ -1,33 +1,26 @@
-import { Hono } from 'hono';
-import { z } from 'zod';
+import type { Hono } from 'hono';
 import type { InspectedUpload } from '../../backend/engine/inspector.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
-import { readJson } from '../http/request_body.ts';
+import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { checkQuery } from '../http/rest_query.ts';
+import { usage, type UnfinishedUpload } from './api.ts';
 import { readMarker, writeMarker } from './markers.ts';
-import type { Maintenance } from './ports.ts';
 
 /** Each upload costs reads of up to 10,000 parts, and its abort a commit. */
 const maxUploads = 100;
 
-const cleaning = z.strictObject({
-  older_than_s: z.number().min(1),
-  prefix: z.string().optional(),
-  marker: z.string().optional(),
-  dry_run: z.boolean().default(false),
-});
-
 /** Routes for unfinished multipart uploads. Each request handles one page. */
-export function uploadRoutes({ backend }: AdminOptions, { inspector }: Maintenance): Hono<AdminEnv> {
-  const app = new Hono<AdminEnv>();
+export function uploadRoutes({ backend, maintenance }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(usage);
+  if (maintenance === undefined) return router;
+
   const readPage = async (
     bucket: string,
     { prefix = '', marker }: { readonly prefix?: string | undefined; readonly marker?: string | undefined },
   ): Promise<{ readonly uploads: readonly InspectedUpload[]; readonly next: string | null }> => {
     const { key: keyMarker, id: uploadIdMarker } = readMarker(marker);
-    const page = await inspector.uploads({
+    const page = await maintenance.inspector.uploads({
       bucket,
       prefix,
       maxUploads,
@@ -39,16 +32,13 @@ export function uploadRoutes({ backend }: AdminOptions, { inspector }: Maintenan
     };
   };
 
-  app.get('/buckets/:bucket/uploads', async (c) => {
-    checkQuery(c, ['prefix', 'marker']);
-    c.set('subject', { prefix: c.req.query('prefix') ?? '' });
-    const { uploads, next } = await readPage(c.req.param('bucket'), c.req.query());
-    return c.json({ uploads: uploads.map(describeUpload), next_marker: next });
+  router.serve('GET /buckets/{bucket}/uploads', async ({ path, query }, c) => {
+    c.set('subject', { prefix: query.prefix });
+    const { uploads, next } = await readPage(path.bucket, query);
+    return { uploads: uploads.map(describeUpload), next_marker: next };
   });
 
-  app.post('/buckets/:bucket/uploads/clean', async (c) => {
-    const request = cleaning.parse(await readJson(c));
-    const bucket = c.req.param('bucket');
+  router.serve('POST /buckets/{bucket}/uploads/clean', async ({ path: { bucket }, body: request }, c) => {
     const { uploads, next } = await readPage(bucket, request);
     const aborted: InspectedUpload[] = [];
     const keys: string[] = [];
@@ -66,12 +56,12 @@ export function uploadRoutes({ backend }: AdminOptions, { inspector }: Maintenan
         if (!(error instanceof BackendError && error.code === 'NoSuchUpload')) throw error;
       }
     }
-    return c.json({ uploads: aborted.map(describeUpload), next_marker: next });
+    return { uploads: aborted.map(describeUpload), next_marker: next };
   });
-  return app;
+  return router;
 }
 
-function describeUpload(upload: InspectedUpload): object {
+function describeUpload(upload: InspectedUpload): UnfinishedUpload {
   return {
     key: upload.key,
     upload_id: upload.uploadId,
