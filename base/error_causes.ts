@@ -8,3 +8,9 @@ export function causesOf(error: unknown): Error[] {
     chain.push(cause);
   return chain;
 }
+
+/** Returns the messages of a chain of errors as one line, without those that an outer message already contains. */
+export function joinMessages(chain: readonly Error[]): string {
+  const texts = chain.map(({ message }) => message);
+  return texts.filter((text, at) => !texts.slice(0, at).some((outer) => outer.includes(text))).join(': ');
+}

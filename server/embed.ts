@@ -1,3 +1,4 @@
+import { causesOf } from '../base/error_causes.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Engine } from '../backend/engine/engine.ts';
 import {
@@ -63,7 +64,7 @@ export async function openFilesystemBackend(options: FilesystemBackendOptions): 
   try {
     return await openBackend({ ...options, logger });
   } catch (error) {
-    if (!isLocked(error)) throw error;
+    if (!causesOf(error).some((cause) => cause instanceof DirectoryLockedError)) throw error;
     throw new UsageError(`openFilesystemBackend: basePath: ${describeFailure(error)}`, { cause: error });
   }
 }
@@ -194,12 +195,4 @@ async function inTermsOfOptions<T>(check: () => Promise<T>): Promise<T> {
       .replace(/^-node\b/, 'node');
     throw new UsageError(`openDistributedBackend: ${message}`, { cause: error });
   }
-}
-
-/** Returns whether LevelDB refused a directory because this or another process has it open. */
-function isLocked(error: unknown): boolean {
-  for (let cause = error; cause instanceof Error; cause = cause.cause) {
-    if (cause instanceof DirectoryLockedError) return true;
-  }
-  return false;
 }

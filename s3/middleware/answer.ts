@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context } from 'hono';
+import { causesOf } from '../../base/error_causes.ts';
 import { errorReply, wireCode } from '../error_reply.ts';
 import { isRefusal, refusalOf } from '../errors.ts';
 import type { Exchange, S3Env, Services } from '../exchange.ts';
@@ -213,9 +214,6 @@ function resourceText(exchange: Exchange): string {
 
 /** Returns the messages of an error and its causes, from the outermost to the innermost. */
 function reasonOf(error: Error): string {
-  const messages = [error.message];
-  for (let { cause } = error; cause instanceof Error && messages.length < maxCauses; { cause } = cause) {
-    messages.push(cause.message);
-  }
-  return messages.join(': ');
+  const messages = causesOf(error).map(({ message }) => message);
+  return messages.slice(0, maxCauses).join(': ');
 }

@@ -1,4 +1,4 @@
-import { causesOf } from '../../base/error_causes.ts';
+import { causesOf, joinMessages } from '../../base/error_causes.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
 import { RetiredError, SupersededError } from '../../s3db/cluster/bootstrap.ts';
@@ -43,10 +43,7 @@ export function isDiskError(error: unknown): boolean {
 export function problemOf(error: unknown): DiskProblem {
   if (error instanceof ProbeFailedError) return error.problem;
   const chain = causesOf(error);
-  const texts = chain.map(({ message }) => message);
-  const reason = texts
-    .filter((text, at) => !texts.slice(0, at).some((outer) => outer.includes(text)))
-    .join(': ');
+  const reason = joinMessages(chain);
   if (chain.some((one) => one instanceof DiskStalledError)) return { state: 'hanging', reason };
   const isReadOnly = chain.some((one) => hasCode(one, 'EROFS') || /read-only file system/i.test(one.message));
   return { state: isReadOnly ? 'read-only' : 'failing', reason };

@@ -1,4 +1,4 @@
-import { causesOf } from '../../base/error_causes.ts';
+import { causesOf, joinMessages } from '../../base/error_causes.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
 import { InvariantError } from '../../s3db/raft/invariant.ts';
 import { exitCodes, UsageError } from '../errors.ts';
@@ -25,12 +25,7 @@ export function describeFailure(error: unknown): string {
   const root = chain.at(-1);
   if (root === undefined) return String(error);
   if (!chain.every(isForOperators)) return chain[0]?.stack ?? root.message;
-  const texts: string[] = [];
-  for (const { message } of chain) {
-    const isSaid = texts.some((text) => text.includes(message));
-    if (!isSaid && !uninformative.has(message)) texts.push(message);
-  }
-  return texts.join(': ');
+  return joinMessages(chain.filter(({ message }) => !uninformative.has(message)));
 }
 
 /**
