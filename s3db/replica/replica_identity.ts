@@ -65,7 +65,7 @@ interface ConfiguredReplica {
   readonly raftPort: number;
 }
 
-const fileName = 'identity.json';
+export const identityFile = 'identity.json';
 const format = 1;
 
 /**
@@ -78,7 +78,7 @@ export async function loadIdentity(
   options: { readonly mint: boolean } = { mint: true },
 ): Promise<ReplicaIdentity> {
   await makeDirectory(directory);
-  const path = join(directory, fileName);
+  const path = join(directory, identityFile);
   let text: string;
   try {
     text = await readFile(path, 'utf8');
@@ -107,7 +107,7 @@ export async function loadIdentity(
  * @throws the system's error
  */
 export function requireIdentity(directory: string): Promise<void> {
-  return access(join(directory, fileName));
+  return access(join(directory, identityFile));
 }
 
 /** Creates an identity with a new random ID. */
@@ -133,7 +133,7 @@ export async function saveIdentity(directory: string, identity: ReplicaIdentity)
     ...(joinsOnly === undefined ? {} : { joins: { cluster: joinsOnly.clusterId ?? null } }),
     ...given({ setAside }),
   });
-  const path = join(directory, fileName);
+  const path = join(directory, identityFile);
   await replaceFile(path, { temporary: `${path}.tmp`, content: `${body}\n${checksum(body)}\n` });
 }
 

@@ -5,6 +5,7 @@ import { replaceFile, syncDirectory, writeSynced } from '../../base/files/durabl
 import { NumberedDirectories } from '../state/numbered_directories.ts';
 import {
   IdentityDamagedError,
+  identityFile,
   loadIdentity,
   mintIdentity,
   saveIdentity,
@@ -79,7 +80,7 @@ export async function setAside(directory: string, slot: number, damage: Damage):
     for (const entry of await readdir(directory)) {
       if (entry === markerName || entry === 'lost+found' || asideDirectories.has(entry)) continue;
       // Move the identity last: its cluster must be known until the new identity is saved.
-      if (entry !== 'identity.json') await rename(join(directory, entry), join(aside, entry));
+      if (entry !== identityFile) await rename(join(directory, entry), join(aside, entry));
     }
     await copyIdentity(directory, aside);
     await syncDirectory(aside);
@@ -140,12 +141,12 @@ async function identityOf(directory: string, slot: number): Promise<ReplicaIdent
 async function copyIdentity(directory: string, aside: string): Promise<void> {
   let text: Buffer;
   try {
-    text = await readFile(join(directory, 'identity.json'));
+    text = await readFile(join(directory, identityFile));
   } catch (error) {
     if (hasCode(error, 'ENOENT')) return;
     throw error;
   }
-  await writeSynced(join(aside, 'identity.json'), text);
+  await writeSynced(join(aside, identityFile), text);
 }
 
 /**

@@ -1,13 +1,15 @@
 import { open, stat, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
+import { identityFile } from '../../s3db/replica/replica_identity.ts';
+import { STAMP_FILES } from '../../shards/store/stamp.ts';
 import { hasCode, isNoDescriptor, isNoSpace } from '../../base/files/system_errors.ts';
 import type { DataDirectory, DiskProblem } from './directories.ts';
 import { problemOf } from './disk_errors.ts';
 
 /** Files that mark a directory. Any one of them is enough. */
 const markFiles: Readonly<Record<DataDirectory['role'], readonly string[]>> = {
-  node: ['stamp.json', 'stamp.copy.json'],
-  db: ['identity.json'],
+  node: STAMP_FILES,
+  db: [identityFile],
 };
 
 /** Result of a probe. `volume` changes if another file system or directory appears at the path. */

@@ -4,9 +4,10 @@ import { jsonFields } from '../../base/json_fields.ts';
 import { StampDamagedError, StampMismatchError, StampMissingError, type Stamp } from '../errors.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
 
-const STAMP_FILE = 'stamp.json';
+export const STAMP_FILE = 'stamp.json';
 /** Copy of the stamp, so that one bad sector does not make the node unusable. */
 const COPY_FILE = 'stamp.copy.json';
+export const STAMP_FILES = [STAMP_FILE, COPY_FILE];
 /** Files that may exist in a directory that counts as empty: the one that mkfs creates, and an unfinished stamp. */
 const HARMLESS = new Set(['lost+found', `${STAMP_FILE}.tmp`]);
 

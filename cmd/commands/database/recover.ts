@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
+import { identityFile } from '../../../s3db/replica/replica_identity.ts';
 import {
   inspectReplica,
   mostAdvanced,
@@ -68,7 +69,7 @@ async function survivorsOf(config: Config, ids: readonly number[] | undefined): 
   }
   for (const { id, path } of config.db) {
     if (ids !== undefined && !ids.includes(id)) continue;
-    if (ids === undefined && !(await isThere(join(path, 'identity.json')))) continue;
+    if (ids === undefined && !(await isThere(join(path, identityFile)))) continue;
     try {
       survivors.push(await inspectReplica(path, id));
     } catch (error) {

@@ -1,5 +1,7 @@
 import { accessSync, constants, existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { identityFile } from '../../../../s3db/replica/replica_identity.ts';
+import { STAMP_FILE } from '../../../../shards/store/stamp.ts';
 import { unexpandedPath } from '../../../../server/config/unexpanded_paths.ts';
 import { UsageError } from '../../../../server/errors.ts';
 import { checkDistinct, isDevicePath, isInside, parseList, refusal } from './lists.ts';
@@ -18,7 +20,7 @@ export interface LocalDisk {
 export const foldersOnDisk = { node: 'shards', db: 'db' } as const;
 
 /** Names that show a store: of this layout, or of a node or replica whose directory is the disk itself. */
-const signsOfStore = [...Object.values(foldersOnDisk), 'stamp.json', 'identity.json'];
+const signsOfStore = [...Object.values(foldersOnDisk), STAMP_FILE, identityFile];
 
 /**
  * Parses a list of mount points of this machine.
