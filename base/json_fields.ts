@@ -1,6 +1,6 @@
 /**
- * Parses the contents of a small file as a JSON object. Returns undefined if they are not a JSON object, for example
- * because the file is damaged.
+ * Parses a small file or message as a JSON object. Returns undefined if it is not one, for example because it is
+ * damaged.
  */
 export function jsonFields(bytes: Buffer): Readonly<Record<string, unknown>> | undefined {
   let parsed: unknown;

@@ -1,7 +1,8 @@
-import { readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Level } from 'level';
+import { isThere } from '../files/is_there.ts';
 import type { DatabaseOptions, LevelDatabase, LevelOperation, LevelRange } from './level_database.ts';
 import { QueuedIterator, type LevelIterator } from './level_iterator.ts';
 import { LevelMemory, newestLog } from './level_memory.ts';
@@ -322,22 +323,12 @@ async function markNew(directory: string): Promise<void> {
 
 /** Whether only LevelStore has written to the Level database in `directory`. */
 export function isWrittenSafely(directory: string): Promise<boolean> {
-  return exists(join(directory, markName));
+  return isThere(join(directory, markName));
 }
 
 /** Whether `directory` contains a Level database. */
 export function hasLevel(directory: string): Promise<boolean> {
-  return exists(join(directory, 'CURRENT'));
-}
-
-async function exists(path: string): Promise<boolean> {
-  try {
-    await stat(path);
-    return true;
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return false;
-    throw error;
-  }
+  return isThere(join(directory, 'CURRENT'));
 }
 
 /** Deletes the files of a Level database, which must be closed. */

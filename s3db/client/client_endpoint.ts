@@ -1,6 +1,6 @@
+import { emptySha256, sha256Hex } from '../../auth/signature.ts';
 import { given } from '../../base/given.ts';
 import aws4 from 'aws4';
-import { createHash } from 'node:crypto';
 import type { Pool } from 'undici';
 import { formatAddress } from '../../base/address.ts';
 import { NotSentError } from '../wire/replica_link.ts';
@@ -45,7 +45,6 @@ export interface Answer {
 const connectTimeoutMs = 1000;
 const keepAliveTimeoutMs = 50_000;
 const defaultResponseBytes = 64 * 1024 * 1024;
-const emptyHash = createHash('sha256').digest('hex');
 /** Codes of errors that occur before any byte of a request is sent. */
 const notSentCodes = new Set([
   'ECONNREFUSED',
@@ -133,8 +132,7 @@ export class ClientEndpoint {
     const headers: Record<string, string> = {
       ...call.headers,
       host: this.name,
-      'x-amz-content-sha256':
-        body === undefined ? emptyHash : createHash('sha256').update(body).digest('hex'),
+      'x-amz-content-sha256': body === undefined ? emptySha256 : sha256Hex(body),
     };
     const request = {
       service: 's3db',

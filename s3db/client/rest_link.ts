@@ -1,3 +1,4 @@
+import { jsonFields } from '../../base/json_fields.ts';
 import { ClientEndpoint, type Answer as HttpAnswer, type Call } from './client_endpoint.ts';
 import type { ScanRequest } from '../database.ts';
 import { InvalidRequestError, StorageFullError, UnknownOutcomeError } from '../errors.ts';
@@ -125,11 +126,5 @@ function messageOf(answer: HttpAnswer): string {
 }
 
 function parseJson(answer: HttpAnswer): Readonly<Record<string, unknown>> {
-  try {
-    const json: unknown = JSON.parse(asBuffer(answer.body).toString('utf8'));
-    return typeof json === 'object' && json !== null ? (json as Readonly<Record<string, unknown>>) : {};
-  } catch (error) {
-    if (error instanceof SyntaxError) return {};
-    throw error;
-  }
+  return jsonFields(asBuffer(answer.body)) ?? {};
 }

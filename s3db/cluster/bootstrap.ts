@@ -1,6 +1,8 @@
+import { jsonFields } from '../../base/json_fields.ts';
+import { asBuffer } from '../key_bytes.ts';
 import { sleep } from '../../base/clock.ts';
 import { randomBytes } from 'node:crypto';
-import { messageOf, TransportError } from '../../transport/errors.ts';
+import { TransportError } from '../../transport/errors.ts';
 import { discard } from '../../transport/bodies.ts';
 import type { Handler, Peer } from '../../transport/transport.ts';
 import { firstCommandVersion } from '../state/cluster_rows.ts';
@@ -231,15 +233,9 @@ function encodeGreeting(greeting: Greeting): Uint8Array {
 }
 
 function decodeGreeting(header: Uint8Array): Greeting | undefined {
-  let json: unknown;
-  try {
-    json = JSON.parse(Buffer.from(header.buffer, header.byteOffset, header.length).toString());
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw new Error(`a greeting can't be read: ${messageOf(error)}`, { cause: error });
-  }
+  const json: object | undefined = jsonFields(asBuffer(header));
   const member = memberFromJson(json);
-  if (member === undefined || typeof json !== 'object' || json === null) return undefined;
+  if (member === undefined || json === undefined) return undefined;
   if (!('configurationDigest' in json) || typeof json.configurationDigest !== 'string') return undefined;
   const cluster = 'cluster' in json && json.cluster !== null ? clusterFromJson(json.cluster) : undefined;
   const joinsOnly = 'joinsOnly' in json && json.joinsOnly === true;

@@ -19,7 +19,7 @@ import type { Output } from '../../cli/output.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { keysInUse } from './backup_keys.ts';
 import { DatabaseRefusedError, post, type DatabaseAdmin } from './client.ts';
-import { isThere } from './is_there.ts';
+import { isThere } from '../../../base/files/is_there.ts';
 import { hasCode } from '../../../base/files/system_errors.ts';
 
 /**

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { jsonFields } from '../../../base/json_fields.ts';
 import { ClientEndpoint, type Answer, type Call } from '../../../s3db/client/client_endpoint.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import { formatAddress } from '../../../base/address.ts';
@@ -203,12 +204,7 @@ function okJson(answer: Answer): Readonly<Record<string, unknown>> {
 }
 
 function messageOf(answer: Pick<Answer, 'status' | 'body'>): string {
-  const text = Buffer.from(answer.body).toString();
-  try {
-    const json: unknown = JSON.parse(text);
-    if (typeof json === 'object' && json !== null && 'message' in json) return String(json.message);
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-  }
-  return `status ${answer.status} ${text.slice(0, 200)}`;
+  const body = Buffer.from(answer.body);
+  const message = jsonFields(body)?.['message'];
+  return typeof message === 'string' ? message : `status ${answer.status} ${body.toString().slice(0, 200)}`;
 }

@@ -10,7 +10,7 @@ import {
 } from '../../../s3db/backup/recover.ts';
 import type { Config } from '../../../server/config/config.ts';
 import type { Output } from '../../cli/output.ts';
-import { isThere } from './is_there.ts';
+import { isThere } from '../../../base/files/is_there.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 
 interface RecoverOptions {

@@ -1,4 +1,3 @@
-import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { ApiError } from './api_error.ts';
 
@@ -52,16 +51,6 @@ export async function readBody(
     );
     incoming.on('data', onData).on('end', onEnd).on('error', onError).on('close', onClose);
   });
-}
-
-export function sha256Hex(body: Uint8Array): string {
-  return createHash('sha256').update(body).digest('hex');
-}
-
-export function sameHex(a: string, b: string): boolean {
-  const x = Buffer.from(a, 'latin1');
-  const y = Buffer.from(b.toLowerCase(), 'latin1');
-  return x.length === y.length && timingSafeEqual(x, y);
 }
 
 function tooLarge(maxBytes: number): ApiError {

@@ -1,9 +1,10 @@
 import type { IncomingMessage } from 'node:http';
+import { equalInConstantTime, sha256Hex } from '../../../auth/signature.ts';
 import { AuthError } from '../../../auth/errors.ts';
 import type { Authenticated, SignedRequest } from '../../../auth/request.ts';
 import { emptySha256 } from '../../../auth/signature.ts';
 import { ApiError } from './api_error.ts';
-import { hasBody, readBody, sameHex, sha256Hex } from './request_body.ts';
+import { hasBody, readBody } from './request_body.ts';
 import type { UnverifiedBodies } from './unverified_bodies.ts';
 
 /**
@@ -43,7 +44,7 @@ export async function authenticatedBody(incoming: IncomingMessage, options: Body
     throw new ApiError('Unauthorized', 'x-amz-content-sha256 must be the SHA-256 of the body');
   }
   const read = await readBody(incoming, options);
-  if (!sameHex(sha256Hex(read), identity.payload.hex)) {
+  if (!equalInConstantTime(sha256Hex(read), identity.payload.hex.toLowerCase())) {
     throw new ApiError('Unauthorized', 'the body is not the one that was signed');
   }
   return read;
