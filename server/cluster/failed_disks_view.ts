@@ -1,32 +1,14 @@
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
-import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
-import { DamageWatch } from '../../backend/distributed/repair/damage_watch.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
-import { systemClock } from '../../base/clock.ts';
 import { reusedFor } from '../../base/reused_for.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { isSame, readFailedDisks } from '../disks/failed_disk_rows.ts';
-import type { InService } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
-import type { ProcessContext } from '../process/context.ts';
 import type { ConnectedDatabase } from '../database/databases.ts';
 import type { LiveNodes } from './live_nodes.ts';
-import type { OwnNode } from '../shard_host/shard_nodes.ts';
 
 /** Time for which a result is reused, because one request for metrics needs it several times. */
 const keptMs = 1000;
-
-/** Queues the shards for repair that this process's nodes find damaged. */
-export function watchDamage(
-  { logger }: ProcessContext,
-  { state, own }: { readonly state: GlobalState; readonly own: InService<OwnNode> },
-): void {
-  const ports = { contents: new EngineContentIndex(state), state, clock: systemClock, logger };
-  own.accompany('damage watch', ({ node, store }) => {
-    const watch = DamageWatch.open({ ...ports, node: node.id, damaged: () => store.damaged() });
-    return () => watch.close();
-  });
-}
 
 interface DiskSources {
   readonly state: GlobalState;
