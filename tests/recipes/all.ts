@@ -1,5 +1,6 @@
 import { gitLab, iceberg, nextcloud, pgBackRest, terraform } from './applications.ts';
 import { clientRecipes } from './clients.ts';
+import { guideRecipes } from './guide.ts';
 import { loki } from './loki.ts';
 import { migrationRecipes } from './migrations.ts';
 import type { Recipe } from './recipe.ts';
@@ -8,6 +9,7 @@ import { velero } from './velero.ts';
 
 export const allRecipes: readonly Recipe[] = [
   ...clientRecipes,
+  ...guideRecipes,
   ...[pgBackRest, velero, iceberg, terraform, thanos, loki, nextcloud, gitLab],
   ...migrationRecipes,
 ];

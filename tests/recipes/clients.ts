@@ -13,7 +13,7 @@ async function makePhotos(terminal: Terminal): Promise<void> {
 }
 
 /** Returns steps that run the next block on the photos, and then a command that must succeed. */
-function storesPhotos(check: string): Recipe['run'] {
+function storesPhotos(check: string): (terminal: Terminal) => Promise<void> {
   return async (terminal) => {
     await makePhotos(terminal);
     await terminal.next();
@@ -46,6 +46,18 @@ export const clientRecipes: readonly Recipe[] = [
       await makePhotos(terminal);
       await checkPresigned(terminal, await terminal.next());
       await terminal.shell('diff -r photos restored');
+    },
+  },
+  {
+    name: 'mc',
+    page,
+    headings: ['mc'],
+    needs: { conda: { mc: 'minio-client' } },
+    // The build of conda-forge knows only the version of its compiler.
+    version: 'mc --version | sed -n 1,2p',
+    async run(terminal) {
+      await storesPhotos('diff -r photos restored')(terminal);
+      await assert.rejects(terminal.shell('mc mb s3d/another'), { output: /Access Denied/ });
     },
   },
   {

@@ -4,9 +4,26 @@ import { findBlocks, type Block } from '../docs/markdown.ts';
 
 export const checkout = resolve(import.meta.dirname, '../..');
 
-export type Page = 'docs/use/clients.md' | 'docs/use/migrate.md';
+export const pages = [
+  'docs/use/clients.md',
+  'docs/use/migrate.md',
+  'docs/use/access.md',
+  'docs/use/buckets.md',
+  'docs/operate/disks.md',
+  'docs/operate/backup.md',
+] as const;
+export type Page = (typeof pages)[number];
 
-/** Returns the code blocks of a page by the heading that they stand under. Blocks marked `not run` are left out. */
+/** Returns the TOML blocks of a page as one text, to be added to a config. */
+export function configOf(page: Page): string {
+  const blocks = findBlocks(readFileSync(resolve(checkout, page), 'utf8'));
+  return blocks.flatMap(({ language, text }) => (language === 'toml' ? [text] : [])).join('\n\n');
+}
+
+/**
+ * Returns the code blocks of a page by the heading that they stand under. Blocks of `text` and `toml`, and those marked
+ * `not run`, are left out.
+ */
 export function readSections(page: Page): Map<string, Block[]> {
   const markdown = readFileSync(resolve(checkout, page), 'utf8');
   const sections = new Map<string, Block[]>();
@@ -17,7 +34,8 @@ export function readSections(page: Page): Map<string, Block[]> {
     // Only the prose between blocks has headings. In a block, such a line is a comment.
     for (const line of lines.slice(read, block.line - 1)) heading = /^#+ (.+)/.exec(line)?.[1] ?? heading;
     read = block.line + block.text.split('\n').length;
-    if (block.notRun.length === 0) sections.set(heading, [...(sections.get(heading) ?? []), block]);
+    if (block.notRun.length > 0 || ['text', 'toml'].includes(block.language)) continue;
+    sections.set(heading, [...(sections.get(heading) ?? []), block]);
   }
   return sections;
 }

@@ -1,5 +1,5 @@
 /**
- * `make recipes` runs the recipes of docs/use/clients.md and docs/use/migrate.md as they are printed, and checks their
+ * `make recipes` runs the recipes of the manual as they are printed, and checks their
  * results. README.md in this folder describes how.
  */
 import { parseArgs } from 'node:util';

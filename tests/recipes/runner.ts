@@ -15,7 +15,10 @@ import { Terminal } from './terminal.ts';
 
 export type Backend = 'filesystem' | 'distributed';
 
-/** Section of each page that is run once, in the folder of the store. All recipes of the page inherit its variables. */
+/**
+ * Section of a page that is run once, in the folder of the store. All recipes of the page inherit its variables. On a
+ * page without it, they inherit those of `s3d env`.
+ */
 export const firstSection = 'Before you begin';
 
 /** The private network has no route. These keep programs from trying, and from waiting for an answer. */
@@ -140,9 +143,10 @@ export class Runner {
 
   async #runFirstSection(page: Page): Promise<string> {
     const folder = await mkdtemp(join(this.#work, 'first-'));
-    const blocks = blocksOf(page, [firstSection]);
+    const blocks = readSections(page).get(firstSection) ?? [];
     const terminal = new Terminal({ folder, blocks, prefix: this.#network.prefix, env: this.#env });
     await terminal.shell('cd "$STORE"');
+    if (blocks.length === 0) await terminal.shell('eval "$(s3d env)"');
     while (terminal.remaining.length > 0) await terminal.next();
     await terminal.shell('cd /');
     return terminal.path('.state');

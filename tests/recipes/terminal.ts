@@ -49,13 +49,18 @@ export class Terminal {
     return join(this.#options.folder, name);
   }
 
-  /** Returns the next block of commands without running it. Blocks before it that are files are saved. */
+  /**
+   * Returns the next block of commands without running it. Blocks before it that are files are saved. The mount points
+   * that the block is marked with become paths below the terminal's folder.
+   */
   async take(): Promise<string> {
     for (;;) {
       const block = this.#blocks.shift();
       if (block === undefined) throw new Error('the page has fewer blocks than the recipe runs');
       const name = fileNameOf(block);
-      if (name === undefined) return block.text;
+      if (name === undefined) {
+        return (block.disks ?? []).reduce((text, disk) => text.replaceAll(disk, this.path(disk)), block.text);
+      }
       await writeFile(this.path(name), `${block.text}\n`);
     }
   }
