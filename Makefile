@@ -87,7 +87,7 @@ docs-check: $(INSTALLED) ## the README's commands and examples as printed, in a 
 	node tests/docs/run.ts
 
 .PHONY: recipes
-recipes: $(WASM) ## docs/use/clients.md and docs/use/migrate.md as printed; ONLY=restic,terraform selects (needs root; not part of CI)
+recipes: $(WASM) ## the recipes of the manual as printed; ONLY=restic,terraform selects (needs root; not part of CI)
 	node tests/recipes/run.ts --backend $(BACKEND) --only '$(ONLY)'
 
 .PHONY: upgrade-check

@@ -8,8 +8,8 @@ import { isAllowed } from './decide.ts';
 import { Policies } from '../../auth/bucket_policy/policies.ts';
 
 /**
- * Simple implementation of the rules in `docs/use/access.md`, without compiled policies, caches or early returns. The tests
- * compare `isAllowed` with it.
+ * Simple implementation of the rules in `docs/reference/permissions.md`, without compiled policies, caches or early
+ * returns. The tests compare `isAllowed` with it.
  */
 function slowly(world: World): boolean {
   const { caller, action, key, object, ownership, blocks, statements, bucketAcl } = world;

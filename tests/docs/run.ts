@@ -1,5 +1,5 @@
 /**
- * `make docs-check` runs the commands and examples of README.md, docs/start.md and docs/LIBRARY.md as printed, in a fresh clone of
+ * `make docs-check` runs the commands and examples of README.md, docs/start.md and docs/reference/library.md as printed, in a fresh clone of
  * HEAD. It also checks links, names of pages and the table of contents. `markdown.ts` describes how to skip
  * a block.
  */
@@ -58,7 +58,7 @@ process.exitCode = failures.length === 0 ? 0 : 1;
 
 async function checkBlocks(): Promise<void> {
   await attempt('tests/docs/library_program.ts', checkDeclarations);
-  for (const document of ['README.md', 'docs/start.md', 'docs/LIBRARY.md']) await checkDocument(document);
+  for (const document of ['README.md', 'docs/start.md', 'docs/reference/library.md']) await checkDocument(document);
 }
 
 async function checkDocument(document: string): Promise<void> {

@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { clientRecipes } from '../recipes/clients.ts';
+import { guideRecipes } from '../recipes/guide.ts';
 import { Runner } from '../recipes/runner.ts';
 
-describe.skipIf(process.getuid?.() !== 0)('docs/use/clients.md as printed (needs root)', () => {
+describe.skipIf(process.getuid?.() !== 0)('the manual as printed (needs root)', () => {
   let runner: Runner;
 
   beforeAll(async () => {
@@ -10,7 +11,7 @@ describe.skipIf(process.getuid?.() !== 0)('docs/use/clients.md as printed (needs
   });
   afterAll(() => runner.stop());
 
-  it.concurrent.each(clientRecipes)('$name', async (recipe) => {
+  it.concurrent.each([...clientRecipes, ...guideRecipes])('$name', async (recipe) => {
     await expect(runner.run(recipe)).resolves.toMatch(/\d+\.\d+/);
   });
 });
