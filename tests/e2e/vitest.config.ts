@@ -3,9 +3,15 @@ import { SkippedTests } from '../skipped/reporter.ts';
 import { filesOf, root } from '../tiers/tiers.ts';
 
 /** These kill or stall processes under load and expect the others to answer in time, so nothing runs beside them. */
-const faultTests = ['discovery', 'disks', 'failures', 'first_cluster', 'membership', 'postgres/faults'].map(
-  (name) => `tests/e2e/${name}.test.ts`,
-);
+const faultTests = [
+  'discovery',
+  'disks',
+  'failures',
+  'first_cluster',
+  'membership',
+  'postgres/faults',
+  'three_machines',
+].map((name) => `tests/e2e/${name}.test.ts`);
 const common = {
   root,
   setupFiles: ['tests/fuzz/seed.ts'],
