@@ -28,8 +28,8 @@ function setUp() {
     board.add(job);
     loop.start();
     board.follow(state);
-    const stop = (): Promise<unknown> => Promise.all([loop.close(), board.close()]);
-    onTestFinished(async () => void (await stop()));
+    const stop = (): Promise<void> => loop.close().then(() => board.close());
+    onTestFinished(stop);
     await clock.advance(0);
     return { board, rounds, stop, state: async () => (await board.known())[0]?.state };
   }

@@ -2,21 +2,20 @@ import { expect, it } from 'vitest';
 import { jobLines, type ReportedJob } from './jobs.ts';
 
 const nowMs = Date.parse('2030-01-01T00:10:00Z');
-const job = (fields: Partial<ReportedJob>): ReportedJob =>
-  ({
-    ...{
-      name: 'gc',
-      gateway: 'a:1',
-      scope: 'store',
-      node: null,
-      state: 'idle',
-      paused: false,
-      unit: 'objects',
-    },
-    ...{ progress: null, left: null, eta_s: null, per_s: null, done: 0, errors: 0 },
-    ...{ last_run: null, last_error: null },
-    ...fields,
-  }) as ReportedJob;
+const job = (fields: Partial<ReportedJob>): ReportedJob => ({
+  ...{
+    name: 'gc',
+    gateway: 'a:1',
+    scope: 'store',
+    node: null,
+    state: 'idle',
+    paused: false,
+    unit: 'objects',
+  },
+  ...{ progress: null, left: null, eta_s: null, per_s: null, done: 0, errors: 0 },
+  ...{ last_run: null, last_error: null },
+  ...fields,
+});
 const cells = (jobs: ReportedJob[]): string[][] => jobLines(jobs, nowMs).map((line) => line.split(/ {2,}/));
 
 it('shows a job of the store once, where it ran last, and the errors of all gateways', () => {
