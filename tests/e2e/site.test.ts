@@ -12,9 +12,7 @@ test('the site has every page of the guide, and all its links lead somewhere', a
   const pages = new Map(
     globSync('**/*.html', { cwd: site }).map((page) => [page, readFileSync(join(site, page), 'utf8')]),
   );
-  expect(globSync('docs/**/*.md').filter((page) => !pages.has(page.replace('.md', '.html')))).toEqual([
-    'docs/SUMMARY.md',
-  ]);
+  expect(globSync('docs/**/*.md').filter((page) => !pages.has(page.replace('.md', '.html')))).toEqual([]);
   const broken = [...pages].flatMap(([page, html]) =>
     [...html.matchAll(/ (?:href|src)="([\w./@-]*)(?:#([\w-]+))?"/g)].flatMap(([link, path, anchor]) => {
       const target = path === '' ? page : join(dirname(page), path!);
