@@ -117,7 +117,7 @@ module.exports = {
       comment: 'a command may import only the types of an api.ts, so that it loads no schemas',
       severity: 'error',
       from: { path: '^cmd/', pathNot: isTest },
-      to: { path: '^admin/(.*/)?api\\.ts$', dependencyTypesNot: ['type-only'] },
+      to: { path: '^admin.*/api\\.ts$', dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'no-tests-from-code',

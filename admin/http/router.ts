@@ -16,7 +16,7 @@ interface Parts<Line, R> {
   readonly body: Parsed<R, 'body', unknown>;
 }
 
-type Handler<Input, Result> = (input: Input, c: Context<AdminEnv>) => Result | Promise<Result>;
+type Handler<Input, Result> = (input: Input, c: Context<AdminEnv, string>) => Result | Promise<Result>;
 
 /** Serves routes by their description. A handler gets only valid requests, and throws what `errors.ts` answers. */
 export class Router<Api extends Routes> extends Hono<AdminEnv> {

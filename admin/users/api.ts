@@ -175,10 +175,9 @@ export const users = {
     id: 'createServiceKey',
     summary: 'Gives a user a service-account key. At least one field is needed.',
     path: ofUser,
-    body: z.strictObject(terms).refine((body) => Object.keys(body).length > 0, {
-      error: 'expected expires, description or policy',
-      when: ({ issues }) => issues.length === 0,
-    }),
+    body: z
+      .strictObject(terms)
+      .refine((body) => Object.keys(body).length > 0, 'expected expires, description or policy'),
     ...makesKey,
   },
   'GET /keys': {
