@@ -66,7 +66,7 @@ export const nodeCommands: readonly Command[] = [
   {
     name: 'admin node locate',
     args: 'N',
-    summary: "set the zone or rack of a node's host; earlier versions can't run with them",
+    summary: "set the zone or rack of a node's host; s3d before 0.3.0 can't run with them",
     shared: accessFlags,
     flags: placeFlags,
     load: () => import('./nodes.ts').then(({ locate }) => locate),
