@@ -125,7 +125,8 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
 
   test('it starts without a disk, says which, and uses it when it returns', async () => {
     const disk = disks[0]!;
-    await server.kill('SIGKILL');
+    // After SIGKILL, repair would wait half a minute for its lease. A later test begins with a crash.
+    await server.kill('SIGTERM');
     await disk.vanish();
     await start();
     expect(server.stdout.join('\n')).toContain(`its disk, ${disk.path}/shards, is missing`);

@@ -8,7 +8,7 @@ const mebibyte = 1024 * 1024;
 const sizeBytes = 256 * mebibyte;
 const allowedBytes = 96 * mebibyte;
 
-/** Returns the growth of heap and buffers while `work` runs. Only memory that is still referenced counts. */
+/** Returns the growth of heap and buffers while `work` runs. Only referenced memory can make it reach the limit. */
 async function growthOf(work: (look: () => void) => Promise<void>): Promise<number> {
   const held = (): number => {
     const { heapUsed, arrayBuffers } = process.memoryUsage();
@@ -18,10 +18,13 @@ async function growthOf(work: (look: () => void) => Promise<void>): Promise<numb
   const before = held();
   let most = before;
   await work(() => {
-    // Garbage collection takes a while, so run it only when the growth could matter.
-    if (held() - most < allowedBytes / 8) return;
-    collectGarbage();
-    most = Math.max(most, held());
+    // Garbage collection takes a while. It is needed only if the growth with the garbage is too much.
+    let now = held();
+    if (now - before >= allowedBytes) {
+      collectGarbage();
+      now = held();
+    }
+    most = Math.max(most, now);
   });
   return most - before;
 }

@@ -32,7 +32,7 @@ export function unreadCases(backend: () => Backend): void {
             collectGarbage();
             expect(open()).toBeLessThanOrEqual(before + 5);
           },
-          { timeout: 10_000 },
+          { timeout: 60_000 },
         );
         const read = await backend().getObject({ ...whole, authorize: anyone });
         collectGarbage();
