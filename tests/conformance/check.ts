@@ -47,7 +47,8 @@ async function readRuns(): Promise<readonly RunOutcomes[]> {
 function wrongCases(listed: readonly string[], of: readonly RunOutcomes[]): string[] {
   const wrong: string[] = [];
   for (const name of listed) {
-    if (of.every(({ cases }) => cases.get(name) === 'passed')) wrong.push(`listed, but passes: ${name}`);
+    if (of.length > 0 && of.every(({ cases }) => cases.get(name) === 'passed'))
+      wrong.push(`listed, but passes: ${name}`);
   }
   for (const { backend, cases } of of) {
     for (const [name, outcome] of cases) {
