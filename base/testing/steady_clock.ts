@@ -1,3 +1,4 @@
+import { setInterval } from 'node:timers';
 import type { Clock } from '../clock.ts';
 
 const stepMs = 5;
