@@ -74,7 +74,7 @@ processes_of() {
   grep -lszxF "S3D_CI_STAGE=$$/$1" /proc/[0-9]*/environ | cut -d / -f 3 || true
 }
 
-# Ends what is left of a stage. SIGTERM comes first, so that tests can remove their mounts and networks.
+# Ends what is left of a stage. SIGTERM comes first, so that campaigns can remove their mounts and networks.
 end_processes() {
   local signal left
   for signal in TERM 0 0 0 0 0 0 0 0 0 KILL; do
