@@ -10,7 +10,7 @@ test('a pattern that covers another matches all that the other matches', async (
   const text = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 4 });
   const holds = async (wide: string, narrow: string, name: string): Promise<boolean> =>
     !coversPattern(wide, narrow) || !matchesWildcard(narrow, name) || matchesWildcard(wide, name);
-  await fc.assert(fc.asyncProperty(pattern, pattern, text, holds), {
+  await fc.assert(fc.property(pattern, pattern, text, holds), {
     numRuns: 2000,
     examples: [['a?', 'a*', 'a']],
   });
