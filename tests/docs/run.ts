@@ -58,7 +58,8 @@ process.exitCode = failures.length === 0 ? 0 : 1;
 
 async function checkBlocks(): Promise<void> {
   await attempt('tests/docs/library_program.ts', checkDeclarations);
-  for (const document of ['README.md', 'docs/start.md', 'docs/reference/library.md']) await checkDocument(document);
+  for (const document of ['README.md', 'docs/start.md', 'docs/reference/library.md'])
+    await checkDocument(document);
 }
 
 async function checkDocument(document: string): Promise<void> {
