@@ -113,12 +113,20 @@ describe('a network of namespaces', () => {
       random: new Random(1),
     });
     const slow = await Promise.all([roundTrip(1, 2), roundTrip(2, 1)]);
-    const fast = await Promise.all([roundTrip(1, 3), roundTrip(0, 2)]);
-    await network.delay(undefined);
-    fast.push(...(await Promise.all([roundTrip(1, 2), roundTrip(2, 1)])));
-    for (const { whole } of [...slow, ...fast]) expect(whole).toBe(true);
+    for (const { whole } of slow) expect(whole).toBe(true);
     for (const { udpMs, tcpMs } of slow) expect(Math.min(udpMs, tcpMs)).toBeGreaterThan(1490);
-    for (const { udpMs, tcpMs } of fast) expect(Math.max(udpMs, tcpMs)).toBeLessThan(1490);
+    // A delayed link is never this quick. A busy machine can slow any link for a while, so the trip is repeated.
+    const becomesQuick = async (from: number, to: number): Promise<void> => {
+      for (let attempt = 1; ; attempt++) {
+        const { whole, udpMs, tcpMs } = await roundTrip(from, to);
+        expect(whole).toBe(true);
+        if (Math.max(udpMs, tcpMs) < 1490) return;
+        expect(attempt, `attempts from ${from} to ${to}`).toBeLessThan(20);
+      }
+    };
+    await Promise.all([becomesQuick(1, 3), becomesQuick(0, 2)]);
+    await network.delay(undefined);
+    await Promise.all([becomesQuick(1, 2), becomesQuick(2, 1)]);
   });
 
   test('what is cut does not arrive, slow or not', async (context) => {

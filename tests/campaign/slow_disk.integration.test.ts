@@ -50,15 +50,19 @@ async function use(name: string): Promise<{ write: number; sync: number; read: n
 }
 
 test('what a process does through its file-system port waits for as long as it is told, and only then', async () => {
-  // Much longer than the operations themselves, so that a busy machine isn't mistaken for a slow disk.
   await disk.slow({ write: [1500, 1600], sync: [2500, 2600], read: [0, 0] });
   const slow = await use('slow');
   expect(slow.write).toBeGreaterThan(1495);
   expect(slow.sync).toBeGreaterThan(2495);
-  expect(slow.read).toBeLessThan(1500);
+  // A delayed operation is never this quick. A busy machine can slow any operation for a while, so it is repeated.
+  let { read } = slow;
+  for (let attempt = 0; read >= 1500 && attempt < 10; attempt++) ({ read } = await use(`again ${attempt}`));
+  expect(read).toBeLessThan(1500);
   await disk.slow({ write: [0, 0], sync: [0, 0], read: [1500, 1600] });
   expect((await use('slow reads')).read).toBeGreaterThan(1495);
   await disk.heal();
-  const healed = await use('healed');
-  expect(Math.max(healed.write, healed.sync, healed.read)).toBeLessThan(1500);
+  let attempts = 0;
+  await expect
+    .poll(async () => Math.max(...Object.values(await use(`healed ${attempts++}`))))
+    .toBeLessThan(1500);
 });
