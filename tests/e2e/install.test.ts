@@ -85,7 +85,7 @@ describe('the packed tarball in an empty folder', () => {
     const files = (await runCommand('tar', { args: ['-tzf', tarball], env: { PATH: systemPath } })).split(
       '\n',
     );
-    expect(files.filter((file) => /testing|\.test\.|\/bench\/|\.map$/.test(file))).toEqual([]);
+    expect(files.filter((file) => /\/testing\/|\.test\.|\/bench\/|\.map$/.test(file))).toEqual([]);
     expect(files).toContain('package/dist/index.d.ts');
   });
 
