@@ -31,10 +31,10 @@ type RouteOf<L extends Line> = Extract<Subject, Record<L, unknown>>[L];
 /** Method and path of a route, such as `GET /nodes`. */
 export type Line = LinesOf<Subject>;
 
-/** What a route answers. */
+/** JSON body of a route's successful response. */
 export type Answer<L extends Line> = L extends unknown ? AnswerOf<RouteOf<L>> : never;
 
-/** What a client sends to a route. Parameters may also be given as text, which the gateway checks. */
+/** Path parameters, query and body of a request. Parameters may also be given as text, which the gateway checks. */
 export type Input<L extends Line> = L extends unknown
   ? ([PathNames<L>] extends [never] ? object : { readonly path: Record<PathNames<L>, string | number> }) &
       (RouteOf<L> extends { readonly query: infer Query }

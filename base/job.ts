@@ -6,7 +6,7 @@ const rateWindowMs = 60_000;
 const sampleMs = 1000;
 const maxMessageLength = 500;
 
-/** What is left of a job's work. A field is undefined if it isn't known. */
+/** Remaining work of a job. A field is undefined if it isn't known. */
 export interface JobProgress {
   /** Share of the current pass that is done, from 0 to 1. */
   readonly share?: number | undefined;
@@ -20,7 +20,7 @@ export interface JobOptions {
   readonly name: string;
   /** `store`: one process at a time runs it, under a lease. Otherwise each gateway or each shard node runs its own. */
   readonly scope: 'store' | 'gateway' | 'node';
-  /** What the job counts, in the plural. */
+  /** Unit of the job's counters, in the plural. */
   readonly unit: string;
   /** Why the job can't be paused. Absent if it can. */
   readonly neverPauses?: string;

@@ -45,7 +45,7 @@ export interface KeyHolder {
   readonly terms: KeyTerms | undefined;
 }
 
-/** What a change writes. One that takes access away has the condition `essential`, so that a full disk can't prevent it. */
+/** Batch of a change. One that revokes access has the condition `essential`, so that a full disk can't prevent it. */
 type Writes = Pick<Batch, 'operations'> & Partial<Pick<Batch, 'conditions'>>;
 type UserChange = (user: UserRow) => Writes | Promise<Writes>;
 

@@ -3,7 +3,7 @@ import type { PolicyGrant } from '../auth/credentials.ts';
 import { isBucketName } from '../backend/engine/buckets/bucket_names.ts';
 import { nearest } from '../base/nearest.ts';
 
-/** What a user, of the config file or of the database, has in common with others. */
+/** Account and email address of a user, from the config file or the database. */
 export interface AccountMember {
   readonly accountId: string;
   readonly email?: string | null | undefined;

@@ -296,7 +296,7 @@ const probe = {
   otherAnswers: { 503: { description: 'Not ready.', content: readiness } },
 };
 
-/** What load balancers and monitoring ask. */
+/** Routes for load balancers and monitoring. */
 export const health = {
   'GET /health': {
     id: 'getHealth',

@@ -11,7 +11,7 @@ export interface Person extends Pick<User, 'name' | 'account_id' | 'admin' | 'po
   readonly s3: { readonly port: number; readonly tls: boolean; readonly url?: string | undefined };
 }
 
-/** What `POST /console/session` adds. The tokens are worthless without the cookie, which scripts can't read. */
+/** Additional fields in the response of `POST /console/session`. The tokens are worthless without the cookie, which scripts can't read. */
 export interface Tokens {
   readonly csrf_token: string;
   readonly link_token: string;
@@ -27,7 +27,7 @@ export interface Link {
 export interface Snapshot extends Pick<Cluster, 'cluster_id' | 'db' | 'nodes' | 'repair'> {
   readonly obstacles: readonly string[];
   readonly warnings: readonly string[];
-  /** What may fail now, one line each. */
+  /** Failures that are tolerated now, one line each. */
   readonly protection: readonly string[];
   /** Totals since the gateway started. */
   readonly traffic: Readonly<Record<'uptime_ms' | 'requests' | 'bytes_in' | 'bytes_out', number>>;

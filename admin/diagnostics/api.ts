@@ -79,7 +79,7 @@ function stream(items: string): Answer {
   };
 }
 
-/** What the process behind this listener does. */
+/** Routes for this process's live requests, log and report. */
 export const diagnostics = {
   'GET /diagnostics/trace': {
     id: 'traceRequests',

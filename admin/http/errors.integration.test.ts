@@ -24,7 +24,7 @@ const admin = {
 const ignore = (): void => undefined;
 const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
-/** What a route needs to get as far as the database. */
+/** Valid query and body by route, so that the request reaches the database. */
 const requests: Readonly<Record<string, { readonly query?: string; readonly json?: object }>> = {
   'POST /buckets': { query: '?name=mine' },
   'PUT /buckets/{bucket}/quota': { json: { max_bytes: 1 } },

@@ -28,7 +28,7 @@ export interface Route {
   readonly answer?: z.ZodType;
   /** Status of a success. Default: 200. */
   readonly status?: 201 | 202;
-  /** What a success means, if that isn't obvious. */
+  /** Description of the successful response in the OpenAPI document. Default: "Success." */
   readonly meaning?: string;
   /** Request body that isn't JSON. */
   readonly upload?: Content;

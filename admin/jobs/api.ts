@@ -11,7 +11,7 @@ const job = named('Job', {
     .enum(['running', 'idle', 'paused', 'standby', 'failing'])
     .describe('standby: another gateway runs it. failing: its last round failed, and it will try again.'),
   paused: z.boolean().describe('Also true while a paused job is still running to the end of its step.'),
-  unit: text.describe('What done, left and per_s count.'),
+  unit: text.describe('Unit of done, left and per_s.'),
   progress: z.number().nullable().describe('Share of the current pass that is done, from 0 to 1.'),
   left: z.number().nullable(),
   eta_s: z.int().nullable().describe('Estimated time left. Null while the job does not advance.'),

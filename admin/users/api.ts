@@ -90,7 +90,10 @@ const userExport = named('UserExport', {
   users: z.array(portableUser).max(2000),
 });
 
-const warnings = z.array(text).optional().describe('What was accepted, but is probably not what was meant.');
+const warnings = z
+  .array(text)
+  .optional()
+  .describe('Warnings about input that was accepted, but is probably a mistake.');
 const userImport = named('UserImport', {
   created: z.array(text),
   replaced: z.array(text),

@@ -8,7 +8,7 @@ import type { Query } from '../http/query.ts';
 import { emptyReply } from '../http/reply.ts';
 import type { Answerer } from './answer.ts';
 
-/** What a health check asks: whether the gateway can serve reads, or also store new objects. */
+/** Kind of health check: `ready` passes if the gateway can serve reads, `write` if it can also store new objects. */
 export type HealthCheck = 'ready' | 'write';
 
 /** Returns whether the gateway passes a check. */

@@ -1,4 +1,4 @@
-/** What docs/reference/s3.md says about the differences from S3. */
+/** Notes on the differences from S3, for docs/reference/s3.md. */
 
 /** Notes by the name of their operation. */
 export const operationNotes: Readonly<Record<string, string>> = {

@@ -13,7 +13,7 @@ export interface History {
   readonly started: string;
 }
 
-/** What a server says about itself. */
+/** Product, role and timeline that a PostgreSQL server reports. */
 export interface ServerFacts {
   readonly address: string;
   readonly dialect: Dialect;

@@ -16,7 +16,7 @@ const firstRetryMs = 500;
 
 type ReadProgress = () => Promise<JobProgress | undefined>;
 
-/** What the store knows about the jobs of one name, besides what they report themselves. */
+/** Progress and controls of a job that are kept in the metadata instead of in the job. */
 export interface JobLink {
   /** Reads the progress. It should be a `sharedReading`, because each scrape of the metrics calls it. */
   readonly progress?: ReadProgress;

@@ -4,7 +4,7 @@ import { join, relative } from 'node:path';
 import { expect, test } from 'vitest';
 import { root, tierOf } from './tiers.ts';
 
-/** What `make test`, `make integration`, `make e2e` and `make e2e-large` give to vitest. */
+/** Arguments of vitest in `make test`, `make integration`, `make e2e` and `make e2e-large`. */
 const targets = {
   unit: ['--project', 'unit*'],
   integration: ['--project', 'integration'],

@@ -1,7 +1,7 @@
 import { isAbsent, RequestError } from '../../../s3/client/errors.ts';
 import type { BucketClient } from '../../../s3/client/bucket_client.ts';
 
-/** What a bucket can have and an archive can't: its name, its sub-resource, and what the answer contains if it is there. */
+/** Bucket features that an archive omits: the name, the sub-resource, and a pattern that matches if the feature is in use. */
 const probes: readonly (readonly [name: string, subresource: string, sign: RegExp])[] = [
   ['bucket policy', 'policy', /Statement/],
   ['bucket ACL', 'acl', /<Grant>[^]*<Grant>|<URI>/],

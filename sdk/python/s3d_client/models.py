@@ -187,7 +187,7 @@ Job = TypedDict("Job", {
     "state": Literal["running", "idle", "paused", "standby", "failing"],
     # Also true while a paused job is still running to the end of its step.
     "paused": bool,
-    # What done, left and per_s count.
+    # Unit of done, left and per_s.
     "unit": str,
     # Share of the current pass that is done, from 0 to 1.
     "progress": float | None,
@@ -296,7 +296,7 @@ Moving = TypedDict("Moving", {
 NewKey = TypedDict("NewKey", {
     "access_key_id": str,
     "secret_access_key": str,
-    # What was accepted, but is probably not what was meant.
+    # Warnings about input that was accepted, but is probably a mistake.
     "warnings": NotRequired[list[str]],
 })
 
@@ -395,7 +395,7 @@ PolicyGrant = TypedDict("PolicyGrant", {
 
 PolicyOutcome = TypedDict("PolicyOutcome", {
     "status": Literal["done"],
-    # What was accepted, but is probably not what was meant.
+    # Warnings about input that was accepted, but is probably a mistake.
     "warnings": NotRequired[list[str]],
 })
 
@@ -670,7 +670,7 @@ UserImport = TypedDict("UserImport", {
     "dry_run": bool,
     # Each way in which a user or key that exists gets more access.
     "widened": NotRequired[list[str]],
-    # What was accepted, but is probably not what was meant.
+    # Warnings about input that was accepted, but is probably a mistake.
     "warnings": NotRequired[list[str]],
 })
 

@@ -188,7 +188,7 @@ export interface Job {
   state: 'running' | 'idle' | 'paused' | 'standby' | 'failing';
   /** Also true while a paused job is still running to the end of its step. */
   paused: boolean;
-  /** What done, left and per_s count. */
+  /** Unit of done, left and per_s. */
   unit: string;
   /** Share of the current pass that is done, from 0 to 1. */
   progress: number | null;
@@ -297,7 +297,7 @@ export interface Moving {
 export interface NewKey {
   access_key_id: string;
   secret_access_key: string;
-  /** What was accepted, but is probably not what was meant. */
+  /** Warnings about input that was accepted, but is probably a mistake. */
   warnings?: string[] | undefined;
 }
 
@@ -396,7 +396,7 @@ export interface PolicyGrant {
 
 export interface PolicyOutcome {
   status: 'done';
-  /** What was accepted, but is probably not what was meant. */
+  /** Warnings about input that was accepted, but is probably a mistake. */
   warnings?: string[] | undefined;
 }
 
@@ -671,7 +671,7 @@ export interface UserImport {
   dry_run: boolean;
   /** Each way in which a user or key that exists gets more access. */
   widened?: string[] | undefined;
-  /** What was accepted, but is probably not what was meant. */
+  /** Warnings about input that was accepted, but is probably a mistake. */
   warnings?: string[] | undefined;
 }
 
