@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { sha256Hex } from '../../auth/signature.ts';
@@ -176,4 +177,9 @@ export class BucketClient {
       headers: { ...signedHeaders({ method: call.method, target, headers }, signer), ...length },
     };
   }
+}
+
+/** Returns the header that S3 requires for documents, and for content in a bucket with object lock. */
+export function contentMd5(body: Uint8Array): Record<string, string> {
+  return { 'content-md5': hash('md5', body, 'base64') };
 }

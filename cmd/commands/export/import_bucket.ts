@@ -1,13 +1,12 @@
 import { hasCode } from '../../../base/files/system_errors.ts';
 import { element, root } from '../../../s3/xml/write.ts';
 import type { ArchiveReader } from './archive_reader.ts';
-import type { BucketClient } from '../../../s3/client/bucket_client.ts';
+import { contentMd5, type BucketClient } from '../../../s3/client/bucket_client.ts';
 import { ArchiveError, TransferError } from './errors.ts';
 import { KeyImport, withoutEncryption } from './key_import.ts';
 import { hasObjectLock, inForce } from './locks.ts';
 import type { Progress } from './progress.ts';
 import { describeVersion } from './records.ts';
-import { contentMd5 } from './upload.ts';
 import { listVersions, readVersioning } from './versions.ts';
 
 interface Import {

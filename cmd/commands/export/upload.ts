@@ -3,7 +3,7 @@ import { buffer } from 'node:stream/consumers';
 import { headerValue } from '../../../s3/request/header_text.ts';
 import { element, parent, root } from '../../../s3/xml/write.ts';
 import type { ArchivedObject } from './archive_reader.ts';
-import type { BucketCall, BucketClient } from '../../../s3/client/bucket_client.ts';
+import { contentMd5, type BucketCall, type BucketClient } from '../../../s3/client/bucket_client.ts';
 import { lockHeaders } from './locks.ts';
 
 const minPartBytes = 8 * 1024 * 1024;
@@ -111,11 +111,6 @@ async function putPart(
   return (
     await client.retrying(() => client.send({ method: 'PUT', key, query, headers: contentMd5(body), body }))
   ).headers.etag;
-}
-
-/** Returns the header that S3 requires for documents, and for content in a bucket with object lock. */
-export function contentMd5(body: Buffer): Record<string, string> {
-  return { 'content-md5': hash('md5', body, 'base64') };
 }
 
 function etagOf(content: string | Buffer): string {

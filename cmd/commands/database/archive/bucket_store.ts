@@ -1,6 +1,6 @@
-import { hash } from 'node:crypto';
 import {
   BucketClient,
+  contentMd5,
   type BucketAccess,
   type BucketAnswer,
   type BucketCall,
@@ -45,8 +45,7 @@ export class BucketStore implements ArchiveStore {
   }
 
   async put(name: string, body: Uint8Array): Promise<void> {
-    // Buckets with Object Lock require this header.
-    const headers = { 'content-md5': hash('md5', body, 'base64') };
+    const headers = contentMd5(body);
     this.#bodyOf(await this.#send({ method: 'PUT', key: this.#prefix + name, headers, body }));
   }
 
