@@ -501,9 +501,8 @@ describe('garbage', () => {
     const hourMs = 3_600_000;
     await fixture.close();
     fixture = await openFixture({ gcDelayMs: hourMs, clock: () => storeMs });
-    // Takes the lease before the other gateway can.
     expect(await fixture.engine.collectGarbage()).toBe(true);
-    const late = await fixture.another({ clock: () => 1000, garbageLeaseMs: 1 });
+    const late = await fixture.another({ clock: () => 1000 });
     const where = { bucket: await newBucket(fixture.engine), key: 'k' };
     await put(fixture.engine, where, 'x');
     // The gateway's clock shows 1970.
@@ -520,9 +519,8 @@ describe('garbage', () => {
     const hourMs = 3_600_000;
     await fixture.close();
     fixture = await openFixture({ gcDelayMs: hourMs, clock: () => storeMs });
-    // Takes the lease before the other gateway can.
     expect(await fixture.engine.collectGarbage()).toBe(true);
-    const ahead = await fixture.another({ clock: () => storeMs + 100_000 * hourMs, garbageLeaseMs: 1 });
+    const ahead = await fixture.another({ clock: () => storeMs + 100_000 * hourMs });
     const where = { bucket: await newBucket(fixture.engine), key: 'k' };
     await put(fixture.engine, where, 'x');
     await ahead.deleteObject({ ...where, authorize: anyone });
@@ -594,10 +592,13 @@ describe('garbage', () => {
   });
 
   it('is freed without being asked where the delay is 0', async () => {
-    const prompt = await fixture.another({ gcDelayMs: 0, garbageLeaseMs: 1 });
-    const where = { bucket: await newBucket(prompt), key: 'k' };
-    await put(prompt, where, 'x');
-    await prompt.deleteObject({ ...where, authorize: anyone });
+    // A second engine would compete for the lease, and the one that loses asks again only after its interval.
+    await fixture.close();
+    fixture = await openFixture({ gcDelayMs: 0 });
+    engine = fixture.engine;
+    const where = { bucket: await newBucket(engine), key: 'k' };
+    await put(engine, where, 'x');
+    await engine.deleteObject({ ...where, authorize: anyone });
     await expect.poll(() => fixture.data.live.size).toBe(0);
   });
 

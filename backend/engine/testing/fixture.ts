@@ -2,6 +2,7 @@ import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import type { Batch, Operation, ReadOptions, ScanPage, ScanRequest } from '../../../s3db/database.ts';
 import type {
   ContentId,
@@ -143,13 +144,17 @@ export async function openFixture(options: Partial<EngineOptions> = {}): Promise
     engines.push(engine);
     return engine;
   };
+  const engine = await another();
+  // Engines take the lease in the background. Tests rely on the first one having it, so it must win that race.
+  if (options.runsBackgroundJobs !== false)
+    while (!(await local.exists('state', STATE_KEYS.garbageLease()))) await setImmediate();
   return {
     state,
     data,
-    engine: await another(),
+    engine,
     another,
     close: async () => {
-      for (const engine of engines) await engine.close();
+      for (const opened of engines) await opened.close();
       await local.close();
       await rm(base, { recursive: true });
     },
