@@ -2,8 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import type { Call } from '../client/client_endpoint.ts';
+import { ClusterReplica } from '../cluster/cluster_replica.ts';
 import { essential, type Operation } from '../database.ts';
 import { StorageFullError } from '../errors.ts';
 import { until } from '../testing/driver_cluster.ts';
@@ -19,6 +20,13 @@ afterEach(async () => {
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
 
 const get = (path: string): Omit<Call, 'headers'> => ({ method: 'GET', path });
+
+/** Resolves when each of three replicas has had four more rounds of the tasks in which a leader hands over. */
+async function chancesToHandOver(): Promise<void> {
+  using maintain = vi.spyOn(ClusterReplica.prototype, 'maintain');
+  const rounds = () => [...Map.groupBy(maintain.mock.contexts, (replica) => replica).values()];
+  await expect.poll(() => rounds().filter(({ length }) => length > 4).length).toBe(3);
+}
 
 it('status and metrics say what an operator needs, to those who sign', async () => {
   cluster = await TestCluster.start({ size: 3 });
@@ -87,7 +95,7 @@ it('leadership goes to the replica that is preferred, and comes back to it', asy
   await start(2);
   await until('the preferred one leads again', () => leads(2));
   const { term } = cluster.servers.get(2)!.status();
-  await new Promise((resolve) => setTimeout(resolve, 2000));
+  await chancesToHandOver();
   expect(cluster.servers.get(2)!.status()).toMatchObject({ role: 'leader', term });
   await client.close();
 });
@@ -116,7 +124,7 @@ it('leadership stays where an operator has put it, although another replica is p
   expect((await cluster.send(2, { method: 'POST', path: '/v1/transfer', body })).status).toBe(200);
   await until('the chosen one leads', () => leads(3));
   const { term } = cluster.servers.get(3)!.status();
-  await new Promise((resolve) => setTimeout(resolve, 2000));
+  await chancesToHandOver();
   expect(cluster.servers.get(3)!.status()).toMatchObject({ role: 'leader', term });
   // If that replica goes away, the preferred one leads again.
   await cluster.stopServer(3);
@@ -151,7 +159,7 @@ it('leadership goes to a replica with free space, and leases are renewed until t
       operations: [{ type: 'put', table: 't', key: bytes('k'), value: bytes('v') }],
     });
     expect(index).toBeGreaterThan(0);
-    await new Promise((resolve) => setTimeout(resolve, 1500));
+    await chancesToHandOver();
     expect(full.status().role).toBe('follower');
     await client.close();
     await cluster.stopServer(1);

@@ -4,7 +4,6 @@ import { chmod, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { runS3d } from '../../harness/run_s3d.ts';
@@ -204,8 +203,8 @@ describe('the s3d command', { timeout: 400_000 }, () => {
     await rm(file);
     await makeCertificates(parseFlags(['-config', config.file], {}));
     server.signal('SIGHUP');
-    // Without the pipe, a reload takes a few milliseconds.
-    await sleep(500);
+    // The server goes on, but the second reload waits for the first.
+    for (let i = 0; i < 20; i++) expect(await servedSerial(server.url)).toBe(before);
     await pipe.writeFile(old);
     await pipe.close();
     const reloads = async (): Promise<number> =>
