@@ -24,7 +24,8 @@ function copy(from: string, to: string): void {
 
 function compile(): void {
   rmSync(dist, { recursive: true, force: true });
-  execFileSync(join(root, 'node_modules/.bin/tsc'), ['-p', 'tsconfig.build.json'], {
+  // `make check` checks the types. Doing so here too would double the compiler's time in every installation from git.
+  execFileSync(join(root, 'node_modules/.bin/tsc'), ['-p', 'tsconfig.build.json', '--noCheck'], {
     cwd: root,
     stdio: 'inherit',
   });
