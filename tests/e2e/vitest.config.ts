@@ -2,7 +2,10 @@ import { defineConfig } from 'vitest/config';
 import { SkippedTests } from '../skipped/reporter.ts';
 import { filesOf, root } from '../tiers/tiers.ts';
 
-/** These kill or stall processes under load and expect the others to answer in time, so nothing runs beside them. */
+/**
+ * These kill or stall processes under load and expect the others to answer in time, so no browser or build runs beside
+ * them. They wait for about half of their time, which leaves room for two at once.
+ */
 const faultTests = [
   'discovery',
   'disks',
@@ -34,7 +37,7 @@ export default defineConfig({
           ...common,
           name: 'e2e-faults',
           include: faultTests,
-          maxWorkers: 1,
+          maxWorkers: 2,
           sequence: { groupOrder: 1 },
         },
       },
