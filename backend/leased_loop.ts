@@ -119,14 +119,17 @@ export class LeasedLoop {
     const { signal } = this.#loop;
     const keep = async (): Promise<boolean> => {
       const isMine = await this.#lease.keep().catch((error: unknown) => {
-        for (const job of jobs) job.failed(error);
+        for (const job of jobs) {
+          job.lease = 'failed';
+          job.failed(error);
+        }
         throw error;
       });
       this.#isHeldElsewhere = !isMine;
-      for (const job of jobs) job.isStandby = !isMine;
+      for (const job of jobs) job.lease = isMine ? 'mine' : 'elsewhere';
       return isMine;
     };
-    if (takesLeaseItself) for (const job of jobs) job.isStandby = false;
+    if (takesLeaseItself) for (const job of jobs) job.lease = 'mine';
     if (signal.aborted || !(takesLeaseItself || (await keep()))) return false;
     return (await turn({ signal, keep })) !== false;
   }

@@ -52,8 +52,8 @@ export interface JobStatus extends JobProgress, Pick<JobOptions, 'name' | 'scope
  */
 export class Job {
   readonly options: JobOptions;
-  /** Whether another process holds the job's lease. */
-  isStandby = false;
+  /** Result of the last attempt to get the job's lease. A job that needs none counts as holding it. */
+  lease: 'mine' | 'elsewhere' | 'failed' = 'mine';
   readonly #clock: Clock;
   readonly #loops: { wake(): void }[] = [];
   /** Undefined while it isn't known. */
@@ -152,9 +152,10 @@ export class Job {
   /** @param known progress that was read elsewhere, such as the length of a queue in the metadata */
   status(known: JobProgress = {}): JobStatus {
     const { name, scope, unit } = this.options;
-    const isActive = !this.isPaused && !this.isStandby;
+    const isStandby = this.lease === 'elsewhere';
+    const isActive = !this.isPaused && !isStandby;
     const perSecond = isActive ? this.#perSecond() : undefined;
-    const { left, share = this.isStandby ? undefined : this.#share } = known;
+    const { left, share = isStandby ? undefined : this.#share } = known;
     return {
       name,
       scope,
@@ -177,8 +178,8 @@ export class Job {
   #state(): JobStatus['state'] {
     if (this.#rounds > 0) return 'running';
     if (this.isPaused) return 'paused';
-    if (this.isStandby) return 'standby';
-    return this.#hasFailed ? 'failing' : 'idle';
+    if (this.lease === 'elsewhere') return 'standby';
+    return this.#hasFailed || this.lease === 'failed' ? 'failing' : 'idle';
   }
 
   #recentSamples(): { readonly atMs: number; readonly done: number }[] {

@@ -74,6 +74,29 @@ describe('JobBoard', () => {
     expect(rounds).toHaveBeenCalledOnce();
   });
 
+  it('shows a job as failing while its lease cannot be read, also on standby', async () => {
+    const { clock, state, start } = setUp();
+    const gateways = [await start(), await start()];
+    const states = () => Promise.all(gateways.map((gateway) => gateway.state()));
+    const get = vi.spyOn(state, 'get').mockRejectedValue(new UnavailableError('away'));
+    await clock.advance(hourMs);
+    expect(await states()).toEqual(['failing', 'failing']);
+    get.mockRestore();
+    await clock.advance(hourMs);
+    expect(await states()).toEqual(['idle', 'standby']);
+  });
+
+  it('shows the last known state of a linked pause while it cannot be read', async () => {
+    const { board, state } = await setUp().start();
+    const read = vi.fn(() => Promise.resolve(true));
+    board.link('repair', { pause: { read, write: () => Promise.resolve() } });
+    expect(await state()).toBe('paused');
+    read.mockRejectedValue(new UnavailableError('away'));
+    expect(await state()).toBe('paused');
+    read.mockResolvedValue(false);
+    expect(await state()).toBe('idle');
+  });
+
   it('ends a running round at its next step, even if the pause is over soon after', async () => {
     const { start } = setUp();
     const end = Promise.withResolvers<undefined>();

@@ -66,7 +66,10 @@ export class JobBoard implements JobControl {
 
   /** A linked name takes orders even if only other processes run such a job. */
   link(name: string, link: JobLink): void {
-    this.#links.set(name, { ...link, isPaused: sharedReading(async () => link.pause?.read()) });
+    const read = sharedReading(async () => link.pause?.read());
+    // While the metadata is away, the last order stays in effect.
+    let last: boolean | undefined;
+    this.#links.set(name, { ...link, isPaused: async () => (last = (await read()) ?? last) });
   }
 
   /** Follows the orders in the metadata until `close`. No job begins before they could be read once. */
