@@ -1,4 +1,4 @@
-/** An access key and the account that it belongs to. */
+/** An access key with its account and rights. It is plain data, so that two can be compared. */
 export interface Credential {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -13,14 +13,52 @@ export interface Credential {
   readonly policy: readonly PolicyGrant[];
   /** Time from which its store no longer finds the key, in milliseconds since 1970. */
   readonly expiresMs?: number;
-  /** Present for a service-account key that has fewer rights than its user. */
-  readonly narrowed?: {
-    /** The key may do only what this grants too, whatever its user's policy, bucket policies and ACLs allow. */
-    readonly policy: readonly PolicyGrant[];
-    /** Whether the user is an administrator. The key is none, but bucket policies must see the same principal. */
-    readonly isOfAdmin: boolean;
-  };
+  /** Identity policies beside the grants: the inline and attached ones of the user, its groups, or the role. */
+  readonly policies?: readonly NamedPolicy[];
+  /** Each limit must allow a request too. A limit grants nothing by itself. */
+  readonly limits?: readonly Limit[];
+  /** True if the user is an administrator and this credential is none. Bucket policies must see the same principal. */
+  readonly isOfAdmin?: boolean;
+  /** Default: the user `displayName` of the account, without a path. */
+  readonly principal?: CredentialPrincipal;
+  /** Values of further condition keys, by their names in lower case: `aws:principaltag/team`, `jwt:sub`. */
+  readonly context?: Readonly<Record<string, readonly string[]>>;
+  /** Present for temporary credentials. */
+  readonly temporary?: { readonly token: string; readonly issuedMs: number };
 }
+
+/** Grants, or the text of an IAM document. Grants are a short form of a document, and cover only actions of S3. */
+export type Rights = readonly PolicyGrant[] | string;
+
+export interface NamedPolicy {
+  /** Tells an operator where the policy is, such as its ARN or `inline policy 'read' of group 'staff'`. */
+  readonly source: string;
+  readonly rights: Rights;
+}
+
+/** Allows a request if one of its policies allows it and none denies it. */
+export interface Limit {
+  /**
+   * `key`: the policy of a service-account key, or the session policy of a token without a role. Nothing gets past it.
+   * `boundary` and `session`: a permissions boundary, and the session policies of a role. As in AWS, a resource's policy
+   * that names the very user or session isn't bound by what these leave out.
+   */
+  readonly kind: 'key' | 'boundary' | 'session';
+  readonly policies: readonly NamedPolicy[];
+}
+
+export type CredentialPrincipal =
+  /** `id` is the value of `aws:userid`. Default: the ID of the access key. */
+  | { readonly kind: 'user'; readonly path: string; readonly id?: string }
+  | {
+      readonly kind: 'role';
+      readonly name: string;
+      readonly path: string;
+      readonly id: string;
+      readonly sessionName: string;
+    }
+  /** A person of an OIDC provider or a directory. A policy that names a user never matches one, whatever its name. */
+  | { readonly kind: 'external'; readonly provider: string; readonly subject: string };
 
 /** One grant in the `policy` of an `[[auth]]` table. Buckets and actions may contain the wildcards `*` and `?`. */
 export interface PolicyGrant {
@@ -42,16 +80,19 @@ export interface AccountDirectory {
 }
 
 export interface CredentialStore {
-  /** Finds a key. The answer may be a few seconds old if the key was changed elsewhere. */
-  find(accessKeyId: string): Promise<Credential | undefined>;
+  /**
+   * Finds a key, or temporary credentials by their token. The answer may be a few seconds old if the key was changed
+   * elsewhere.
+   */
+  find(accessKeyId: string, token?: string): Promise<Credential | undefined>;
   /**
    * Finds a key as it is now. For requests that change who has access: with the old rights, somebody whose key was just
    * removed could give himself new ones. Absent if `find` is never outdated.
    */
-  findCurrent?(accessKeyId: string): Promise<Credential | undefined>;
+  findCurrent?(accessKeyId: string, token?: string): Promise<Credential | undefined>;
 }
 
 /** Returns a store whose `find` never gives an outdated key. */
 export function currentCredentials(store: CredentialStore): CredentialStore {
-  return { find: (accessKeyId) => store.findCurrent?.(accessKeyId) ?? store.find(accessKeyId) };
+  return { find: (...key) => store.findCurrent?.(...key) ?? store.find(...key) };
 }

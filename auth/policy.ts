@@ -43,5 +43,8 @@ export function isGranted(policy: readonly PolicyGrant[], action: string, bucket
 
 /** Returns whether the policy of a service-account key forbids an action, whatever its user may do. */
 export function isBeyondKey(credential: Credential | undefined, action: string, bucket: string): boolean {
-  return credential?.narrowed !== undefined && !isGranted(credential.narrowed.policy, action, bucket);
+  return (credential?.limits ?? []).some(
+    ({ policies }) =>
+      !policies.some(({ rights }) => typeof rights !== 'string' && isGranted(rights, action, bucket)),
+  );
 }

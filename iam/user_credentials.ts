@@ -222,7 +222,14 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
       admin: user.admin && terms?.policy === undefined,
       ...given({ email: user.email, expiresMs: terms?.expiresMs }),
       policy: user.policy,
-      ...(terms?.policy === undefined ? {} : { narrowed: { policy: terms.policy, isOfAdmin: user.admin } }),
+      ...(terms?.policy === undefined
+        ? {}
+        : {
+            limits: [
+              { kind: 'key' as const, policies: [{ source: 'policy of the key', rights: terms.policy }] },
+            ],
+            isOfAdmin: user.admin,
+          }),
     });
   }
 }

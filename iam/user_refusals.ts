@@ -6,6 +6,10 @@ export class UserRefusedError extends Error {
   readonly code:
     | 'AlreadyExists'
     | 'InvalidArgument'
+    | 'MalformedPolicy'
+    | 'LimitExceeded'
+    | 'DeleteConflict'
+    | 'NoSuchEntity'
     | 'NoSuchUser'
     | 'NoSuchKey'
     | 'TooManyKeys'

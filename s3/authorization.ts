@@ -96,7 +96,7 @@ export function controlsAccess(call: Call): (bucket: Bucket) => boolean {
     caller.kind === 'signed' &&
     caller.credential.accountId === bucket.owner.id &&
     isRoot(caller.credential) &&
-    caller.credential.narrowed === undefined;
+    caller.credential.limits === undefined;
 }
 
 /**

@@ -5,7 +5,7 @@ import type { Credential } from '../../auth/credentials.ts';
 export function isRoot(credential: Credential): boolean {
   return (
     credential.admin ||
-    credential.narrowed?.isOfAdmin === true ||
+    credential.isOfAdmin === true ||
     credential.policy.some(
       ({ bucket, actions }) =>
         bucket === '*' && actions.some((action) => action === 's3:*' || action === '*'),

@@ -85,7 +85,7 @@ describe('an import with -overwrite', () => {
     await load([{ ...boss, keys: [{ ...key, disabled: false, description: 'other' }] }], '-overwrite');
     expect(await store.credentials.find('job')).toMatchObject({
       admin: false,
-      narrowed: { policy: reading },
+      limits: [{ kind: 'key', policies: [{ rights: reading }] }],
       expiresMs: Date.parse(limits.expires),
     });
   });

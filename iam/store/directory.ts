@@ -1,0 +1,85 @@
+import type { NewKey } from '../key_pair.ts';
+import type { AccessKey, Entities, EntityName, Kind, ManagedPolicy, User } from './entities.ts';
+
+/** Reads entities as they are now. Names ignore case, but of two older users that differ only in case, the exact one counts. */
+export interface DirectoryView {
+  find<K extends Kind>(name: EntityName<K>): Promise<Entities[K] | undefined>;
+  /** @throws UserRefusedError NoSuchEntity */
+  get<K extends Kind>(name: EntityName<K>): Promise<Entities[K]>;
+  /** Yields the entities of an account in a fixed order. `after` is the name of one, which need not exist any more. */
+  list<K extends Kind>(
+    kind: K,
+    where: { readonly accountId: string; readonly after?: string | undefined },
+  ): AsyncIterable<Entities[K]>;
+  /** Yields the users of all accounts. */
+  allUsers(): AsyncIterable<User>;
+  userOfKey(accessKeyId: string): Promise<User | undefined>;
+  /** Finds a managed policy of the account, or one of AWS's, by its ARN or name. The account's own name comes first. */
+  findPolicy(accountId: string, arnOrName: string): Promise<ManagedPolicy | undefined>;
+  /** Yields the members of a group, or the entities of the account that have a policy attached or as their boundary. */
+  holders(
+    accountId: string,
+    of: { readonly group: string } | { readonly attached: string } | { readonly boundary: string },
+  ): AsyncIterable<EntityName<'user' | 'group' | 'role'>>;
+}
+
+/** One transaction. Its reads see its own writes. */
+export interface DirectoryChange extends DirectoryView {
+  /** Time of the change, in whole milliseconds since 1970. */
+  readonly nowMs: number;
+  /**
+   * Adds an entity. Omitted fields are empty, and it gets a new ID. The checks are those of `update`.
+   * @throws UserRefusedError AlreadyExists
+   */
+  create<K extends Kind>(name: EntityName<K>, fields?: Partial<Entities[K]>): Promise<Entities[K]>;
+  /**
+   * Changes an entity; another `name` renames a user or a group. What has changed is checked: names, paths, tags, documents,
+   * limits, that groups and policies exist, and that no other user has one of the keys.
+   * @throws UserRefusedError NoSuchEntity, AlreadyExists, InvalidArgument, MalformedPolicy, LimitExceeded, TooManyKeys
+   */
+  update<K extends Kind>(
+    name: EntityName<K>,
+    edit: (entity: Entities[K]) => Partial<Entities[K]>,
+  ): Promise<Entities[K]>;
+  /**
+   * Deletes an entity with all that it holds.
+   * @throws UserRefusedError NoSuchEntity, or DeleteConflict if it has `holders`
+   */
+  delete(name: EntityName): Promise<void>;
+  /** Returns a key for a user's `keys`, with its secret encrypted. Default: a random pair. */
+  makeKey(pair?: NewKey): { readonly pair: NewKey; readonly key: AccessKey };
+  /** Returns whether this is the key's secret. */
+  hasSecret(key: AccessKey, secret: string): boolean;
+}
+
+/** Who makes a change, for the audit log. */
+export interface Actor {
+  /** ARN of the caller, or a few words such as `the config`. */
+  readonly principal: string;
+  readonly accessKeyId?: string | undefined;
+  readonly client?: string | undefined;
+  /** Name of the operation, such as `CreateUser` or `user add`. */
+  readonly action: string;
+}
+
+export interface KeyUse {
+  readonly atMs: number;
+  readonly service: string;
+}
+
+/** The identities of all accounts. Every entrance reads and changes them here. */
+export interface Directory extends DirectoryView {
+  /**
+   * Runs a transaction, commits all of it or nothing, and logs each changed entity with the actor. Transactions are
+   * serializable. `work` runs again after a conflict, so it must have no other effect.
+   * @param options.isDryRun makes every check, and commits nothing.
+   * @throws UserRefusedError Busy, TooLarge, and what `work` throws
+   */
+  change<T>(
+    actor: Actor,
+    work: (change: DirectoryChange) => Promise<T>,
+    options?: { readonly isDryRun?: boolean },
+  ): Promise<T>;
+  /** Returns when a key was last used. It can be some minutes behind. */
+  lastUse(accessKeyId: string): Promise<KeyUse | undefined>;
+}

@@ -1,0 +1,127 @@
+/** Users, groups, roles, policies and providers. Each schema is also the stored form; see FORMAT.md. */
+import { z } from 'zod';
+
+/** Readers refuse fields that they don't know, because a field of a later version may take rights away. */
+const record = z.strictObject;
+const list = <T extends z.ZodType>(item: T): z.ZodReadonly<z.ZodArray<T>> => z.array(item).readonly();
+
+const grants = list(record({ bucket: z.string(), actions: list(z.string()) }));
+const tags = list(record({ key: z.string(), value: z.string() }));
+
+const entity = {
+  accountId: z.string(),
+  name: z.string(),
+  /** Stays when the entity is renamed, and differs for a new entity of the same name. */
+  id: z.string(),
+  path: z.string(),
+  createdMs: z.number(),
+};
+
+const policyHolder = {
+  ...entity,
+  inlinePolicies: list(record({ name: z.string(), document: z.string() })),
+  /** ARNs of managed policies. */
+  attachedPolicies: list(z.string()),
+};
+
+const keyTerms = record({
+  expiresMs: z.number().optional(),
+  description: z.string().optional(),
+  /** Narrows the user's rights: grants, or an IAM document. */
+  policy: z.union([grants, z.string()]).optional(),
+});
+
+const accessKey = record({
+  accessKeyId: z.string(),
+  /** Encrypted, in base64. */
+  sealedSecret: z.string(),
+  disabled: z.boolean(),
+  createdMs: z.number(),
+  /** Present for a service-account key. */
+  terms: keyTerms.optional(),
+});
+
+/** What a provider said about a person at a login, and the rights that the config gave for it. */
+export const externalIdentity = record({
+  /** Name of the provider in the config. */
+  provider: z.string(),
+  subject: z.string(),
+  displayName: z.string(),
+  admin: z.boolean(),
+  /** Names of managed policies and of groups. One that doesn't exist grants nothing. */
+  policies: list(z.string()),
+  groups: list(z.string()),
+  /** Values of condition keys, such as `jwt:email` and `ldap:username`. */
+  context: z.record(z.string(), list(z.string())).readonly(),
+});
+
+const user = record({
+  ...policyHolder,
+  email: z.string().optional(),
+  admin: z.boolean(),
+  disabled: z.boolean(),
+  grants,
+  keys: list(accessKey),
+  /** Names of groups. */
+  groups: list(z.string()),
+  /** ARN of the managed policy that is the permissions boundary. */
+  boundary: z.string().optional(),
+  tags,
+  loginProfile: record({ hash: z.string(), mustChange: z.boolean(), createdMs: z.number() }).optional(),
+  /** Whether `aws:userid` is `id`, as for users of CreateUser. For all others it is the ID of the key in use. */
+  hasAwsId: z.boolean(),
+  /** Present if the user holds the lasting keys of a person who signs in through a provider. */
+  external: externalIdentity.optional(),
+});
+
+const group = record(policyHolder);
+
+const role = record({
+  ...policyHolder,
+  trustPolicy: z.string(),
+  description: z.string().optional(),
+  maxSessionS: z.number(),
+  boundary: z.string().optional(),
+  tags,
+});
+
+const policy = record({
+  ...entity,
+  description: z.string().optional(),
+  tags,
+  /** Numbers of versions aren't used twice, so this is at least the highest of them. */
+  lastVersion: z.number(),
+  defaultVersion: z.number(),
+  versions: list(record({ number: z.number(), document: z.string(), createdMs: z.number() })),
+});
+
+/** An OIDC provider that roles can trust. Its name is its URL without the scheme. */
+const provider = record({
+  ...entity,
+  url: z.string(),
+  clientIds: list(z.string()),
+  thumbprints: list(z.string()),
+  tags,
+});
+
+export const entitySchemas = { user, group, role, policy, provider };
+
+export type Entities = {
+  readonly [K in keyof typeof entitySchemas]: Readonly<z.output<(typeof entitySchemas)[K]>>;
+};
+export type Kind = keyof Entities;
+export type User = Entities['user'];
+export type Group = Entities['group'];
+export type Role = Entities['role'];
+export type ManagedPolicy = Entities['policy'];
+export type OidcProvider = Entities['provider'];
+export type AccessKey = z.output<typeof accessKey>;
+export type KeyTerms = z.output<typeof keyTerms>;
+export type ExternalIdentity = z.output<typeof externalIdentity>;
+
+/** Names an entity. */
+export interface EntityName<K extends Kind = Kind> {
+  readonly kind: K;
+  readonly accountId: string;
+  readonly name: string;
+}
