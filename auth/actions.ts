@@ -1,4 +1,4 @@
-import { wildcardMatcher } from './policy.ts';
+import { wildcardMatcher } from './policy/grants.ts';
 import { nearest } from '../base/nearest.ts';
 
 /** Actions that the owner of the object controls. The owner of the bucket controls all others. */

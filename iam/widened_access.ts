@@ -1,6 +1,6 @@
 /** Says in which ways a change gives more access, one line for each. */
 import type { PolicyGrant } from '../auth/credentials.ts';
-import { coversPattern } from '../auth/policy.ts';
+import { coversPattern } from '../auth/policy/grants.ts';
 import type { KeyTerms } from './key_rows.ts';
 import type { UserRow } from './user_rows.ts';
 

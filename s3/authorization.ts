@@ -11,7 +11,7 @@ import type {
 } from '../backend/backend.ts';
 import { BackendError } from '../backend/errors.ts';
 import type { CredentialStore } from '../auth/credentials.ts';
-import { isBeyondKey, isGranted } from '../auth/policy.ts';
+import { isBeyondKey, isGranted } from '../auth/policy/grants.ts';
 import { conditionValues } from './access/condition_keys.ts';
 import { decide, type Decision } from './access/decide.ts';
 import { isRoot } from './access/identity.ts';

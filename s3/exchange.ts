@@ -6,7 +6,7 @@ import type { PayloadCheck } from '../auth/request.ts';
 import type { StepBudget } from '../auth/step_budget.ts';
 import type { Backend, Bucket, Owner } from '../backend/backend.ts';
 import type { Checksums } from '../backend/checksums/checksums.ts';
-import type { Policies } from '../auth/bucket_policy/policies.ts';
+import type { Policies } from '../auth/policy/policies.ts';
 import type { CorsRules } from './cors/rules.ts';
 import type { Refusal } from './errors.ts';
 import type { BodySample } from './http/body_sample.ts';

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { authenticateForm } from '../auth/form.ts';
 import { signHex, signingKeyFor } from '../auth/signature.ts';
-import { compilePattern } from '../auth/bucket_policy/pattern.ts';
+import { compilePattern } from '../auth/policy/pattern.ts';
 import { growsLinearly } from '../base/testing/growth.ts';
 import { parseRange } from './request/range.ts';
 import { alice, aliceOwner, openHarness, region, type Harness } from './testing/harness.ts';

@@ -1,5 +1,5 @@
 import type { Context } from 'hono';
-import { isBeyondKey, isGranted } from '../../auth/policy.ts';
+import { isBeyondKey, isGranted } from '../../auth/policy/grants.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { AdminEnv } from '../options.ts';
 

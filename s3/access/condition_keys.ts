@@ -1,7 +1,7 @@
 import { knownActions, knownObjectActions } from '../../auth/actions.ts';
 import { splitCopySource } from './copy_source_path.ts';
-import { Policies } from '../../auth/bucket_policy/policies.ts';
-import type { ConditionValues } from '../../auth/bucket_policy/conditions.ts';
+import { Policies } from '../../auth/policy/policies.ts';
+import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import type { Bucket, ExistingObject, ExistingUpload, ObjectLock, Tags } from '../../backend/backend.ts';
 import type { Call } from '../exchange.ts';
 import { isRoot, principalArn } from './identity.ts';

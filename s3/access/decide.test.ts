@@ -5,7 +5,7 @@ import type { Bucket, BucketSetting, ExistingObject } from '../../backend/backen
 import { knownActions, knownObjectActions } from '../../auth/actions.ts';
 import { encodeAcl, type Acl, type Group, type Permission } from './acl.ts';
 import { isAllowed } from './decide.ts';
-import { Policies } from '../../auth/bucket_policy/policies.ts';
+import { Policies } from '../../auth/policy/policies.ts';
 
 /**
  * Simple implementation of the rules in `docs/reference/permissions.md`, without compiled policies, caches or early

@@ -1,15 +1,15 @@
-import { evaluatePolicy } from '../../auth/bucket_policy/evaluate.ts';
+import { evaluatePolicy } from '../../auth/policy/evaluate.ts';
 import type { StepBudget } from '../../auth/step_budget.ts';
-import type { ConditionValues } from '../../auth/bucket_policy/conditions.ts';
-import { isPublicPolicy } from '../../auth/bucket_policy/public_policy.ts';
+import type { ConditionValues } from '../../auth/policy/conditions.ts';
+import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
 import type { Credential } from '../../auth/credentials.ts';
-import { isBeyondKey, isGranted } from '../../auth/policy.ts';
+import { isBeyondKey, isGranted } from '../../auth/policy/grants.ts';
 import type { Bucket, ExistingObject } from '../../backend/backend.ts';
 import { decodeAcl, grantsPermission, isPublicGrant, type Acl, type Permission } from './acl.ts';
 import { belongsToObjectOwner, policyActions } from '../../auth/actions.ts';
 import { bucketAcl, hasAcls, isBlocked } from './bucket_access.ts';
 import { isRoot, principalOf } from './identity.ts';
-import type { Policies } from '../../auth/bucket_policy/policies.ts';
+import type { Policies } from '../../auth/policy/policies.ts';
 
 /** One access check: may this caller perform this action on this resource? */
 export interface AccessQuestion {

@@ -1,5 +1,5 @@
-import { mayAllow } from '../../auth/bucket_policy/evaluate.ts';
-import { isGranted } from '../../auth/policy.ts';
+import { mayAllow } from '../../auth/policy/evaluate.ts';
+import { isGranted } from '../../auth/policy/grants.ts';
 import type { Bucket } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';

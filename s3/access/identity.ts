@@ -1,4 +1,4 @@
-import type { Principal } from '../../auth/bucket_policy/principal.ts';
+import type { Principal } from '../../auth/policy/principal.ts';
 import type { Credential } from '../../auth/credentials.ts';
 
 /** Returns whether the credential's user has full access to its account, like the root user in AWS. */

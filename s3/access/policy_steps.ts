@@ -1,4 +1,4 @@
-import { maxPolicySteps } from '../../auth/bucket_policy/evaluate.ts';
+import { maxPolicySteps } from '../../auth/policy/evaluate.ts';
 import { StepBudget } from '../../auth/step_budget.ts';
 import type { AccessNotes } from '../exchange.ts';
 

@@ -2,7 +2,7 @@ import { Job } from '../../base/job.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Backend, Bucket } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
-import type { Policies } from '../../auth/bucket_policy/policies.ts';
+import type { Policies } from '../../auth/policy/policies.ts';
 import { accessPolicies } from '../access/condition_keys.ts';
 import type { Exchange } from '../exchange.ts';
 import { BucketLookups } from './bucket_lookups.ts';

@@ -1,7 +1,7 @@
-import { evaluatePolicy } from '../../auth/bucket_policy/evaluate.ts';
+import { evaluatePolicy } from '../../auth/policy/evaluate.ts';
 import type { Bucket, Owner } from '../../backend/backend.ts';
 import { bucketAcl, hasAcls } from '../access/bucket_access.ts';
-import type { Policies } from '../../auth/bucket_policy/policies.ts';
+import type { Policies } from '../../auth/policy/policies.ts';
 import type { LoggingTarget } from './configuration.ts';
 
 const service = 'logging.s3.amazonaws.com';

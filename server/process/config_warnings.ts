@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { grantWarnings, sharingAdvice, similarAccount } from '../../iam/user_warnings.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
-import { isGranted } from '../../auth/policy.ts';
+import { isGranted } from '../../auth/policy/grants.ts';
 import { closingCommand } from '../../base/files/file_rights.ts';
 import { pastedCharacter } from '../../base/pasted_characters.ts';
 import { unknownAction } from '../../auth/actions.ts';

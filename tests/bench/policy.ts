@@ -7,7 +7,7 @@ import type { Credential } from '../../auth/credentials.ts';
 import type { Bucket } from '../../backend/backend.ts';
 import { knownActions, knownObjectActions } from '../../auth/actions.ts';
 import { isAllowed } from '../../s3/access/decide.ts';
-import { Policies } from '../../auth/bucket_policy/policies.ts';
+import { Policies } from '../../auth/policy/policies.ts';
 
 const statementCount = 100;
 const targetMicroseconds = 50;

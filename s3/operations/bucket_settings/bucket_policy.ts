@@ -1,5 +1,5 @@
 import { PolicyError } from '../../../auth/errors.ts';
-import { isPublicPolicy } from '../../../auth/bucket_policy/public_policy.ts';
+import { isPublicPolicy } from '../../../auth/policy/public_policy.ts';
 import { isPublicAcl } from '../../access/acl.ts';
 import { hasAcls, isBlocked, shownBucketAcl } from '../../access/bucket_access.ts';
 import { S3Error } from '../../errors.ts';

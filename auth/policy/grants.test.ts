@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { StepsExceededError } from './errors.ts';
-import { coversPattern, isGranted, matchesWildcard } from './policy.ts';
-import { StepBudget } from './step_budget.ts';
-import { anyRun, matchesTokens, wildcardTokens } from './wildcard.ts';
+import { StepsExceededError } from '../errors.ts';
+import { coversPattern, isGranted, matchesWildcard } from './grants.ts';
+import { StepBudget } from '../step_budget.ts';
+import { anyRun, matchesTokens, wildcardTokens } from '../wildcard.ts';
 
 test('a pattern that covers another matches all that the other matches', async () => {
   const pattern = fc.string({ unit: fc.constantFrom('a', '*', '?'), maxLength: 4 });

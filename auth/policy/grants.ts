@@ -1,6 +1,6 @@
-import type { Credential, PolicyGrant } from './credentials.ts';
-import { StepBudget } from './step_budget.ts';
-import { matchesTokens, wildcardTokens } from './wildcard.ts';
+import type { Credential, PolicyGrant } from '../credentials.ts';
+import { StepBudget } from '../step_budget.ts';
+import { matchesTokens, wildcardTokens } from '../wildcard.ts';
 
 /** Steps for one pattern. Names of buckets and actions are short, so no real pattern needs as many. */
 const maxSteps = 1_000_000;
