@@ -65,6 +65,7 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
       ...data.admin,
       metrics_token_file: data.admin.metrics_token_file === '' ? '' : below(data.admin.metrics_token_file),
     },
+    apply: { file: data.apply.file === '' ? '' : below(data.apply.file) },
     cluster: { secret_file: below(data.cluster.secret_file) },
     encryption: {
       ...data.encryption,
@@ -130,6 +131,7 @@ function checkPaths(
   const tls = tlsSettings(data.tls, (path) => path);
   const paths: readonly (readonly [string, string])[] = [
     ['admin.metrics_token_file', data.admin.metrics_token_file],
+    ['apply.file', data.apply.file],
     ['archive.target', data.archive.target ?? ''],
     ['archive.ca_file', data.archive.ca_file ?? ''],
     ['cluster.secret_file', data.cluster.secret_file],

@@ -166,6 +166,11 @@ export const configSchema = z.strictObject({
         .describe('Names of the admin listener behind a proxy or a mapped port, as `HOST` or `HOST:PORT`'),
     })
     .prefault({}),
+  apply: z
+    .strictObject({
+      file: z.string().default('').describe('File of `s3d admin apply` that a gateway applies at each start'),
+    })
+    .prefault({}),
   discovery: discoverySchema,
   cluster: z
     .strictObject({

@@ -11,7 +11,7 @@ const publicKeys: ReadonlySet<string> = new Set(
     'version backend region host signature_v2 domain base_path file',
     'logging.requests logging.rules.bucket logging.rules.prefix logging.rules.level website.domain website.hosts',
     'storage_classes.name metadata.engine metadata.path metadata.password_file admin.metrics_token_file admin.hosts',
-    'discovery.seeds.host cluster.secret_file transport.driver encryption.key_file',
+    'apply.file discovery.seeds.host cluster.secret_file transport.driver encryption.key_file',
     'compression.algorithm compression.rules.bucket compression.rules.storage_class compression.rules.algorithm',
     'archive.region archive.ca_file notifications.name notifications.type notifications.subject events.source',
     'bind db.bind nodes.bind proxy.trusted proxy.headers proxy.s3_url public_ca public_certificates.cert public_certificates.key',
