@@ -33,6 +33,8 @@ import { formatBasicIso, formatIso, parseBasicIso, parseHttpDate } from './times
 /** Maximum difference between the client's clock and ours, in either direction. */
 export const maxSkewMs = 15 * 60 * 1000;
 
+const tokenName = 'x-amz-security-token';
+
 /** Options of `authenticate`. */
 export interface AuthenticateOptions {
   readonly credentials: CredentialStore;
@@ -106,7 +108,7 @@ async function authenticateHeader(
   checkScope(claim, timestamp, options);
   checkSignedHeaders(request, claim);
   const contentSha256 = headerContentSha256(request, options);
-  const credential = await findCredential(claim, options);
+  const credential = await findCredential(request, claim, options);
   checkSkew(timeMs, options.nowMs);
   const signingKey = checkSignature(request, claim, { credential, timestamp, contentSha256 });
   const signing = { signingKey, timestamp, scope: scopeText(claim.scope), seedSignature: claim.signature };
@@ -136,7 +138,7 @@ async function authenticatePresigned(
   }
   const declared = claim.contentSha256 ?? header;
   const signedSha256 = claim.signedHeaders.includes('x-amz-content-sha256') ? declared : claim.contentSha256;
-  const credential = await findCredential(claim, options);
+  const credential = await findCredential(request, claim, options);
   checkValidity(claim, { timeMs, nowMs: options.nowMs });
   checkSignature(request, claim, {
     credential,
@@ -159,7 +161,7 @@ async function authenticateOlderPresigned(
   const { older, nowMs } = options;
   if (older === undefined) throw algorithmRefused('query');
   const claim = parseOlderPresigned(request);
-  const credential = await findCredential(claim, options);
+  const credential = await findCredential(request, claim, options);
   checkOlderPresigned(request, claim, { ...older, credential, nowMs });
   return {
     kind: 'signed',
@@ -181,7 +183,7 @@ async function authenticateOlderHeader(
 ): Promise<Authenticated | undefined> {
   const claim = parseOlderHeader(request);
   if (claim === undefined) return undefined;
-  const credential = await findCredential(claim, options);
+  const credential = await findCredential(request, claim, options);
   checkSkew(claim.timeMs, options.nowMs);
   checkOlderSignature(request, claim, { credential, hostedBucket: options.older?.hostedBucket });
   const contentSha256 = single(request.headers, 'x-amz-content-sha256');
@@ -263,11 +265,23 @@ function headerContentSha256(request: SignedRequest, options: AuthenticateOption
   return options.bodySha256 ?? emptySha256;
 }
 
+/**
+ * Returns the session token in the header or, for a presigned URL, in the query. The token needn't be signed, because it
+ * opens only with its own access key ID, and the secret is derived from it.
+ */
+export function sessionToken({ headers, rawQuery }: SignedRequest): string | undefined {
+  const header = headers.get(tokenName);
+  if (header !== undefined) return header.join().trim();
+  if (headers.has('authorization')) return undefined;
+  return queryParameters(rawQuery).find(({ name }) => name.toLowerCase() === tokenName)?.value;
+}
+
 async function findCredential(
+  request: SignedRequest,
   claim: Pick<SignatureClaim, 'accessKeyId'>,
   options: AuthenticateOptions,
 ): Promise<Credential> {
-  const credential = await options.credentials.find(claim.accessKeyId);
+  const credential = await options.credentials.find(claim.accessKeyId, sessionToken(request));
   if (credential !== undefined) return credential;
   throw new AuthError(
     'InvalidAccessKeyId',
@@ -340,8 +354,10 @@ const shownHeader =
 
 /** Returns the canonical request for an error, so that a developer can find the line that differs from the client's. */
 function shownRequest(lines: readonly string[], { signedHeaders }: SignatureClaim): string {
+  const queryLine = 2;
   const firstHeaderLine = 3;
   const shown = lines.map((line, i) => {
+    if (i === queryLine) return line.replace(/(?<=(?:^|&)x-amz-security-token=)[^&]*/gi, 'REDACTED');
     const name = signedHeaders[i - firstHeaderLine];
     return name === undefined || shownHeader.test(name) ? line : `${name}:REDACTED`;
   });

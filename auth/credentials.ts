@@ -82,7 +82,8 @@ export interface AccountDirectory {
 export interface CredentialStore {
   /**
    * Finds a key, or temporary credentials by their token. The answer may be a few seconds old if the key was changed
-   * elsewhere.
+   * elsewhere. A token beside a lasting key is ignored.
+   * @throws AuthError ExpiredToken, InvalidToken
    */
   find(accessKeyId: string, token?: string): Promise<Credential | undefined>;
   /**
@@ -90,6 +91,14 @@ export interface CredentialStore {
    * removed could give himself new ones. Absent if `find` is never outdated.
    */
   findCurrent?(accessKeyId: string, token?: string): Promise<Credential | undefined>;
+}
+
+/**
+ * Finds a credential again, to learn whether it still works and with which rights.
+ * @throws AuthError ExpiredToken
+ */
+export function findAgain(store: CredentialStore, credential: Credential): Promise<Credential | undefined> {
+  return store.find(credential.accessKeyId, credential.temporary?.token);
 }
 
 /** Returns a store whose `find` never gives an outdated key. */

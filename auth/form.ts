@@ -58,7 +58,7 @@ export async function authenticateForm(
   if (scope.region !== options.region) {
     throw wrongScope('form', `the region is wrong; expecting '${options.region}'`, options.region);
   }
-  const credential = await signerOf(accessKeyId, options.credentials);
+  const credential = await signerOf(accessKeyId, fields, options.credentials);
   if (!equalInConstantTime(signHex(signingKeyFor(credential, scope), encoded), signature))
     throw wrongSignature();
   return { credential, policy: decodePolicy(encoded), signedAtMs };
@@ -67,14 +67,18 @@ export async function authenticateForm(
 async function authenticateOlderForm(fields: FormFields, credentials: CredentialStore): Promise<SignedForm> {
   const encoded = required(fields, 'policy');
   const signature = required(fields, 'signature');
-  const credential = await signerOf(required(fields, 'awsaccesskeyid'), credentials);
+  const credential = await signerOf(required(fields, 'awsaccesskeyid'), fields, credentials);
   if (!equalInConstantTime(signOlder(credential, encoded), signature)) throw wrongSignature();
   // The form doesn't tell when it was signed. For a policy that limits the age of signatures, it is too old.
   return { credential, policy: decodePolicy(encoded), signedAtMs: 0, version: 2 };
 }
 
-async function signerOf(accessKeyId: string, credentials: CredentialStore): Promise<Credential> {
-  const credential = await credentials.find(accessKeyId);
+async function signerOf(
+  accessKeyId: string,
+  fields: FormFields,
+  credentials: CredentialStore,
+): Promise<Credential> {
+  const credential = await credentials.find(accessKeyId, fields.get('x-amz-security-token'));
   if (credential !== undefined) return credential;
   throw new AuthError(
     'InvalidAccessKeyId',

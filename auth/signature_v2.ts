@@ -144,7 +144,8 @@ export function checkOlderSignature(
   const paths = /^\/[^/]+$/.test(path) ? [path, `${path}/`] : [path];
   const texts = paths.map((signedPath) => textToSign(request, dateLine, signedPath));
   if (!texts.some((text) => equalInConstantTime(signOlder(credential, text), signature))) {
-    throw wrongSignature({ StringToSign: texts[0] ?? '' });
+    const shown = (texts[0] ?? '').replace(/(?<=^x-amz-security-token:).*/m, 'REDACTED');
+    throw wrongSignature({ StringToSign: shown });
   }
 }
 

@@ -17,6 +17,8 @@ export interface SignedCall {
   readonly region: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
+  /** Token of temporary credentials. */
+  readonly sessionToken?: string | undefined;
   /** Trusted CA certificates as PEM. No others are trusted. Undefined for those of the system. */
   readonly ca?: string | Buffer | undefined;
   /** Name to ask for in the TLS handshake. Default: the URL's host. With '', a listener shows its host's own certificate. */
@@ -55,7 +57,7 @@ export function sendSigned<T>(call: SignedCall, { read, lost }: Handlers<T>): Pr
   };
   const { headers } = aws4.sign(
     { host: url.host, method, path, service, region, body, headers: unsigned },
-    { accessKeyId, secretAccessKey },
+    { accessKeyId, secretAccessKey, ...given({ sessionToken: call.sessionToken }) },
   );
   const options = given({
     ca,

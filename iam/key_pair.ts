@@ -20,6 +20,6 @@ export function isPossibleKeyId(accessKeyId: string): boolean {
 }
 
 /** Encodes each byte as one letter, which keeps 5 of its bits. */
-function base32(bytes: Uint8Array): string {
+export function base32(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => letters[byte & 31]).join('');
 }

@@ -112,7 +112,7 @@ export async function renewCaller(
   const { caller } = call;
   if (caller.kind === 'anonymous') return false;
   const before = caller.credential;
-  const now = await credentials.find(before.accessKeyId);
+  const now = await credentials.find(before.accessKeyId, before.temporary?.token);
   if (now === undefined || now.accountId !== before.accountId) throw new S3Error('InvalidAccessKeyId');
   if (isDeepStrictEqual(now, before)) return false;
   caller.credential = now;

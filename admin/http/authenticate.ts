@@ -2,7 +2,12 @@ import type { IncomingMessage } from 'node:http';
 import { authenticate } from '../../auth/authenticate.ts';
 import { authenticateBasic, basicUser, isBasic } from '../../auth/basic.ts';
 import { queryParameters } from '../../auth/canonical.ts';
-import { currentCredentials, type Credential, type CredentialStore } from '../../auth/credentials.ts';
+import {
+  currentCredentials,
+  findAgain,
+  type Credential,
+  type CredentialStore,
+} from '../../auth/credentials.ts';
 import { AuthError } from '../../auth/errors.ts';
 import type { PayloadCheck, SignedRequest } from '../../auth/request.ts';
 import { parseAuthorizationHeader, querySignatureVersion } from '../../auth/signature_claim.ts';
@@ -62,7 +67,7 @@ export function administrators(
       }
       const { accountId: id, displayName, accessKeyId } = credential;
       const confirmKey = async (): Promise<void> => {
-        if ((await credentials.find(accessKeyId))?.admin === true) return;
+        if ((await findAgain(credentials, credential))?.admin === true) return;
         throw new AuthError('InvalidAccessKeyId', 'the access key is no longer an administrator key');
       };
       return { owner: { id, displayName }, accessKeyId, credential, signedAtMs, payload, confirmKey };

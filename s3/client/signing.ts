@@ -13,12 +13,15 @@ import {
   type SigningScope,
 } from '../../auth/signature.ts';
 import { formatBasicIso } from '../../auth/timestamp.ts';
+import { given } from '../../base/given.ts';
 import { splitTarget } from '../http/target.ts';
 
 const unsignedPayload = 'UNSIGNED-PAYLOAD';
 
 export interface Signer {
-  readonly credential: Pick<Credential, 'accessKeyId' | 'secretAccessKey'>;
+  readonly credential: Pick<Credential, 'accessKeyId' | 'secretAccessKey'> & {
+    readonly temporary?: { readonly token: string };
+  };
   readonly region: string;
   readonly nowMs: number;
 }
@@ -37,6 +40,7 @@ export function signedHeaders(request: UnsignedRequest, signer: Signer): Record<
     'x-amz-content-sha256': unsignedPayload,
     ...request.headers,
     'x-amz-date': formatBasicIso(signer.nowMs),
+    ...given({ 'x-amz-security-token': signer.credential.temporary?.token }),
   };
   const fields = [
     `Credential=${credentialText(signer)}`,
@@ -53,6 +57,7 @@ export function presignedUrl(url: URL, signer: Signer & { readonly expiresSecond
     'X-Amz-Credential': credentialText(signer),
     'X-Amz-Date': formatBasicIso(signer.nowMs),
     'X-Amz-Expires': String(signer.expiresSeconds),
+    ...given({ 'X-Amz-Security-Token': signer.credential.temporary?.token }),
     'X-Amz-SignedHeaders': 'host',
   });
   const target = `${url.pathname}?${query.toString()}`;
