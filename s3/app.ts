@@ -2,6 +2,7 @@ import type { Logger } from '../base/logger.ts';
 import { randomBytes } from 'node:crypto';
 import { Hono } from 'hono';
 import type { AccountDirectory, CredentialStore } from '../auth/credentials.ts';
+import type { QueryApi } from '../auth/query_api.ts';
 import type { Backend } from '../backend/backend.ts';
 import { Checksums } from '../backend/checksums/checksums.ts';
 import { refuseBeforeBody } from './access/early_refusal.ts';
@@ -17,6 +18,7 @@ import { crossOrigin } from './middleware/cors.ts';
 import { beginExchange } from './middleware/exchange.ts';
 import { inFlightLimit } from './middleware/in_flight_limit.ts';
 import { minioApi, type Health } from './middleware/minio_api.ts';
+import { answerQueryCall } from './middleware/query_call.ts';
 import { sampleBodies } from './middleware/request_log.ts';
 import { findResource } from './middleware/resource.ts';
 import type { S3Metrics } from './observe.ts';
@@ -60,6 +62,8 @@ export interface S3AppOptions {
   readonly notifications?: ReadonlyMap<string, string>;
   /** Answers the health checks below `/minio/health/`. Absent: these paths are only keys. */
   readonly health?: Health;
+  /** Answers the calls of IAM and STS. Absent: they are treated as requests to S3. */
+  readonly queryApi?: QueryApi | undefined;
   /** Returns a new `x-amz-request-id`; default: random. */
   readonly requestId?: () => string;
 }
@@ -107,6 +111,9 @@ export function createS3App(options: S3AppOptions): S3App {
   app.use(inFlightLimit({ max: services.limits.maxInFlight }));
   app.all('/', async (c) => {
     const exchange = c.get('exchange');
+    if (exchange.isQueryCall === true && options.queryApi !== undefined) {
+      return answerer.answer(c, await answerQueryCall(exchange, options.queryApi));
+    }
     const { method, resource, query = Query.empty, headers } = exchange;
     const operation =
       c.env.translated?.operation ??

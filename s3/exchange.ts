@@ -136,6 +136,8 @@ export interface Exchange {
   readonly expectsContinue: boolean;
   resource?: Resource;
   query?: Query;
+  /** Whether the request is for IAM or STS. Then `query` is empty, so that its parameters reach no log. */
+  isQueryCall?: boolean;
   caller?: Caller;
   payload?: PayloadCheck;
   operation?: string;

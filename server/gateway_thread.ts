@@ -7,6 +7,7 @@ import { OwnDisks } from './disks/own_disks.ts';
 import { openDistributed } from './cluster/distributed.ts';
 import { Settings } from './config/settings.ts';
 import { openPublicCertificates } from './gateway/public_certificates.ts';
+import { openQueryApi } from './gateway/query_api.ts';
 import { openUsers } from './gateway/runtime_users.ts';
 import { openS3App, serveClients } from './gateway/s3_listener.ts';
 import { isAddedByThreads, threadMeters } from './metrics/meters.ts';
@@ -63,11 +64,13 @@ const context: ProcessContext = {
 
 const disks = await OwnDisks.check(config, roles);
 const { backend, state, jobs } = await openDistributed(context, { disks, metrics: meters.registry });
-const { credentials } = openUsers(context, state);
+const identities = openUsers(context, state);
+const { credentials } = identities;
 const server = await serveClients(context, {
   app: openS3App(context, {
     backend,
     credentials,
+    queryApi: openQueryApi(context, { identities, backend }),
     metrics: reportedMetrics(),
     health: healthOfMainThread(tell),
     jobs,

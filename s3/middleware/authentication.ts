@@ -12,6 +12,8 @@ type AuthenticationOptions = Pick<Services, 'credentials' | 'region' | 'clock' |
 export function authentication(options: AuthenticationOptions): MiddlewareHandler<S3Env> {
   return async function authenticateRequest(c, next) {
     const exchange = c.get('exchange');
+    // The signature of such a call covers its body, so the Query protocol checks it.
+    if (exchange.isQueryCall === true) return next();
     const { translated } = c.env;
     if (translated !== undefined) {
       exchange.caller = translated.caller;

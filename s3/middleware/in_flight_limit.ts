@@ -55,7 +55,7 @@ export function inFlightLimit(options: InFlightLimitOptions): MiddlewareHandler<
   return async function limitInFlight(c, next) {
     const exchange = c.get('exchange');
     exchange.takeSlot = (caller) => takeSlot(exchange, caller);
-    if (!isForm(exchange)) exchange.takeSlot(exchange.caller);
+    if (exchange.isQueryCall !== true && !isForm(exchange)) exchange.takeSlot(exchange.caller);
     await next();
   };
 }

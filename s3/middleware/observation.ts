@@ -3,6 +3,9 @@ import type { AuthFailure, RequestObservation } from '../observe.ts';
 
 const failureOfCode: ReadonlyMap<string, AuthFailure> = new Map([
   ['InvalidAccessKeyId', 'unknown_key'],
+  ['InvalidClientTokenId', 'unknown_key'],
+  ['RequestExpired', 'clock_skew'],
+  ['IncompleteSignature', 'malformed'],
   ['SignatureDoesNotMatch', 'wrong_signature'],
   ['RequestTimeTooSkewed', 'clock_skew'],
   ['AuthorizationHeaderMalformed', 'malformed'],

@@ -1,7 +1,9 @@
 import type { MiddlewareHandler } from 'hono';
+import type { QueryApi } from '../../auth/query_api.ts';
 import type { S3Env } from '../exchange.ts';
 import { Query } from '../http/query.ts';
 import { parseResource } from '../resource.ts';
+import { isQueryCall } from './query_call.ts';
 
 interface ResourceOptions {
   /** Domain for virtual-hosted-style requests (`bucket.domain`). */
@@ -9,6 +11,7 @@ interface ResourceOptions {
   /** Domain for requests to buckets as websites (`bucket.websiteDomain`). */
   readonly websiteDomain?: string | undefined;
   readonly websiteHosts?: ReadonlySet<string> | undefined;
+  readonly queryApi?: QueryApi | undefined;
 }
 
 /** Determines the resource of a request (service, bucket or object) and parses the query. */
@@ -22,6 +25,10 @@ export function findResource(options: ResourceOptions): MiddlewareHandler<S3Env>
       websiteHosts: options.websiteHosts,
     });
     exchange.query = exchange.resource.website === true ? Query.empty : Query.parse(exchange.target.rawQuery);
+    if (options.queryApi !== undefined && c.env.translated === undefined && isQueryCall(exchange)) {
+      exchange.isQueryCall = true;
+      exchange.query = Query.empty;
+    }
     await next();
   };
 }

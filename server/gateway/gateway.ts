@@ -24,6 +24,7 @@ import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { StopNotice } from '../process/stop_notice.ts';
 import { adminLoginMetric, s3Metrics } from '../metrics/requests.ts';
 import { openPublicCertificates } from './public_certificates.ts';
+import { openQueryApi } from './query_api.ts';
 import type { ReadUsages } from './quotas.ts';
 import { adminUsesTls, hostOf } from '../config/roles.ts';
 import { openUsers } from './runtime_users.ts';
@@ -71,14 +72,16 @@ export async function startGateway(
   const isAdminSecure = adminUsesTls(config);
   const certificate = isAdminSecure ? await identity.certificate(host) : undefined;
   const certificateFor = await openPublicCertificates(context);
-  const { users, credentials } = openUsers(context, state);
+  const identities = openUsers(context, state);
+  const { users, credentials } = identities;
   const locks = new LockService({ database: state, logger });
   shutdown.add('locks', async () => locks.close());
 
   const { port } = config;
   const metrics = s3Metrics(registry);
   const health = healthOf(view);
-  const app = openS3App(context, { backend, credentials, metrics, health, jobs });
+  const queryApi = openQueryApi(context, { identities, backend });
+  const app = openS3App(context, { backend, credentials, queryApi, metrics, health, jobs });
   let s3App: S3App | undefined;
   const adminOptions = {
     view,

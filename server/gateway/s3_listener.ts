@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { JobBoard } from './job_board.ts';
+import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
 import type { UserCredentials } from '../../iam/user_credentials.ts';
 import type { CertificateFor } from '../../base/server_names.ts';
@@ -20,6 +21,7 @@ export function openS3App(
   gateway: {
     readonly backend: Backend;
     readonly credentials: UserCredentials;
+    readonly queryApi: QueryApi;
     readonly metrics: S3Metrics;
     readonly health: Health;
     readonly jobs: Pick<JobBoard, 'add'>;
@@ -52,6 +54,7 @@ export function openS3App(
     logger,
     metrics,
     health,
+    queryApi: gateway.queryApi,
     accessLog,
     watcher: context.diagnostics?.requests,
     requestLog: () => {

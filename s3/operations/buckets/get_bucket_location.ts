@@ -1,6 +1,7 @@
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
-import { escapeXml, root } from '../../xml/write.ts';
+import { escapeXml } from '../../../base/escape_xml.ts';
+import { root } from '../../xml/write.ts';
 import { bucketRequest } from '../../request/bucket_request.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketLocation.html */

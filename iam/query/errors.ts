@@ -1,0 +1,101 @@
+import { AuthError, PolicyError, StepsExceededError } from '../../auth/errors.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { UserRefusedError } from '../user_refusals.ts';
+
+/** The error codes of IAM and STS, with the statuses that AWS gives them. */
+const statuses = {
+  AccessDenied: 403,
+  ConcurrentModification: 409,
+  DeleteConflict: 409,
+  EntityAlreadyExists: 409,
+  ExpiredToken: 403,
+  ExpiredTokenException: 400,
+  IDPCommunicationError: 400,
+  IDPRejectedClaim: 403,
+  IncompleteSignature: 400,
+  InternalFailure: 500,
+  InvalidAction: 400,
+  InvalidClientTokenId: 403,
+  InvalidIdentityToken: 400,
+  InvalidInput: 400,
+  InvalidParameterValue: 400,
+  LimitExceeded: 409,
+  MalformedPolicyDocument: 400,
+  MalformedQueryString: 400,
+  MissingAction: 400,
+  MissingAuthenticationToken: 403,
+  NoSuchEntity: 404,
+  NotImplemented: 501,
+  PackedPolicyTooLarge: 400,
+  PasswordPolicyViolation: 400,
+  RequestEntityTooLarge: 413,
+  RequestExpired: 400,
+  RequestTimeout: 408,
+  ServiceUnavailable: 503,
+  SignatureDoesNotMatch: 403,
+  Throttling: 400,
+  ValidationError: 400,
+} as const;
+
+type Code = keyof typeof statuses;
+
+/** A refused call. The client gets the message, and the log the message of the cause. */
+export class QueryError extends Error {
+  override readonly name = 'QueryError';
+  readonly code: Code;
+  readonly status: number;
+
+  constructor(code: Code, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+    this.status = statuses[code];
+  }
+}
+
+const ofDirectory: Readonly<Record<UserRefusedError['code'], Code>> = {
+  AlreadyExists: 'EntityAlreadyExists',
+  InvalidArgument: 'ValidationError',
+  MalformedPolicy: 'MalformedPolicyDocument',
+  LimitExceeded: 'LimitExceeded',
+  DeleteConflict: 'DeleteConflict',
+  NoSuchEntity: 'NoSuchEntity',
+  NoSuchUser: 'NoSuchEntity',
+  NoSuchKey: 'NoSuchEntity',
+  TooManyKeys: 'LimitExceeded',
+  Expired: 'InvalidInput',
+  TooLarge: 'LimitExceeded',
+  // Unlike ConcurrentModification, this makes every SDK try again.
+  Busy: 'Throttling',
+};
+
+const ofAuthentication: Readonly<Record<string, Code>> = {
+  AccessDenied: 'AccessDenied',
+  ExpiredToken: 'ExpiredToken',
+  InvalidAccessKeyId: 'InvalidClientTokenId',
+  InvalidToken: 'InvalidClientTokenId',
+  RequestTimeTooSkewed: 'RequestExpired',
+  SignatureDoesNotMatch: 'SignatureDoesNotMatch',
+};
+
+/** Returns the error for the client, or undefined if the error is unexpected. */
+export function refusalOf(error: unknown): QueryError | undefined {
+  if (error instanceof QueryError) return error;
+  if (error instanceof UserRefusedError) return new QueryError(ofDirectory[error.code], error.message);
+  if (error instanceof PolicyError) return new QueryError('MalformedPolicyDocument', error.message);
+  if (error instanceof AuthError) {
+    return new QueryError(ofAuthentication[error.code] ?? 'IncompleteSignature', error.message);
+  }
+  if (error instanceof StepsExceededError) {
+    return new QueryError(
+      'LimitExceeded',
+      'The policies have too many or too complex patterns for this request.',
+    );
+  }
+  const isUnavailable =
+    error instanceof UnavailableError ||
+    error instanceof UnknownOutcomeError ||
+    (error instanceof BackendError && (error.code === 'ServiceUnavailable' || error.code === 'SlowDown'));
+  if (!isUnavailable) return undefined;
+  return new QueryError('ServiceUnavailable', 'The metadata database does not answer.', { cause: error });
+}

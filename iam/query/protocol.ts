@@ -1,0 +1,171 @@
+/** AWS's Query protocol: https://smithy.io/2.0/aws/protocols/aws-query-protocol.html */
+import { createHash } from 'node:crypto';
+import { authenticate } from '../../auth/authenticate.ts';
+import { currentCredentials, type CredentialStore } from '../../auth/credentials.ts';
+import { wrongSignature } from '../../auth/errors.ts';
+import type { ConditionValues } from '../../auth/policy/conditions.ts';
+import type { QueryAnswer, QueryApi, QueryRequest } from '../../auth/query_api.ts';
+import type { Authenticated } from '../../auth/request.ts';
+import type { Logger } from '../../base/logger.ts';
+import { readWhole } from '../../base/read_whole.ts';
+import { withTimeout } from '../../base/waiting.ts';
+import type { Action, Actions, Result, UnsignedCall } from './actions.ts';
+import { QueryError, refusalOf } from './errors.ts';
+import { Parameters } from './parameters.ts';
+import { xmlDocument } from './xml.ts';
+
+/** A body is read before its signature can be checked, so it must be small and come soon. */
+const maxBodyBytes = 128 * 1024;
+const bodyTimeoutMs = 10_000;
+
+const services = {
+  iam: { version: '2010-05-08', namespace: 'https://iam.amazonaws.com/doc/2010-05-08/' },
+  sts: { version: '2011-06-15', namespace: 'https://sts.amazonaws.com/doc/2011-06-15/' },
+} as const;
+
+type Service = keyof typeof services;
+
+interface QueryOptions extends Readonly<Record<Service, Actions>> {
+  readonly credentials: CredentialStore;
+  /** Value of `aws:RequestedRegion`. Signatures may name any region. */
+  readonly region: string;
+  readonly clock: () => number;
+  readonly logger: Pick<Logger, 'error'>;
+}
+
+/** Returns the API that serves the actions of IAM and STS. */
+export function queryProtocol(options: QueryOptions): QueryApi {
+  return {
+    async answer(request) {
+      const { requestId } = request;
+      let service: Service = 'iam';
+      try {
+        const body = await readBody(request);
+        const parameters = Parameters.parse(request.rawQuery, body.toString());
+        const name = parameters.optional('Action');
+        if (name === undefined) throw new QueryError('MissingAction', 'The parameter Action is required.');
+        const version = parameters.optional('Version');
+        if (version === services.sts.version || Object.hasOwn(options.sts, name)) service = 'sts';
+        const action = Object.hasOwn(options[service], name) ? options[service][name] : undefined;
+        if (action === undefined || (version !== undefined && version !== services[service].version)) {
+          throw new QueryError(
+            'InvalidAction',
+            `Version ${services[service].version} of ${service.toUpperCase()} has no such action.`,
+          );
+        }
+        request.name(name);
+        const result = await run({ request, body, service, name, action, parameters }, options);
+        const fields = { [`${name}Result`]: result, ResponseMetadata: { RequestId: requestId } };
+        return { status: 200, xml: xmlDocument({ ...services[service], name: `${name}Response` }, fields) };
+      } catch (error) {
+        const refusal = refusalOf(error);
+        if (refusal === undefined) {
+          options.logger.error({ requestId, err: error }, 'request failed with an unexpected error');
+        }
+        const shown =
+          refusal ?? new QueryError('InternalFailure', 'The request failed; see the log of the server.');
+        return errorAnswer(shown, { service, requestId });
+      }
+    },
+  };
+}
+
+interface Parsed {
+  readonly request: QueryRequest;
+  readonly body: Buffer;
+  readonly service: Service;
+  readonly name: string;
+  readonly action: Action;
+  readonly parameters: Parameters;
+}
+
+async function run(parsed: Parsed, options: QueryOptions): Promise<Result> {
+  const { request, action, parameters } = parsed;
+  const { client, isSecure, signal } = request;
+  const nowMs = options.clock();
+  const values = requestValues(request, { nowMs, region: options.region });
+  const call: UnsignedCall = { action: parsed.name, parameters, nowMs, client, isSecure, signal, values };
+  if (typeof action !== 'function') {
+    admit(request, { kind: 'anonymous', payload: { kind: 'unsigned' } });
+    return action.unsigned(call);
+  }
+  const caller = await signerOf(parsed, options);
+  admit(request, caller);
+  return action({ ...call, credential: caller.credential });
+}
+
+function admit(request: QueryRequest, caller: Authenticated): void {
+  if (!request.admit(caller)) throw new QueryError('Throttling', 'Too many requests are in progress.');
+}
+
+async function signerOf(
+  { request, body, service }: Parsed,
+  options: QueryOptions,
+): Promise<Extract<Authenticated, { kind: 'signed' }>> {
+  const bodySha256 = createHash('sha256').update(body).digest('hex');
+  const caller = await authenticate(request, {
+    credentials: currentCredentials(options.credentials),
+    nowMs: options.clock(),
+    region: options.region,
+    anyRegion: true,
+    service,
+    bodySha256,
+  });
+  if (caller.kind === 'anonymous') {
+    throw new QueryError('MissingAuthenticationToken', 'This action needs a signature.');
+  }
+  const { payload, presigned } = caller;
+  if (payload.kind === 'chunked' || (payload.kind === 'sha256' && payload.hex !== bodySha256))
+    throw wrongSignature();
+  // The holder of a presigned URL could otherwise add parameters that the signer never saw.
+  if (presigned && body.length > 0) throw wrongSignature();
+  return caller;
+}
+
+async function readBody({ body }: QueryRequest): Promise<Buffer> {
+  const reading = readWhole(body, {
+    bytes: maxBodyBytes,
+    error: () => new QueryError('RequestEntityTooLarge', `A request may have ${maxBodyBytes} bytes.`),
+  });
+  const incomplete = (cause?: unknown): never => {
+    if (cause instanceof QueryError) throw cause;
+    const message = `The whole request must arrive within ${bodyTimeoutMs / 1000} seconds.`;
+    throw new QueryError('RequestTimeout', message, { cause });
+  };
+  return withTimeout(reading.catch(incomplete), { ms: bodyTimeoutMs, late: incomplete });
+}
+
+function requestValues(
+  { client, isSecure, headers }: QueryRequest,
+  { nowMs, region }: { readonly nowMs: number; readonly region: string },
+): ConditionValues {
+  const values = new Map([
+    ['aws:sourceip', client],
+    ['aws:securetransport', String(isSecure)],
+    ['aws:currenttime', new Date(nowMs).toISOString()],
+    ['aws:epochtime', String(Math.floor(nowMs / 1000))],
+    ['aws:requestedregion', region],
+    ['aws:useragent', headers.get('user-agent')?.[0]],
+    ['aws:referer', headers.get('referer')?.[0]],
+  ]);
+  return (key) => {
+    const value = values.get(key);
+    return value === undefined ? undefined : [value];
+  };
+}
+
+function errorAnswer(
+  { status, code, message, cause }: QueryError,
+  { service, requestId }: { readonly service: Service; readonly requestId: string },
+): QueryAnswer {
+  const fields = {
+    Error: { Type: status >= 500 ? 'Receiver' : 'Sender', Code: code, Message: message },
+    RequestId: requestId,
+  };
+  return {
+    status,
+    xml: xmlDocument({ ...services[service], name: 'ErrorResponse' }, fields),
+    errorCode: code,
+    failure: cause instanceof Error ? cause.message : undefined,
+  };
+}

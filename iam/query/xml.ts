@@ -1,0 +1,29 @@
+import { escapeXml } from '../../base/escape_xml.ts';
+
+/** An array becomes `<member>` elements, and a field that is undefined is left out. */
+type Value = string | number | boolean | Date | Fields | readonly Value[];
+
+export interface Fields {
+  readonly [name: string]: Value | undefined;
+}
+
+/** Returns a whole XML document. */
+export function xmlDocument(
+  root: { readonly name: string; readonly namespace: string },
+  fields: Fields,
+): string {
+  return `<${root.name} xmlns="${root.namespace}">${content(fields)}</${root.name}>\n`;
+}
+
+function content(value: Value): string {
+  if (typeof value !== 'object') return escapeXml(String(value));
+  if (value instanceof Date) return `${value.toISOString().slice(0, -'.000Z'.length)}Z`;
+  const children = isList(value) ? value.map((member) => ['member', member] as const) : Object.entries(value);
+  return children
+    .map(([name, child]) => (child === undefined ? '' : `<${name}>${content(child)}</${name}>`))
+    .join('');
+}
+
+function isList(value: Value): value is readonly Value[] {
+  return Array.isArray(value);
+}
