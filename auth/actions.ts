@@ -73,7 +73,7 @@ export const knownObjectActions: ReadonlySet<string> = new Set(
 );
 
 /** All actions that the policy of an access key may name. */
-const keyActions: readonly string[] = [
+export const keyActions: readonly string[] = [
   ...bucketActions,
   ...objectActions,
   's3:ListAllMyBuckets',

@@ -11,10 +11,11 @@ import type {
 } from '../backend/backend.ts';
 import { BackendError } from '../backend/errors.ts';
 import type { CredentialStore } from '../auth/credentials.ts';
-import { isBeyondKey, isGranted } from '../auth/policy/grants.ts';
+import { evaluateAccess } from '../auth/policy/access.ts';
+import { isRoot } from '../auth/policy/identity.ts';
+import { isUnrestricted, s3Arn } from '../auth/policy/own_rights.ts';
 import { conditionValues } from './access/condition_keys.ts';
 import { decide, type Decision } from './access/decide.ts';
-import { isRoot } from './access/identity.ts';
 import { policySteps } from './access/policy_steps.ts';
 import { S3Error } from './errors.ts';
 import type { Call } from './exchange.ts';
@@ -87,8 +88,8 @@ export function authorize(call: Call, action: string, subject: AccessSubject = {
 }
 
 /**
- * Returns the check whether the caller is the root of the bucket's account. Nobody can take the access to the bucket away
- * from it for long, because it can always replace the bucket's policy.
+ * Returns the check whether the caller is the root of the bucket's account, without a limit or a `Deny`. Nobody can take
+ * the access to the bucket away from it for long, because it can always replace the bucket's policy.
  */
 export function controlsAccess(call: Call): (bucket: Bucket) => boolean {
   const { caller } = call;
@@ -96,7 +97,7 @@ export function controlsAccess(call: Call): (bucket: Bucket) => boolean {
     caller.kind === 'signed' &&
     caller.credential.accountId === bucket.owner.id &&
     isRoot(caller.credential) &&
-    caller.credential.limits === undefined;
+    isUnrestricted(caller.credential);
 }
 
 /**
@@ -272,10 +273,25 @@ async function endBody(answer: object): Promise<void> {
  */
 export function requireGrant(call: Call, action: string, bucket: string): Owner {
   const owner = signedOwner(call);
-  if (call.caller.kind !== 'signed' || !isGranted(call.caller.credential.policy, action, bucket)) {
-    throw accessDenied();
-  }
-  if (isBeyondKey(call.caller.credential, action, bucket)) throw accessDenied();
+  const { decision } = evaluateAccess({
+    credential: call.caller.kind === 'signed' ? call.caller.credential : undefined,
+    action,
+    resource: s3Arn(bucket),
+    resourceAccount: owner.id,
+    steps: policySteps(call.access),
+    values: conditionValues(call, {
+      action,
+      bucket: { owner },
+      object: undefined,
+      versionId: undefined,
+      prefix: undefined,
+      requestTags: undefined,
+      requestLock: undefined,
+      ifMatch: undefined,
+      upload: undefined,
+    }),
+  });
+  if (decision !== 'allowed') throw accessDenied();
   return owner;
 }
 

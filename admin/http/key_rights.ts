@@ -1,5 +1,6 @@
 import type { Context } from 'hono';
-import { isBeyondKey, isGranted } from '../../auth/policy/grants.ts';
+import { evaluateAccess } from '../../auth/policy/access.ts';
+import { s3Arn } from '../../auth/policy/own_rights.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { AdminEnv } from '../options.ts';
 
@@ -7,7 +8,8 @@ import type { AdminEnv } from '../options.ts';
 export function keyGrants(c: Context<AdminEnv>, action: string): boolean {
   const { credential } = c.var;
   const bucket = c.req.param('bucket') ?? '*';
-  return isGranted(credential.policy, action, bucket) && !isBeyondKey(credential, action, bucket);
+  const question = { credential, action, resource: s3Arn(bucket), resourceAccount: credential.accountId };
+  return evaluateAccess({ ...question, values: () => undefined }).decision === 'allowed';
 }
 
 /** @throws BackendError AccessDenied unless the policy of the administrator's key grants all the actions */

@@ -1,6 +1,6 @@
 import { PolicyError } from '../errors.ts';
 import { parseRange } from './ip_range.ts';
-import { compilePattern, type PatternTest } from './pattern.ts';
+import { compilePattern, replaceVariables, type PatternTest } from './pattern.ts';
 
 /** A condition operator without its quantifier and `IfExists`. */
 export interface Comparison {
@@ -78,22 +78,26 @@ const arnParts = 6;
 
 /** Compares each of the six parts of an ARN separately, so that a `*` doesn't match across a colon. */
 function arn(value: string, options: { readonly variables: boolean }): PatternTest {
-  const tests = partsOfArn(value).map((part) => pattern(part, { wildcards: true, ...options }));
+  const tests = partsOfArn(value, options).map((part) => pattern(part, { wildcards: true, ...options }));
   if (tests.length !== arnParts) {
     if (value !== '*') throw invalidValue();
     return () => true;
   }
   return (given, context) => {
-    const parts = partsOfArn(given);
+    const parts = partsOfArn(given, { variables: false });
     return parts.length === arnParts && tests.every((test, at) => test(parts[at] ?? '', context));
   };
 }
 
-function partsOfArn(value: string): string[] {
+function partsOfArn(value: string, options: { readonly variables: boolean }): string[] {
+  // The colon in the name of a variable separates nothing.
+  const plain = options.variables
+    ? replaceVariables(value, (variable) => '_'.repeat(variable.length))
+    : value;
   const parts: string[] = [];
   let at = 0;
   while (parts.length < arnParts - 1) {
-    const colon = value.indexOf(':', at);
+    const colon = plain.indexOf(':', at);
     if (colon < 0) break;
     parts.push(value.slice(at, colon));
     at = colon + 1;

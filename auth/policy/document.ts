@@ -1,8 +1,10 @@
 import { compileConditions, type Condition } from './conditions.ts';
 import { PolicyError } from '../errors.ts';
 import { StepBudget } from '../step_budget.ts';
-import { compilePattern, type PatternContext, type PatternTest } from './pattern.ts';
-import { compilePrincipals, type PrincipalSet } from './principal.ts';
+import { compilePattern, replaceVariables, type PatternContext, type PatternTest } from './pattern.ts';
+import { errorAt, statementSpans, type StatementPlace } from './places.ts';
+import { compilePrincipals, everybody, type PrincipalSet } from './principal.ts';
+import { actionMistake, isIdentityKey, resourceMistake } from './vocabulary.ts';
 
 /** Maximum size of a policy in bytes of UTF-8, as in S3. */
 const maxPolicyBytes = 20 * 1024;
@@ -18,7 +20,10 @@ const noVariables = (): PatternContext => ({
   steps: new StepBudget(maxNameSteps),
 });
 
-/** Rules that a policy is checked against when it is stored. */
+/** Kinds of IAM documents. A trust policy says who may assume a role. The other two have the same syntax. */
+export type DocumentKind = 'identity' | 'session' | 'trust';
+
+/** Rules that a bucket policy is checked against when it is stored. */
 export interface PolicyRules {
   /** The bucket that the policy belongs to. Every resource in the policy must be able to match it. */
   readonly bucket: string;
@@ -31,6 +36,7 @@ export interface PolicyRules {
 
 /** A compiled statement of a policy. */
 export interface Statement {
+  readonly place: StatementPlace;
   readonly effect: 'Allow' | 'Deny';
   readonly principals: PrincipalSet;
   /** Whether the statement applies to everybody except `principals`, instead of only to them. */
@@ -38,29 +44,37 @@ export interface Statement {
   /** Returns whether the statement applies to an action, given in lower case. */
   readonly coversAction: (action: string) => boolean;
   readonly resources: readonly PatternTest[];
+  /** The resources as the policy writes them. */
+  readonly resourcePatterns: readonly string[];
   readonly notResources: boolean;
   readonly conditions: readonly Condition[];
   /** Actions that apply to none of the resources, such as `s3:GetObject` where only a bucket is named. */
   readonly idleActions: readonly string[];
 }
 
-/** A validated and compiled bucket policy, ready for `evaluatePolicy`. */
+/** A validated and compiled policy, ready for `evaluatePolicy`. */
 export interface Policy {
   readonly statements: readonly Statement[];
-  /** Cache of the statements that apply to an action. Its size is limited, because the number of actions is fixed. */
+  /** Whether its version has policy variables. */
+  readonly variables: boolean;
+  /** Cache of the statements that apply to an action. */
   readonly byAction: Map<string, readonly Statement[]>;
 }
 
 /**
- * Parses a bucket policy.
+ * Parses a bucket policy by its rules, or an IAM document of a kind. Errors in the first have the words of S3, and errors
+ * in the second name the statement and its line.
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucket-policies.html
  * @throws PolicyError with the reason.
  */
-export function parsePolicy(text: string, rules: PolicyRules): Policy {
+export function parsePolicy(text: string, rules: PolicyRules | DocumentKind): Policy {
   if (Buffer.byteLength(text) > maxPolicyBytes) {
     throw new PolicyError(`Policies must not be larger than ${maxPolicyBytes} bytes`);
   }
-  const document = objectOf(parseJson(text), "Policies must be valid JSON and the first byte must be '{'");
+  const document = objectOf(
+    parseJson(text, { withLine: typeof rules === 'string' }),
+    "Policies must be valid JSON and the first byte must be '{'",
+  );
   onlyMembers(document, ['Version', 'Id', 'Statement']);
   const version = document['Version'] ?? '2008-10-17';
   if (version !== '2008-10-17' && version !== '2012-10-17') {
@@ -72,25 +86,43 @@ export function parsePolicy(text: string, rules: PolicyRules): Policy {
   if (listed.length === 0 || listed.length > maxStatements) {
     throw new PolicyError(`A policy must have 1 to ${maxStatements} statements`);
   }
-  const statements = listed.map((item) =>
-    compileStatement(item, { rules, variables: version === '2012-10-17' }),
-  );
-  return { statements, byAction: new Map() };
+  const variables = version === '2012-10-17';
+  const spans = statementSpans(text);
+  const statements = listed.map((item, at) => {
+    const sid = (item as { readonly Sid?: unknown } | null)?.Sid;
+    const place = {
+      number: at + 1,
+      sid: typeof sid === 'string' && sid !== '' ? sid : undefined,
+      span: spans[at],
+    };
+    try {
+      return compileStatement(item, { rules, variables, place });
+    } catch (error) {
+      throw error instanceof PolicyError && typeof rules === 'string' ? errorAt(place, error.message) : error;
+    }
+  });
+  return { statements, variables, byAction: new Map() };
 }
 
-function parseJson(text: string): unknown {
+function parseJson(text: string, options: { readonly withLine: boolean }): unknown {
   try {
     return JSON.parse(text);
-  } catch {
-    throw new PolicyError('This policy contains invalid Json');
+  } catch (error) {
+    // The parser's message can quote the text, which may be a file with secrets that was given by mistake.
+    const line = options.withLine ? /\(line (\d+) column \d+\)$/.exec(String(error))?.[1] : undefined;
+    throw new PolicyError(`This policy contains invalid Json${line === undefined ? '' : ` in line ${line}`}`);
   }
 }
 
 function compileStatement(
   item: unknown,
-  options: { readonly rules: PolicyRules; readonly variables: boolean },
+  options: {
+    readonly rules: PolicyRules | DocumentKind;
+    readonly variables: boolean;
+    readonly place: StatementPlace;
+  },
 ): Statement {
-  const { rules, variables } = options;
+  const { rules, variables, place } = options;
   const statement = objectOf(item, 'Policy has an invalid statement');
   onlyMembers(statement, [
     'Sid',
@@ -106,29 +138,65 @@ function compileStatement(
   const { Sid: sid, Effect: effect } = statement;
   if (sid !== undefined && typeof sid !== 'string') throw new PolicyError('Policy has an invalid Sid');
   if (effect !== 'Allow' && effect !== 'Deny') throw new PolicyError('Invalid effect in policy');
-  const who = oneOf(statement, 'Principal', 'NotPrincipal');
+  const who = principalsOf(statement, rules);
   if (who.negated && effect === 'Allow') {
     // This would allow everybody except the named principals, even anonymous callers.
     throw new PolicyError('Allow with NotPrincipal is not allowed.');
   }
   const what = oneOf(statement, 'Action', 'NotAction');
-  const where = oneOf(statement, 'Resource', 'NotResource');
+  const where = resourcesOf(statement, rules);
   const actionPatterns = patternsOf(what.value);
   const resourcePatterns = patternsOf(where.value);
-  const actions = actionPatterns.map((pattern) => compileAction(pattern, rules.actions));
+  const isGranting = effect === 'Allow' && !what.negated;
+  const actions = actionPatterns.map((pattern) => compileAction(pattern, { rules, isGranting }));
+  const isIam = typeof rules === 'string';
   return {
+    place,
     effect,
-    principals: compilePrincipals(who.value),
+    principals:
+      who.value === undefined ? everybody : compilePrincipals(who.value, { isTrust: rules === 'trust' }),
     notPrincipals: who.negated,
     coversAction: (action) => actions.some((test) => test(action, noVariables())) !== what.negated,
     resources: resourcePatterns.map((pattern) => compileResource(pattern, { rules, variables })),
+    resourcePatterns,
     notResources: where.negated,
-    conditions: compileConditions(statement['Condition'], { knownKey: rules.knownKey, variables }),
+    conditions: compileConditions(statement['Condition'], {
+      knownKey: isIam ? isIdentityKey : rules.knownKey,
+      variables,
+    }),
     idleActions:
-      what.negated || where.negated
+      isIam || what.negated || where.negated
         ? []
         : actionPatterns.filter((_, i) => !applies(actions[i] as PatternTest, resourcePatterns, rules)),
   };
+}
+
+/** An element of a statement, and whether it is the one whose name begins with `Not`. */
+interface Element {
+  readonly value: unknown;
+  readonly negated: boolean;
+}
+
+function principalsOf(
+  statement: Readonly<Record<string, unknown>>,
+  rules: PolicyRules | DocumentKind,
+): Element {
+  if (rules !== 'identity' && rules !== 'session') return oneOf(statement, 'Principal', 'NotPrincipal');
+  if ('Principal' in statement || 'NotPrincipal' in statement) {
+    throw new PolicyError('Policy must not have a Principal, because it applies to whoever has it');
+  }
+  return { value: undefined, negated: false };
+}
+
+function resourcesOf(
+  statement: Readonly<Record<string, unknown>>,
+  rules: PolicyRules | DocumentKind,
+): Element {
+  if (rules !== 'trust') return oneOf(statement, 'Resource', 'NotResource');
+  if ('Resource' in statement || 'NotResource' in statement) {
+    throw new PolicyError('A trust policy must not have a Resource, because it applies to its role');
+  }
+  return { value: '*', negated: false };
 }
 
 /** Returns whether one of the actions that a pattern stands for applies to one of the resources. */
@@ -144,11 +212,7 @@ function applies(
   );
 }
 
-function oneOf(
-  statement: Readonly<Record<string, unknown>>,
-  name: string,
-  opposite: string,
-): { readonly value: unknown; readonly negated: boolean } {
+function oneOf(statement: Readonly<Record<string, unknown>>, name: string, opposite: string): Element {
   const value = statement[name];
   const other = statement[opposite];
   if ((value === undefined) === (other === undefined)) {
@@ -168,10 +232,22 @@ function patternsOf(value: unknown): string[] {
   });
 }
 
-function compileAction(source: string, actions: ReadonlySet<string>): PatternTest {
+function compileAction(
+  source: string,
+  options: { readonly rules: PolicyRules | DocumentKind; readonly isGranting: boolean },
+): PatternTest {
+  const { rules } = options;
   const test = compilePattern(source.toLowerCase(), { wildcards: true, variables: false });
+  if (typeof rules === 'string') {
+    const mistake = actionMistake(source, options);
+    if (mistake !== undefined) throw new PolicyError(mistake);
+    if (rules === 'trust' && source !== '*' && !/^sts:/i.test(source)) {
+      throw new PolicyError(`A trust policy can have only actions of STS, not '${source.slice(0, 64)}'`);
+    }
+    return test;
+  }
   // A pattern that matches no action is probably a typing error. In a `Deny`, it would never take effect.
-  if (![...actions].some((action) => test(action, noVariables()))) {
+  if (![...rules.actions].some((action) => test(action, noVariables()))) {
     throw new PolicyError('Policy has invalid action');
   }
   return test;
@@ -181,16 +257,20 @@ const resourcePrefix = 'arn:aws:s3:::';
 
 function compileResource(
   source: string,
-  options: { readonly rules: PolicyRules; readonly variables: boolean },
+  options: { readonly rules: PolicyRules | DocumentKind; readonly variables: boolean },
 ): PatternTest {
   const { rules, variables } = options;
-  const [bucketPart = ''] = source.startsWith(resourcePrefix)
-    ? source.slice(resourcePrefix.length).split('/')
-    : [];
+  const widest = variables ? replaceVariables(source, () => '*') : source;
+  const mistake = typeof rules === 'string' ? resourceMistake(widest) : undefined;
+  if (mistake !== undefined) throw new PolicyError(mistake);
   try {
     const test = compilePattern(source, { wildcards: true, variables });
+    if (typeof rules === 'string' || source === '*') return test;
+    const [bucketPart = ''] = widest.startsWith(resourcePrefix)
+      ? widest.slice(resourcePrefix.length).split('/')
+      : [];
     const mayBe = compilePattern(bucketPart, { wildcards: true, variables: false });
-    if (source === '*' || mayBe(rules.bucket, noVariables())) return test;
+    if (mayBe(rules.bucket, noVariables())) return test;
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
   }

@@ -1,3 +1,4 @@
+import { makeRoom } from '../../base/make_room.ts';
 import { StepBudget } from '../step_budget.ts';
 import type { ConditionValues } from './conditions.ts';
 import type { Policy, Statement } from './document.ts';
@@ -25,9 +26,11 @@ export interface PolicyAnswer {
    * statements, the strongest match counts.
    */
   readonly allowed: PrincipalMatch;
+  /** The statement that denies or allows the request. */
+  readonly statement: Statement | undefined;
 }
 
-const strength: readonly PrincipalMatch[] = ['none', 'account', 'named', 'everyone'];
+const strength: readonly PrincipalMatch[] = ['none', 'account', 'everyone', 'role', 'named'];
 
 /**
  * Evaluates a policy for one request. The code that calls this function decides which values of `allowed` are enough to
@@ -38,10 +41,12 @@ export function evaluatePolicy(policy: Policy, question: PolicyQuestion): Policy
   const values = readOnce(question.values);
   const resolve = (name: string): string | undefined => {
     const found = values(name);
-    return found?.length === 1 ? found[0] : undefined;
+    const value = found?.length === 1 ? found[0] : undefined;
+    return value !== undefined && isUnsafeClaim(name, value) ? undefined : value;
   };
   const context = { resolve, steps: question.steps ?? new StepBudget(maxPolicySteps) };
   let allowed = 0;
+  let allowing: Statement | undefined;
   for (const statement of statementsAbout(policy, question.action)) {
     context.steps.spend(1 + statement.resources.length);
     const match = strength.indexOf(matchOf(statement, question.principal));
@@ -49,10 +54,19 @@ export function evaluatePolicy(policy: Policy, question: PolicyQuestion): Policy
     const inside = statement.resources.some((test) => test(question.resource, context));
     if (inside === statement.notResources) continue;
     if (!statement.conditions.every((condition) => condition.holds(values, context))) continue;
-    if (statement.effect === 'Deny') return { denied: true, allowed: 'none' };
+    if (statement.effect === 'Deny') return { denied: true, allowed: 'none', statement };
     allowed = match;
+    allowing = statement;
   }
-  return { denied: false, allowed: strength[allowed] ?? 'none' };
+  return { denied: false, allowed: strength[allowed] ?? 'none', statement: allowing };
+}
+
+/**
+ * Returns whether a provider's value is unfit for a variable. People can often choose their names there, and with
+ * `home/${jwt:name}/*`, the name `ann/mail` would open a part of ann's folder.
+ */
+function isUnsafeClaim(name: string, value: string): boolean {
+  return (value === '' || value.includes('/')) && !/^(?:aws|s3|iam|sts):/.test(name);
 }
 
 /**
@@ -85,10 +99,15 @@ function matchOf(statement: Statement, principal: Principal): PrincipalMatch {
   return match === 'none' ? 'everyone' : 'none';
 }
 
-function statementsAbout(policy: Policy, action: string): readonly Statement[] {
+/** A simulation can ask about any name, so the cache needs a limit. */
+const maxCachedActions = 256;
+
+/** Returns the statements that cover an action, given in lower case. */
+export function statementsAbout(policy: Policy, action: string): readonly Statement[] {
   const known = policy.byAction.get(action);
   if (known !== undefined) return known;
   const found = policy.statements.filter((statement) => statement.coversAction(action));
+  makeRoom(policy.byAction, maxCachedActions);
   policy.byAction.set(action, found);
   return found;
 }

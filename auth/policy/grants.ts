@@ -1,4 +1,4 @@
-import type { Credential, PolicyGrant } from '../credentials.ts';
+import type { PolicyGrant } from '../credentials.ts';
 import { StepBudget } from '../step_budget.ts';
 import { matchesTokens, wildcardTokens } from '../wildcard.ts';
 
@@ -7,7 +7,11 @@ const maxSteps = 1_000_000;
 
 /** Returns whether the whole text matches a pattern. `*` matches any characters, `?` matches one character. */
 export function matchesWildcard(pattern: string, text: string): boolean {
-  return pattern === '*' || wildcardMatcher(pattern)(text);
+  // Each request compares its key's grants, and nearly all of them are a name or a prefix.
+  const first = pattern.search(/[*?]/);
+  if (first < 0) return pattern === text;
+  if (first === pattern.length - 1 && pattern.endsWith('*')) return text.startsWith(pattern.slice(0, -1));
+  return wildcardMatcher(pattern)(text);
 }
 
 /** Like `matchesWildcard`, for comparing one pattern with many texts. */
@@ -25,8 +29,7 @@ export function coversPattern(pattern: string, other: string): boolean {
 }
 
 /**
- * Returns whether a credential's own policy grants an action. Such a policy has only grants; everything else is
- * refused.
+ * Returns whether one of the grants covers an action. Grants cover only actions of S3, even with the pattern `*`.
  *
  * @param action such as `s3:GetObject`. Case is ignored, as in IAM.
  * @param bucket name of the bucket, or empty for actions without a bucket, such as `s3:ListAllMyBuckets`. An empty name
@@ -34,17 +37,12 @@ export function coversPattern(pattern: string, other: string): boolean {
  */
 export function isGranted(policy: readonly PolicyGrant[], action: string, bucket: string): boolean {
   const wanted = action.toLowerCase();
-  return policy.some(
-    (grant) =>
-      matchesWildcard(grant.bucket, bucket) &&
-      grant.actions.some((pattern) => matchesWildcard(pattern.toLowerCase(), wanted)),
-  );
-}
-
-/** Returns whether the policy of a service-account key forbids an action, whatever its user may do. */
-export function isBeyondKey(credential: Credential | undefined, action: string, bucket: string): boolean {
-  return (credential?.limits ?? []).some(
-    ({ policies }) =>
-      !policies.some(({ rights }) => typeof rights !== 'string' && isGranted(rights, action, bucket)),
+  return (
+    wanted.startsWith('s3:') &&
+    policy.some(
+      (grant) =>
+        matchesWildcard(grant.bucket, bucket) &&
+        grant.actions.some((pattern) => matchesWildcard(pattern.toLowerCase(), wanted)),
+    )
   );
 }

@@ -78,7 +78,7 @@ function piecesOf(
 
 function variablePiece(inside: string): Piece {
   if (literals.has(inside)) return wildcardTokens(inside, { wildcards: false });
-  const match = /^\s*([A-Za-z0-9]+:[^\s,']+)\s*(?:,\s*'([^']*)'\s*)?$/.exec(inside);
+  const match = /^\s*([\w./-]+:[^\s,']+)\s*(?:,\s*'([^']*)'\s*)?$/.exec(inside);
   if (match?.[1] === undefined) throw new RangeError('a policy variable is not well-formed');
   return { variable: match[1].toLowerCase(), fallback: match[2] };
 }
@@ -101,4 +101,27 @@ function resolvePieces(
     for (const code of wildcardTokens(fold(value), { wildcards: false })) tokens.push(code);
   }
   return tokens;
+}
+
+/** Replaces each `${...}` of a pattern. `replace` gets it with its brackets. */
+export function replaceVariables(source: string, replace: (variable: string) => string): string {
+  let result = '';
+  let at = 0;
+  for (let start = source.indexOf('${'); start >= 0; start = source.indexOf('${', at)) {
+    const end = source.indexOf('}', start) + 1;
+    if (end === 0) break;
+    result += source.slice(at, start) + replace(source.slice(start, end));
+    at = end;
+  }
+  return result + source.slice(at);
+}
+
+/**
+ * Returns the names of a pattern's variables, in lower case.
+ * @throws RangeError if a variable is malformed.
+ */
+export function variablesOf(source: string): string[] {
+  return piecesOf(source, { wildcards: false, variables: true, fold: (text) => text }).flatMap((piece) =>
+    'variable' in piece ? [piece.variable] : [],
+  );
 }

@@ -32,13 +32,14 @@ function ask(
     resource?: string;
     values?: Record<string, string[]>;
   } = {},
-): PolicyAnswer {
-  return evaluatePolicy(policy, {
+): Omit<PolicyAnswer, 'statement'> {
+  const { denied, allowed } = evaluatePolicy(policy, {
     principal: question.principal ?? anonymous,
     action: (question.action ?? 's3:GetObject').toLowerCase(),
     resource: question.resource ?? 'arn:aws:s3:::photos/k',
     values: (key) => question.values?.[key],
   });
+  return { denied, allowed };
 }
 
 describe('bucket policies', () => {
@@ -126,7 +127,8 @@ describe('bucket policies', () => {
       ['other bucket', [{ ...plain, Resource: 'arn:aws:s3:::videos/*' }]],
       ['no ARN', [{ ...plain, Resource: 'photos/*' }]],
       ['half a variable', [{ ...plain, Resource: 'arn:aws:s3:::photos/${aws:' }]],
-      ['role', [{ ...plain, Principal: { AWS: 'arn:aws:iam::111:role/x' } }]],
+      ['group', [{ ...plain, Principal: { AWS: 'arn:aws:iam::111:group/x' } }]],
+      ['wildcard in a role', [{ ...plain, Principal: { AWS: 'arn:aws:iam::111:role/*' } }]],
       ['wildcard in an ARN', [{ ...plain, Principal: { AWS: 'arn:aws:iam::*:root' } }]],
       ['wildcard in a user', [{ ...plain, Principal: { AWS: 'arn:aws:iam::111:user/*' } }]],
       ['federated', [{ ...plain, Principal: { Federated: 'x' } }]],

@@ -4,12 +4,13 @@ import { Policies } from '../../auth/policy/policies.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import type { Bucket, ExistingObject, ExistingUpload, ObjectLock, Tags } from '../../backend/backend.ts';
 import type { Call } from '../exchange.ts';
-import { isRoot, principalArn } from './identity.ts';
+import { credentialValues } from '../../auth/policy/identity.ts';
+import { isBucketKey } from '../../auth/policy/vocabulary.ts';
 
 /** Data that a policy's condition keys get their values from, in addition to the `Call`. */
 export interface ConditionSubject {
   readonly action: string;
-  readonly bucket: Bucket;
+  readonly bucket: Pick<Bucket, 'owner'>;
   readonly object: (ExistingObject & { readonly tags?: ReadonlyMap<string, string> }) | undefined;
   readonly versionId: string | undefined;
   /**
@@ -102,11 +103,6 @@ const single: ReadonlyMap<string, Read> = new Map<string, Read>([
   ['aws:useragent', header('user-agent')],
   ['aws:currenttime', (call) => new Date(call.services.clock()).toISOString()],
   ['aws:epochtime', (call) => String(Math.floor(call.services.clock() / 1000))],
-  ['aws:principalarn', (call) => arnOf(call)],
-  ['aws:principalaccount', (call) => signed(call)?.credential.accountId],
-  ['aws:principaltype', (call) => principalType(call)],
-  ['aws:userid', (call) => signed(call)?.credential.accessKeyId],
-  ['aws:username', (call) => signed(call)?.credential.displayName],
   ['aws:requestedregion', (call) => call.services.region],
   ['aws:resourceaccount', (_, { bucket }) => bucket.owner.id],
   ['s3:resourceaccount', (_, { bucket }) => bucket.owner.id],
@@ -140,44 +136,9 @@ const single: ReadonlyMap<string, Read> = new Map<string, Read>([
   ]),
 ]);
 
-/**
- * AWS's condition keys for features that don't exist here. Policies may use them, but no client's request has a value for
- * them.
- */
-const alwaysAbsent: ReadonlySet<string> = new Set([
-  ...[
-    'calledvia calledviafirst calledvialast federatedprovider fipsrequest multifactorauthage multifactorauthpresent',
-    'principalisawsservice principalorgid principalorgpaths principalservicename principalservicenameslist',
-    'resourceorgid resourceorgpaths sourceaccount sourcearn sourceidentity sourceorgid sourceorgpaths sourceowner',
-    'sourcevpc sourcevpcarn sourcevpce tagkeys tokenissuetime viaawsservice vpceaccount vpceorgid vpceorgpaths',
-    'vpcsourceip',
-  ].flatMap((names) => names.split(' ').map((name) => `aws:${name}`)),
-  ...[
-    'accessgrantscope accessgrantsinstancearn accessgrantslocationscope accesspointnetworkorigin',
-    'dataaccesspointaccount dataaccesspointarn destinationregion existingjoboperation existingjobpriority',
-    'inventoryaccessibleoptionalfields isreplicationpauserequest jobsuspendedcause locationconstraint',
-    'requestjoboperation requestjobpriority x-amz-bucket-namespace',
-  ].flatMap((names) => names.split(' ').map((name) => `s3:${name}`)),
-]);
-/** Like `alwaysAbsent`, for keys that end with the name of a tag. */
-const absentTags = ['aws:requesttag/', 'aws:resourcetag/', 's3:accesspointtag/', 's3:buckettag/'];
-
 const existingTag = 's3:existingobjecttag/';
 const requestTag = 's3:requestobjecttag/';
-const principalTag = 'aws:principaltag/';
 const requestTagKeys = 's3:requestobjecttagkeys';
-
-/** Returns whether bucket policies may use a condition key, given in lower case. */
-function isKnownConditionKey(key: string): boolean {
-  return (
-    single.has(key) ||
-    alwaysAbsent.has(key) ||
-    key === requestTagKeys ||
-    [existingTag, requestTag, principalTag, ...absentTags].some(
-      (prefix) => key.startsWith(prefix) && key.length > prefix.length,
-    )
-  );
-}
 
 /** Returns a function that looks up the request's values for a condition key. */
 export function conditionValues(call: Call, subject: ConditionSubject): ConditionValues {
@@ -190,7 +151,7 @@ export function conditionValues(call: Call, subject: ConditionSubject): Conditio
     }
     if (key.startsWith(existingTag)) return tagsCalled(subject.object?.tags, key.slice(existingTag.length));
     if (key.startsWith(requestTag)) return tagsCalled(subject.requestTags, key.slice(requestTag.length));
-    return undefined;
+    return credentialValues(signed(call)?.credential)(key);
   };
 }
 
@@ -210,17 +171,6 @@ function tagsCalled(
 
 function signed(call: Call): Extract<Call['caller'], { kind: 'signed' }> | undefined {
   return call.caller.kind === 'signed' ? call.caller : undefined;
-}
-
-function arnOf(call: Call): string | undefined {
-  const caller = signed(call);
-  return caller === undefined ? undefined : principalArn(caller.credential);
-}
-
-function principalType(call: Call): string {
-  const credential = signed(call)?.credential;
-  if (credential === undefined) return 'Anonymous';
-  return isRoot(credential) ? 'Account' : 'User';
 }
 
 function signatureVersion(call: Call): string | undefined {
@@ -282,6 +232,6 @@ export function accessPolicies(): Policies {
   return new Policies({
     actions: knownActions,
     objectActions: knownObjectActions,
-    knownKey: isKnownConditionKey,
+    knownKey: isBucketKey,
   });
 }

@@ -1,14 +1,15 @@
-import { evaluatePolicy } from '../../auth/policy/evaluate.ts';
 import type { StepBudget } from '../../auth/step_budget.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
 import type { Credential } from '../../auth/credentials.ts';
-import { isBeyondKey, isGranted } from '../../auth/policy/grants.ts';
+import { allowedBy, deniedBy, refusedBy, type AccessAnswer, type Decider } from '../../auth/policy/answer.ts';
+import { evaluatePolicy } from '../../auth/policy/evaluate.ts';
+import { isRoot, principalOf } from '../../auth/policy/identity.ts';
+import { isEnoughInAccount, noRights, ownRights, s3Arn } from '../../auth/policy/own_rights.ts';
 import type { Bucket, ExistingObject } from '../../backend/backend.ts';
 import { decodeAcl, grantsPermission, isPublicGrant, type Acl, type Permission } from './acl.ts';
 import { belongsToObjectOwner, policyActions } from '../../auth/actions.ts';
 import { bucketAcl, hasAcls, isBlocked } from './bucket_access.ts';
-import { isRoot, principalOf } from './identity.ts';
 import type { Policies } from '../../auth/policy/policies.ts';
 
 /** One access check: may this caller perform this action on this resource? */
@@ -31,9 +32,9 @@ export interface AccessQuestion {
 /**
  * Decides whether a request is allowed. The checks, in this order:
  *
- * 1. A `Deny` in the bucket policy refuses the request, whoever sends it. There is one exception: the root of the
- *    bucket's own account can always read, replace and delete the policy itself.
- * 2. A credential of the owner's account may do what its own policy grants. The owner is the bucket's owner or, for an
+ * 1. A `Deny` in the caller's policies, in its limits or in the bucket policy refuses the request. There is one exception:
+ *    the bucket policy can't keep the root of the bucket's account from reading, replacing and deleting that policy.
+ * 2. A credential of the owner's account may do what its own policies allow. The owner is the bucket's owner or, for an
  *    object's content and ACL, the object's owner.
  * 3. An `Allow` in the bucket policy allows credentials of the bucket's account if it names them or everybody,
  *    credentials of other accounts if their own policy grants the action too, and anonymous callers if it names
@@ -42,8 +43,8 @@ export interface AccessQuestion {
  *    allowed if the credential's own policy grants it too.
  *
  * Everything else is refused, except that everybody may list and read a bucket that the server's configuration makes
- * public. The bucket's public access block can remove any public access. Before all this, a service-account key is
- * refused what its own policy doesn't grant.
+ * public. The bucket's public access block can remove any public access. The caller's limits must allow the request too,
+ * but a bucket policy that names the very user or session is bound only by the limit of a key.
  */
 export function isAllowed(question: AccessQuestion, policies: Policies): boolean {
   return decide(question, policies) !== 'refused';
@@ -54,54 +55,71 @@ export type Decision = 'refused' | 'allowed' | 'by ACL';
 
 /** Decides like `isAllowed`, and also tells whether only an ACL allows the request. */
 export function decide(question: AccessQuestion, policies: Policies): Decision {
-  const { credential, action, bucket, object } = question;
-  if (isBeyondKey(credential, action, bucket.name)) return 'refused';
+  const { decision, by } = answerOf(question, policies);
+  if (decision !== 'allowed') return 'refused';
+  return by === byAcl ? 'by ACL' : 'allowed';
+}
+
+const byAcl: Decider = { kind: 'rule', source: 'an ACL' };
+const byConfig: Decider = { kind: 'rule', source: 'the config, which makes the bucket public' };
+const foreignPolicy: Decider = { kind: 'rule', source: "only the bucket's account may manage its policy" };
+const foreignOwner: Decider = { kind: 'rule', source: "the owner is another account, and doesn't allow it" };
+const restricted: Decider = {
+  kind: 'rule',
+  source: 'the bucket restricts public policies to its own account',
+};
+
+/** Decides like `isAllowed`, and tells which statement or rule decides. */
+export function answerOf(question: AccessQuestion, policies: Policies): AccessAnswer {
+  const { credential, action, bucket, object, values, steps } = question;
+  const asked = {
+    principal: principalOf(credential),
+    action: action.toLowerCase(),
+    resource: s3Arn(bucket.name, question.key),
+    bucket: bucket.name,
+    values,
+    steps,
+  };
+  const own = credential === undefined ? noRights : ownRights(credential, asked);
+  if (own.denied !== undefined) return deniedBy(own.denied);
+  if (own.beyond?.limit === 'key') return refusedBy(own.beyond);
   const inBucketAccount = credential?.accountId === bucket.owner.id;
-  const granted = credential !== undefined && isGranted(credential.policy, action, bucket.name);
+  const granted = own.beyond === undefined ? own.allowed : undefined;
   if (policyActions.has(action)) {
-    if (!inBucketAccount) return 'refused';
-    if (granted && isRoot(credential)) return 'allowed';
+    if (!inBucketAccount) return refusedBy(foreignPolicy);
+    if (granted !== undefined && isRoot(credential)) return allowedBy(granted);
   }
-  const allowedBy = policyAnswer(question, policies);
-  if (allowedBy.denied) return 'refused';
+
+  const text = bucket.settings.get('policy');
+  const policy = text === undefined ? undefined : policies.of(text, bucket.name);
+  const answer = policy === undefined ? undefined : evaluatePolicy(policy, asked);
+  const byPolicy: Decider = {
+    kind: 'statement',
+    source: 'the bucket policy',
+    statement: answer?.statement?.place,
+  };
+  if (answer?.denied === true) return deniedBy(byPolicy);
+
   const withAcls = hasAcls(bucket);
   const ownerId =
     withAcls && object !== undefined && belongsToObjectOwner(action) ? object.owner.id : bucket.owner.id;
-  if (granted && credential.accountId === ownerId) return 'allowed';
-  if (ownerId === bucket.owner.id && allowedBy.allowed) {
-    if (credential === undefined || inBucketAccount || granted) return 'allowed';
+  if (granted !== undefined && credential?.accountId === ownerId) return allowedBy(granted);
+  let obstacle = granted === undefined ? undefined : foreignOwner;
+  if (
+    policy !== undefined &&
+    answer !== undefined &&
+    answer.allowed !== 'none' &&
+    ownerId === bucket.owner.id
+  ) {
+    if (inBucketAccount) {
+      if (isEnoughInAccount(answer.allowed, own)) return allowedBy(byPolicy);
+    } else if (isBlocked(bucket, 'RestrictPublicBuckets') && isPublicPolicy(policy)) obstacle = restricted;
+    else if (credential === undefined || granted !== undefined) return allowedBy(byPolicy);
   }
-  if (isPublicByConfiguration(question, ownerId)) return 'allowed';
-  return withAcls && aclAllows(question, { ownerId, granted }) ? 'by ACL' : 'refused';
-}
-
-function resourceArn(bucket: string, key: string): string {
-  return key === '' ? `arn:aws:s3:::${bucket}` : `arn:aws:s3:::${bucket}/${key}`;
-}
-
-function policyAnswer(
-  question: AccessQuestion,
-  policies: Policies,
-): { readonly denied: boolean; readonly allowed: boolean } {
-  const { bucket, credential } = question;
-  const text = bucket.settings.get('policy');
-  if (text === undefined) return { denied: false, allowed: false };
-  const policy = policies.of(text, bucket.name);
-  const { denied, allowed } = evaluatePolicy(policy, {
-    principal: principalOf(credential),
-    action: question.action.toLowerCase(),
-    resource: resourceArn(bucket.name, question.key),
-    values: question.values,
-    steps: question.steps,
-  });
-  if (denied || allowed === 'none') return { denied, allowed: false };
-  if (credential?.accountId === bucket.owner.id) {
-    // A statement that names the whole account delegates the decision to the account's own policies, which were already
-    // checked.
-    return { denied: false, allowed: allowed !== 'account' };
-  }
-  const restricted = isBlocked(bucket, 'RestrictPublicBuckets') && isPublicPolicy(policy);
-  return { denied: false, allowed: !restricted };
+  if (own.beyond !== undefined) return refusedBy(own.beyond);
+  if (isPublicByConfiguration(question, ownerId)) return allowedBy(byConfig);
+  if (withAcls && aclAllows(question, { ownerId, granted: granted !== undefined })) return allowedBy(byAcl);
+  return refusedBy(obstacle);
 }
 
 /** Actions that everybody may perform on a bucket that the server's configuration makes public. */

@@ -1,11 +1,11 @@
 import { mayAllow } from '../../auth/policy/evaluate.ts';
-import { isGranted } from '../../auth/policy/grants.ts';
+import { principalOf } from '../../auth/policy/identity.ts';
+import { mayBeGranted } from '../../auth/policy/own_rights.ts';
 import type { Bucket } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { grantsPermission } from './acl.ts';
 import { bucketAcl, hasAcls } from './bucket_access.ts';
-import { principalOf } from './identity.ts';
 
 /**
  * Operations that read the body, or look up accounts, before the backend asks for authorization: what they find there
@@ -47,7 +47,7 @@ export async function refuseBeforeBody(call: Call): Promise<void> {
 
 function mayBeAllowed({ caller, operation, services }: Call, bucket: Bucket, action: string): boolean {
   const credential = caller.kind === 'signed' ? caller.credential : undefined;
-  if (credential?.accountId === bucket.owner.id && isGranted(credential.policy, action, bucket.name))
+  if (credential?.accountId === bucket.owner.id && mayBeGranted(credential, { action, bucket: bucket.name }))
     return true;
   if (
     byAcl.has(operation) &&

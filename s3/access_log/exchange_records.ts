@@ -1,4 +1,4 @@
-import { isRoot, principalArn } from '../access/identity.ts';
+import { isRoot, principalArn } from '../../auth/policy/identity.ts';
 import type { Bucket } from '../../backend/backend.ts';
 import type { Exchange } from '../exchange.ts';
 import type { Query } from '../http/query.ts';

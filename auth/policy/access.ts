@@ -1,0 +1,82 @@
+/**
+ * Decides requests by identity policies, grants, limits and trust policies. `s3/access/decide.ts` adds a bucket's policy
+ * and ACLs to the same parts.
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html
+ */
+import type { Credential } from '../credentials.ts';
+import { StepBudget } from '../step_budget.ts';
+import { allowedBy, deniedBy, refusedBy, type AccessAnswer, type Decider } from './answer.ts';
+import { compiledDocument } from './compiled.ts';
+import type { ConditionValues } from './conditions.ts';
+import { evaluatePolicy, maxPolicySteps } from './evaluate.ts';
+import { credentialValues, principalOf } from './identity.ts';
+import { isEnoughInAccount, noRights, ownRights, splitS3Arn } from './own_rights.ts';
+import type { Principal } from './principal.ts';
+
+export { describeAnswer, type AccessAnswer } from './answer.ts';
+export { credentialValues, principalArn, principalId } from './identity.ts';
+export { checkDocument } from './new_policy.ts';
+
+export interface AccessRequest {
+  /** Undefined for a caller without one, whom only a trust policy can allow anything. */
+  readonly credential: Credential | undefined;
+  /** For a caller without a credential: the ARN of the OIDC provider that has verified its token. */
+  readonly federated?: string | undefined;
+  /** Such as `iam:CreateUser`. Case is ignored. */
+  readonly action: string;
+  /** An ARN, or `*` for an action without a resource. */
+  readonly resource: string;
+  /** ID of the account that owns the resource. Only a trust policy lets other accounts in. */
+  readonly resourceAccount: string;
+  /** Values of the request's condition keys. `credentialValues` supplies those that it leaves undefined. */
+  readonly values: ConditionValues;
+  /** The trust policy of the role that is the resource. It must allow the request, even to an administrator. */
+  readonly trustPolicy?: string | undefined;
+  /** Steps that are left for the request. Default: those for one evaluation. */
+  readonly steps?: StepBudget | undefined;
+}
+
+const foreign: Decider = { kind: 'rule', source: 'the resource belongs to another account' };
+const untrusted: Decider = { kind: 'rule', source: "the role's trust policy doesn't allow it" };
+
+/**
+ * Decides a request, and tells which statement or limit decides it.
+ * @throws StepsExceededError
+ */
+export function evaluateAccess(request: AccessRequest): AccessAnswer {
+  const { credential, federated, resource, trustPolicy } = request;
+  const principal: Principal =
+    credential === undefined && federated !== undefined
+      ? { kind: 'federated', providerArn: federated }
+      : principalOf(credential);
+  const ofCaller = credentialValues(credential);
+  const question = {
+    principal,
+    action: request.action.toLowerCase(),
+    resource,
+    bucket: splitS3Arn(resource).bucket,
+    values: (key: string) => request.values(key) ?? ofCaller(key),
+    steps: request.steps ?? new StepBudget(maxPolicySteps),
+  };
+  const own = credential === undefined ? noRights : ownRights(credential, question);
+  if (own.denied !== undefined) return deniedBy(own.denied);
+  const inAccount = credential?.accountId === request.resourceAccount;
+  if (trustPolicy === undefined) {
+    if (own.allowed === undefined) return refusedBy(undefined);
+    if (own.beyond !== undefined) return refusedBy(own.beyond);
+    return inAccount ? allowedBy(own.allowed) : refusedBy(foreign);
+  }
+
+  const trust = evaluatePolicy(compiledDocument(trustPolicy, 'trust'), question);
+  const byTrust: Decider = {
+    kind: 'statement',
+    source: 'the trust policy',
+    statement: trust.statement?.place,
+  };
+  if (trust.denied) return deniedBy(byTrust);
+  // A `*` stands for all who have a credential, not for all who have an account at a provider.
+  if (credential === undefined) return trust.allowed === 'named' ? allowedBy(byTrust) : refusedBy(untrusted);
+  if (trust.allowed === 'none') return refusedBy(untrusted);
+  if (inAccount && isEnoughInAccount(trust.allowed, own)) return allowedBy(byTrust);
+  return own.allowed !== undefined && own.beyond === undefined ? allowedBy(byTrust) : refusedBy(own.beyond);
+}

@@ -1,0 +1,125 @@
+/** The caller's side of a decision: its grants, its identity policies and its limits. */
+import type { Credential, NamedPolicy, Rights } from '../credentials.ts';
+import type { Decider } from './answer.ts';
+import { compiledDocument } from './compiled.ts';
+import type { Statement } from './document.ts';
+import { evaluatePolicy, statementsAbout, type PolicyQuestion } from './evaluate.ts';
+import { isGranted } from './grants.ts';
+import type { PrincipalMatch } from './principal.ts';
+
+const s3Prefix = 'arn:aws:s3:::';
+
+/** Returns the ARN of a bucket, or of an object if `key` isn't empty. */
+export function s3Arn(bucket: string, key = ''): string {
+  return key === '' ? `${s3Prefix}${bucket}` : `${s3Prefix}${bucket}/${key}`;
+}
+
+/** Returns the bucket and the key of an ARN. Both are empty for anything but a resource of S3. */
+export function splitS3Arn(arn: string): { readonly bucket: string; readonly key: string } {
+  const path = arn.startsWith(s3Prefix) ? arn.slice(s3Prefix.length) : '';
+  const slash = path.indexOf('/');
+  return slash < 0 ? { bucket: path, key: '' } : { bucket: path.slice(0, slash), key: path.slice(slash + 1) };
+}
+
+interface OwnQuestion extends PolicyQuestion {
+  /** The bucket of the resource. Grants see nothing else of it. */
+  readonly bucket: string;
+}
+
+export interface OwnRights {
+  /** A `Deny` in a policy or a limit. If there is one, the other fields don't matter. */
+  readonly denied?: Decider | undefined;
+  /** The grant or the statement of an identity policy that allows the request. */
+  readonly allowed?: Decider | undefined;
+  /** A limit that doesn't allow the request. One of the kind `key` comes before others. */
+  readonly beyond?: Decider | undefined;
+}
+
+export const noRights: OwnRights = {};
+
+const byGrants: Decider = { kind: 'grant', source: 'the grants of the user' };
+const byAdmin: Decider = { kind: 'rule', source: 'the rights of an administrator' };
+
+/** @throws StepsExceededError */
+export function ownRights(credential: Credential, question: OwnQuestion): OwnRights {
+  const { action, bucket } = question;
+  const identity = credential.policies === undefined ? noRights : weigh(credential.policies, question);
+  if (identity.denied !== undefined) return identity;
+  let beyond: Decider | undefined;
+  for (const { kind: limit, policies } of credential.limits ?? []) {
+    const { denied, allowed } = weigh(policies, question);
+    if (denied !== undefined) return { denied: { ...denied, limit } };
+    if (allowed === undefined && (beyond === undefined || limit === 'key')) {
+      beyond = { kind: 'limit', limit, source: policies.map(({ source }) => source).join(', ') };
+    }
+  }
+  if (isGranted(credential.policy, action, bucket)) return { allowed: byGrants, beyond };
+  const isAdmins = credential.admin && (action.startsWith('iam:') || action.startsWith('sts:'));
+  return { allowed: isAdmins ? byAdmin : identity.allowed, beyond };
+}
+
+function weigh(policies: readonly NamedPolicy[], question: OwnQuestion): OwnRights {
+  let allowed: Decider | undefined;
+  for (const { source, rights } of policies) {
+    if (typeof rights !== 'string') {
+      if (isGranted(rights, question.action, question.bucket)) allowed ??= { kind: 'grant', source };
+      continue;
+    }
+    const { denied, statement } = evaluatePolicy(compiledDocument(rights, 'identity'), question);
+    if (statement === undefined) continue;
+    const by = { kind: 'statement', source, statement: statement.place } as const;
+    if (denied) return { denied: by };
+    allowed ??= by;
+  }
+  return { allowed };
+}
+
+/**
+ * Returns whether an `Allow` in a resource's policy is enough for a caller of the resource's account. One that names
+ * only the account leaves the decision to the caller's own policies.
+ */
+export function isEnoughInAccount(match: PrincipalMatch, { beyond }: OwnRights): boolean {
+  if (match === 'named') return beyond?.limit !== 'key';
+  return (match === 'role' || match === 'everyone') && beyond === undefined;
+}
+
+/** Returns whether the credential has no limit and no `Deny`, so that all its grants count. */
+export function isUnrestricted({ limits = [], policies = [] }: Credential): boolean {
+  return (
+    limits.length === 0 &&
+    policies.every(
+      ({ rights }) =>
+        typeof rights !== 'string' ||
+        compiledDocument(rights, 'identity').statements.every(({ effect }) => effect === 'Allow'),
+    )
+  );
+}
+
+/**
+ * Returns whether the credential's grants or policies allow an action, given in lower case, on some part of a bucket.
+ * Conditions and `Deny` aren't evaluated, so the answer for a particular request may still be no.
+ */
+export function mayBeGranted(
+  credential: Credential,
+  { action, bucket }: { readonly action: string; readonly bucket: string },
+): boolean {
+  const mayAllow = (rights: Rights): boolean =>
+    typeof rights === 'string'
+      ? statementsAbout(compiledDocument(rights, 'identity'), action).some(
+          (statement) => statement.effect === 'Allow' && mayConcern(statement, bucket),
+        )
+      : isGranted(rights, action, bucket);
+  return mayAllow(credential.policy) || (credential.policies ?? []).some(({ rights }) => mayAllow(rights));
+}
+
+/** Returns false only if a statement applies neither to a bucket nor to any of its objects. */
+function mayConcern({ notResources, resourcePatterns }: Statement, bucket: string): boolean {
+  const objects = `${s3Arn(bucket)}/`;
+  return (
+    notResources ||
+    resourcePatterns.some((pattern) => {
+      const [fixed = ''] = pattern.split(/[*?$]/, 1);
+      return objects.startsWith(fixed) || fixed.startsWith(objects);
+    })
+  );
+}

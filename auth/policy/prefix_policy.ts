@@ -1,0 +1,56 @@
+import { PolicyError } from '../errors.ts';
+
+export interface PrefixAccess {
+  readonly bucket: string;
+  /** A folder. A missing `/` at its end is added, so that `ann` doesn't open `anna/`. Default: the whole bucket. */
+  readonly prefix?: string | undefined;
+  /** `write` includes `read`, and deleting. It can't delete earlier versions, so versioning still protects them. */
+  readonly access: 'read' | 'write';
+}
+
+const read = {
+  objects: [
+    's3:GetObject',
+    's3:GetObjectAttributes',
+    's3:GetObjectTagging',
+    's3:GetObjectVersion',
+    's3:GetObjectVersionAttributes',
+    's3:GetObjectVersionTagging',
+  ],
+  listings: ['s3:ListBucket', 's3:ListBucketVersions'],
+};
+const write = {
+  objects: [
+    ...read.objects,
+    's3:PutObject',
+    's3:PutObjectTagging',
+    's3:DeleteObject',
+    's3:DeleteObjectTagging',
+    's3:AbortMultipartUpload',
+    's3:ListMultipartUploadParts',
+  ],
+  listings: [...read.listings, 's3:ListBucketMultipartUploads'],
+};
+
+/**
+ * Returns the identity policy that gives access to one bucket or one of its folders. `*`, `?` and `$` in the prefix stand
+ * for themselves.
+ * @throws PolicyError if the bucket is no name, or the prefix begins with a slash.
+ */
+export function prefixPolicy({ bucket, prefix = '', access }: PrefixAccess): string {
+  if (!/^[\w.-]{1,255}$/.test(bucket)) {
+    throw new PolicyError(`'${bucket.slice(0, 64)}' is not the name of one bucket`);
+  }
+  if (prefix.startsWith('/')) throw new PolicyError("a prefix must not begin with '/'");
+  const folder = prefix === '' || prefix.endsWith('/') ? prefix : `${prefix}/`;
+  const keys = `${folder.replace(/[*?$]/g, (character) => `\${${character}}`)}*`;
+  const arn = `arn:aws:s3:::${bucket}`;
+  const { objects, listings } = { read, write }[access];
+  const inFolder = folder === '' ? {} : { Condition: { StringLike: { 's3:prefix': keys } } };
+  const statements = [
+    { Sid: 'Objects', Effect: 'Allow', Action: objects, Resource: `${arn}/${keys}` },
+    { Sid: 'Listings', Effect: 'Allow', Action: listings, Resource: arn, ...inFolder },
+    { Sid: 'Location', Effect: 'Allow', Action: 's3:GetBucketLocation', Resource: arn },
+  ];
+  return JSON.stringify({ Version: '2012-10-17', Statement: statements }, undefined, 2);
+}
