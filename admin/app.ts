@@ -11,7 +11,7 @@ import { jobRoutes } from './jobs/routes.ts';
 import { joinRoutes } from './cluster/join_routes.ts';
 import { adminLockRoutes } from './locks/routes.ts';
 import { adminLogin } from './http/login.ts';
-import { LoginThrottle } from './http/login_throttle.ts';
+import { LoginThrottle } from '../base/login_throttle.ts';
 import { maintenanceRoutes } from './maintenance/routes.ts';
 import { metricsRoutes, reportFailedLogins } from './cluster/metrics_routes.ts';
 import { nodeRoutes } from './cluster/node_routes.ts';

@@ -15,7 +15,7 @@ import type { ClusterView } from './cluster/cluster_view.ts';
 import type { ConfigControl } from './settings/config_control.ts';
 import type { ConsoleOptions } from './console/options.ts';
 import type { DiagnosticsSource } from './diagnostics/source.ts';
-import type { LoginThrottle } from './http/login_throttle.ts';
+import type { LoginThrottle } from '../base/login_throttle.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 
 export interface AdminOptions {

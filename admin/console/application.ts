@@ -1,5 +1,5 @@
 import { Hono } from 'hono';
-import type { LoginThrottle } from '../http/login_throttle.ts';
+import type { LoginThrottle } from '../../base/login_throttle.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { assetRoutes } from './asset_routes.ts';
 import { eventRoutes } from './event_routes.ts';

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { currentCredentials } from '../../auth/credentials.ts';
 import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
 import { askToWait, auditAction, auditRefusal, clientOf, loggedKeyId } from '../http/login.ts';
-import type { LoginThrottle } from '../http/login_throttle.ts';
+import type { LoginThrottle } from '../../base/login_throttle.ts';
 import type { AdminEnv } from '../options.ts';
 import type { Person, Tokens } from './api.ts';
 import { ConsoleError, jsonBody, required, smallBody, type RouteOptions } from './requests.ts';

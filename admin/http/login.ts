@@ -5,7 +5,7 @@ import type { Logger } from '../../base/logger.ts';
 import { requestClient } from '../../base/request_client.ts';
 import { claimedKey } from './authenticate.ts';
 import { claimsSession, sessionAdministrator } from './session_proof.ts';
-import { LoginThrottle } from './login_throttle.ts';
+import { LoginThrottle } from '../../base/login_throttle.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { isPossibleKeyId } from '../../iam/key_pair.ts';
 

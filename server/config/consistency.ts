@@ -5,6 +5,7 @@ import { withPastedCharacter } from '../../base/pasted_characters.ts';
 import { visibleLine } from '../../base/visible_text.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
+import { checkProviders } from './identity.ts';
 import { checkEngine } from './postgres.ts';
 import { checkSets } from './set_rules.ts';
 import { checkContentSettings } from './content_checks.ts';
@@ -108,6 +109,7 @@ export function checkConsistency(config: Config): void {
     report('encryption', 'key_file and key_command are both given; keep one of them');
   }
   checkEngine(config, report);
+  checkProviders(config, report);
   if (problems.length > 0) throw new UsageError(problems.join('\n'));
 }
 

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { cacheDefaults, isRedisUrl } from '../../backend/cache/options.ts';
 import { compressionAlgorithms } from '../../backend/compression/rules.ts';
 import { discoverySchema } from './discovery.ts';
+import { ldapSchema, oidcSchema } from './identity.ts';
 import { bindSchema, proxySchema, tlsSchema } from './network.ts';
 import { isArchiveTarget } from './archive.ts';
 import { tracingSchema } from './tracing.ts';
@@ -366,6 +367,8 @@ export const configSchema = z.strictObject({
       }),
     )
     .default([]),
+  oidc: oidcSchema,
+  ldap: ldapSchema,
 });
 
 export type ConfigFile = z.output<typeof configSchema>;

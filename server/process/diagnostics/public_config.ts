@@ -17,13 +17,18 @@ const publicKeys: ReadonlySet<string> = new Set(
     'bind db.bind nodes.bind proxy.trusted proxy.headers proxy.s3_url public_ca public_certificates.cert public_certificates.key',
     'db.host db.path nodes.host nodes.path buckets.name buckets.type buckets.pathname',
     'auth.access_key_id auth.account_id auth.name auth.policy.bucket auth.policy.actions',
+    'oidc.name oidc.label oidc.issuer oidc.account_id oidc.client_id oidc.client_secret_file oidc.client_secret_env',
+    'oidc.scopes oidc.audiences oidc.name_claim oidc.policy_claim oidc.groups_claim oidc.context_claims oidc.ca_file',
+    'oidc.token_file oidc.jwks_file oidc.rules.claim oidc.rules.value oidc.rules.policies oidc.rules.groups',
+    'ldap.label ldap.account_id ldap.ca_file ldap.bind_dn ldap.bind_password_file ldap.bind_password_env ldap.user_base',
+    'ldap.user_filter ldap.name_attribute ldap.group_base ldap.group_filter ldap.rules.dn ldap.rules.policies ldap.rules.groups',
   ].flatMap((keys) => keys.split(' ')),
 );
 
 /** Keys with a URL of which scheme, host and port may be shown. User, password, path and query can all be secrets. */
 const urlKeys: ReadonlySet<string> = new Set([
   ...['metadata.url', 'cache.redis_url', 'archive.target', 'tracing.endpoint'],
-  ...['notifications.url', 'notifications.servers'],
+  ...['notifications.url', 'notifications.servers', 'oidc.jwks_url', 'ldap.url'],
 ]);
 
 /** The part of a config that may be given to others. */

@@ -1,6 +1,6 @@
-import { backoffMs } from '../../base/backoff.ts';
-import { clientNetwork } from '../../base/client_network.ts';
-import { makeRoom } from '../../base/make_room.ts';
+import { backoffMs } from './backoff.ts';
+import { clientNetwork } from './client_network.ts';
+import { makeRoom } from './make_room.ts';
 
 /** Wrong secrets after which the next attempt has to wait. */
 const freeFailures = 5;

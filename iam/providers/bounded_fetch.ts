@@ -1,0 +1,104 @@
+/** The only way in which a gateway talks to an OIDC provider. */
+import { lookup } from 'node:dns';
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
+import { BlockList, isIP, type LookupFunction } from 'node:net';
+import type { Clock } from '../../base/clock.ts';
+import { readPemFile } from '../../base/files/text_file.ts';
+import { readWhole } from '../../base/read_whole.ts';
+import { withTimeout } from '../../base/waiting.ts';
+import type { IssuerOptions } from './options.ts';
+
+/** Longest time for one exchange with a provider. */
+export const providerTimeoutMs = 5000;
+const maxAnswerBytes = 256 * 1024;
+
+function networks(list: string): BlockList {
+  const all = new BlockList();
+  for (const [address = '', prefix] of list.split(/\s+/).map((network) => network.split('/')))
+    all.addSubnet(address, Number(prefix), isIP(address) === 6 ? 'ipv6' : 'ipv4');
+  return all;
+}
+
+/** From IANA's registries of special-purpose addresses. */
+const special = networks(`0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12
+  192.0.0.0/24 192.168.0.0/16 198.18.0.0/15 224.0.0.0/3 2001::/23 2002::/16`);
+const globalUnicast = networks('2000::/3');
+const loopback = networks('127.0.0.0/8 ::1/128');
+
+export function isPublicAddress(address: string): boolean {
+  if (isIP(address) === 4) return !special.check(address);
+  return globalUnicast.check(address, 'ipv6') && !special.check(address, 'ipv6');
+}
+
+const notPublic = 'the address is not public; such an issuer needs an [[oidc]] table in the config';
+
+/** Checks the addresses that the connection uses, so that a name can't resolve differently after the check. */
+const publicLookup: LookupFunction = (host, options, callback) => {
+  lookup(host, options, (error, found, family) => {
+    if (error !== null) return callback(error, '');
+    const addresses = typeof found === 'string' ? [found] : found.map(({ address }) => address);
+    if (addresses.every(isPublicAddress)) callback(null, found, family);
+    else callback(new Error(notPublic), '');
+  });
+};
+
+/** @throws Error if the issuer's settings don't allow this URL */
+export function checkReach(url: URL, reach: IssuerOptions['reach']): void {
+  const host = url.hostname.replace(/^\[|\]$/g, '');
+  const family = isIP(host);
+  if (reach === 'public' && family !== 0 && !isPublicAddress(host)) throw new Error(notPublic);
+  const isLoopback =
+    family === 0 ? host === 'localhost' : loopback.check(host, family === 6 ? 'ipv6' : 'ipv4');
+  const allowsHttp = reach === 'any' || (reach === 'secure' && isLoopback);
+  if (url.protocol !== 'https:' && !(url.protocol === 'http:' && allowsHttp))
+    throw new Error(`${url.origin} is not HTTPS, which only an [[oidc]] table in the config can allow`);
+}
+
+export interface Fetch {
+  readonly from: Pick<IssuerOptions, 'reach' | 'caFile'>;
+  readonly clock: Clock;
+  readonly method?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | undefined;
+}
+
+/** Sends one request, and reads its answer within the limits of size and time. It follows no redirect. */
+export async function boundedFetch(url: URL, options: Fetch): Promise<Response> {
+  const { from, clock, method = 'GET', headers = {}, body } = options;
+  checkReach(url, from.reach);
+  const ending = new AbortController();
+  const exchange = async (): Promise<Response> => {
+    const settings = {
+      method,
+      headers: { accept: 'application/json', ...headers },
+      agent: false,
+      signal: ending.signal,
+      ...(from.caFile === undefined ? {} : { ca: await readPemFile(from.caFile) }),
+      ...(from.reach === 'public' ? { lookup: publicLookup } : {}),
+    };
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      const request = url.protocol === 'https:' ? httpsRequest : httpRequest;
+      request(url, settings, resolve).on('error', reject).end(body);
+    });
+    const bytes = await readWhole(answer, {
+      bytes: maxAnswerBytes,
+      error: () => new Error(`the answer of ${url.origin} has more than ${maxAnswerBytes} bytes`),
+    });
+    return new Response(bytes.length === 0 ? null : bytes.toString(), {
+      status: answer.statusCode ?? 0,
+      headers: { 'content-type': answer.headers['content-type'] ?? '' },
+    });
+  };
+  try {
+    return await withTimeout(exchange(), {
+      ms: providerTimeoutMs,
+      clock,
+      late: () => {
+        throw new Error(`${url.origin} did not answer within ${providerTimeoutMs} ms`);
+      },
+    });
+  } finally {
+    ending.abort();
+  }
+}

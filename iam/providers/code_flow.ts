@@ -1,0 +1,134 @@
+/** The authorization code flow with PKCE: https://openid.net/specs/openid-connect-core-1_0.html#CodeFlowAuth */
+import { randomBytes } from 'node:crypto';
+import type { Configuration } from 'openid-client';
+import type { Clock } from '../../base/clock.ts';
+import { causesOf } from '../../base/error_causes.ts';
+import { boundedFetch, checkReach } from './bounded_fetch.ts';
+import { ProviderError } from './errors.ts';
+import type { Issuer, VerifiedToken } from './issuer.ts';
+import type { OidcOptions } from './options.ts';
+import { unavailable } from './remote_document.ts';
+
+/** Exchanges of a code that may run at once. */
+const maxRunning = 32;
+
+/**
+ * A login that has begun. The caller keeps it where only the same browser can bring it back, and nobody can change it,
+ * such as in a sealed cookie. Any gateway can finish it.
+ */
+export interface PendingLogin {
+  readonly provider: string;
+  readonly redirectUri: string;
+  readonly state: string;
+  readonly nonce: string;
+  readonly verifier: string;
+}
+
+type Client = NonNullable<OidcOptions['client']>;
+
+export class CodeFlow {
+  readonly #options: OidcOptions & { readonly client: Client };
+  readonly #issuer: Issuer;
+  readonly #clock: Clock;
+  #running = 0;
+
+  constructor(options: OidcOptions & { readonly client: Client }, parts: { issuer: Issuer; clock: Clock }) {
+    this.#options = options;
+    this.#issuer = parts.issuer;
+    this.#clock = parts.clock;
+  }
+
+  async begin(redirectUri: string): Promise<{ url: string; pending: PendingLogin }> {
+    const { buildAuthorizationUrl, calculatePKCECodeChallenge } = await import('openid-client');
+    const random = (): string => randomBytes(32).toString('base64url');
+    const { name, client, reach } = this.#options;
+    const pending = { provider: name, redirectUri, state: random(), nonce: random(), verifier: random() };
+    try {
+      const url = buildAuthorizationUrl(await this.#configuration(), {
+        redirect_uri: redirectUri,
+        scope: [...new Set(['openid', ...client.scopes])].join(' '),
+        state: pending.state,
+        nonce: pending.nonce,
+        code_challenge: await calculatePKCECodeChallenge(pending.verifier),
+        code_challenge_method: 'S256',
+      });
+      checkReach(url, reach);
+      return { url: url.href, pending };
+    } catch (error) {
+      throw this.#failure(error);
+    }
+  }
+
+  async finish(pending: PendingLogin, query: URLSearchParams): Promise<VerifiedToken> {
+    if (query.get('state') !== pending.state)
+      throw new ProviderError('InvalidToken', 'the answer belongs to another login; sign in again');
+    const refusal = query.get('error');
+    if (refusal !== null) {
+      const code = /^[a-z_]{1,40}$/.test(refusal) ? ` (${refusal})` : '';
+      throw new ProviderError('InvalidToken', `the identity provider refused the login${code}`);
+    }
+    if (this.#running >= maxRunning)
+      throw new ProviderError('Unavailable', 'too many logins are running; try again');
+    this.#running++;
+    try {
+      return await this.#redeem(pending, query);
+    } catch (error) {
+      throw this.#failure(error);
+    } finally {
+      this.#running--;
+    }
+  }
+
+  async #redeem(pending: PendingLogin, query: URLSearchParams): Promise<VerifiedToken> {
+    const { authorizationCodeGrant, fetchUserInfo, ResponseBodyError } = await import('openid-client');
+    const configuration = await this.#configuration();
+    const url = new URL(pending.redirectUri);
+    url.search = query.toString();
+    const checks = {
+      expectedState: pending.state,
+      expectedNonce: pending.nonce,
+      pkceCodeVerifier: pending.verifier,
+    };
+    const tokens = await authorizationCodeGrant(configuration, url, checks).catch((error: unknown) => {
+      if (!(error instanceof ResponseBodyError)) throw error;
+      if (error.error !== 'invalid_grant') throw new Error(`its token endpoint answers ${error.error}`);
+      throw new ProviderError('InvalidToken', 'the login has expired or was used before; sign in again');
+    });
+    // openid-client relies on TLS instead of the signature, but `allow_http` may be set.
+    const token = await this.#issuer.verify(tokens.id_token ?? '', [this.#options.client.id]);
+    if (configuration.serverMetadata().userinfo_endpoint === undefined) return token;
+    // By the standard, the claims of scopes are at this endpoint, and many providers leave them out of the ID token.
+    const more = await fetchUserInfo(configuration, tokens.access_token, token.subject);
+    return { ...token, claims: { ...more, ...token.claims } };
+  }
+
+  async #configuration(): Promise<Configuration> {
+    const openid = await import('openid-client');
+    const metadata = await this.#issuer.metadata();
+    const { client } = this.#options;
+    const secret = await client.secret?.();
+    // Providers disagree about the escapes in Basic authentication, so the form is the safer choice.
+    const takesForm = metadata.token_endpoint_auth_methods_supported?.includes('client_secret_post') === true;
+    const method = takesForm ? openid.ClientSecretPost : openid.ClientSecretBasic;
+    const authentication = secret === undefined ? openid.None() : method(secret);
+    const configuration = new openid.Configuration(metadata, client.id, undefined, authentication);
+    // eslint-disable-next-line @typescript-eslint/no-deprecated -- `checkReach` decides where HTTP is allowed
+    openid.allowInsecureRequests(configuration);
+    configuration[openid.customFetch] = (url, { method, headers, body }) =>
+      boundedFetch(new URL(url), {
+        from: this.#options,
+        clock: this.#clock,
+        method,
+        headers,
+        body: body instanceof URLSearchParams ? body.toString() : undefined,
+      });
+    return configuration;
+  }
+
+  #failure(error: unknown): ProviderError {
+    const known = causesOf(error).find((cause) => cause instanceof ProviderError);
+    if (known !== undefined) return known;
+    this.#issuer.warn(error);
+    return unavailable();
+  }
+}

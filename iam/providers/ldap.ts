@@ -1,0 +1,211 @@
+import { isIP } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
+import type { Client, Entry } from 'ldapts';
+import { causesOf, joinMessages } from '../../base/error_causes.ts';
+import { readPemFile } from '../../base/files/text_file.ts';
+import { LoginThrottle } from '../../base/login_throttle.ts';
+import { withTimeout } from '../../base/waiting.ts';
+import { providerTimeoutMs } from './bounded_fetch.ts';
+import { ProviderError } from './errors.ts';
+import type { Ports } from './issuer.ts';
+import { listed, type Mapped } from './mapping.ts';
+import type { LdapOptions } from './options.ts';
+import { unavailable } from './remote_document.ts';
+
+/** Name of the directory in `ExternalIdentity.provider`. */
+export const ldapName = 'ldap';
+/** Logins that may run at once. Each has a connection of its own. */
+const maxRunning = 32;
+/** Logins of one name that may run at once. The throttle counts a wrong password only when its answer is there. */
+const maxRunningOfName = 5;
+const maxGroups = 1000;
+
+export interface PasswordLogin {
+  readonly username: string;
+  readonly password: string;
+  /** IP address of the client. */
+  readonly address: string;
+}
+
+interface Person {
+  readonly dn: string;
+  /** As the directory spells it. */
+  readonly username: string;
+  readonly groups: readonly string[];
+}
+
+/** Verifies passwords by binding to an LDAP server. */
+export class LdapLogins {
+  readonly #options: LdapOptions;
+  readonly #ports: Ports;
+  readonly #throttle: LoginThrottle;
+  readonly #running = new Set<{ readonly accessKeyId: string }>();
+
+  constructor(options: LdapOptions, ports: Ports) {
+    this.#options = options;
+    this.#ports = ports;
+    this.#throttle = new LoginThrottle(() => ports.clock.monotonicMs());
+  }
+
+  /** @throws ProviderError WrongPassword, Throttled, Unavailable */
+  async verify(login: PasswordLogin): Promise<Mapped> {
+    const { username, password, address } = login;
+    // A bind with an empty password is an anonymous bind, which succeeds (RFC 4513, 5.1.2).
+    if (!/^\P{Cc}{1,256}$/u.test(username) || !/^[^\0]{1,1024}$/.test(password)) throw wrongPassword();
+    // Servers ignore case, spaces and more (RFC 4518), so all these spellings share one count.
+    const name = username
+      .normalize('NFKD')
+      .toLowerCase()
+      .replace(/[\s\p{M}\p{Cf}]/gu, '');
+    const attempt = { address, accessKeyId: name };
+    const waitMs = this.#throttle.waitMs(attempt);
+    if (waitMs > 0)
+      throw new ProviderError(
+        'Throttled',
+        `too many wrong passwords; wait ${Math.ceil(waitMs / 1000)} s`,
+        waitMs,
+      );
+    const ofName = [...this.#running].filter((other) => other.accessKeyId === name);
+    if (this.#running.size >= maxRunning || ofName.length >= maxRunningOfName)
+      throw new ProviderError('Throttled', 'too many logins are running; try again', 1000);
+    this.#running.add(attempt);
+    const person = await this.#ask(login).finally(() => this.#running.delete(attempt));
+    if (person === undefined) {
+      this.#throttle.failed(attempt);
+      throw wrongPassword();
+    }
+    this.#throttle.succeeded(attempt);
+    return mapPerson(person, this.#options);
+  }
+
+  async #ask(login: PasswordLogin): Promise<Person | undefined> {
+    const { Client } = await import('ldapts');
+    const { url, caFile, startTls } = this.#options;
+    const { hostname, protocol } = new URL(url);
+    const host = hostname.replace(/^\[|\]$/g, '');
+    const isLdaps = protocol === 'ldaps:';
+    let client: Client | undefined;
+    try {
+      const tlsOptions: ConnectionOptions = {
+        host,
+        ...(isIP(host) === 0 ? { servername: host } : {}),
+        ...(caFile === undefined ? {} : { ca: await readPemFile(caFile) }),
+      };
+      const limits = { timeout: providerTimeoutMs, connectTimeout: providerTimeoutMs };
+      const connected = (client = new Client({ url, ...limits, ...(isLdaps ? { tlsOptions } : {}) }));
+      const exchange = async (): Promise<Person | undefined> => {
+        if (startTls && !isLdaps) await connected.startTLS(tlsOptions);
+        return this.#authenticate(connected, login);
+      };
+      return await withTimeout(exchange(), {
+        ms: providerTimeoutMs,
+        clock: this.#ports.clock,
+        late: () => {
+          throw new Error(`no answer within ${providerTimeoutMs} ms`);
+        },
+      });
+    } catch (error) {
+      this.#ports.logger.warn(
+        { url, reason: joinMessages(causesOf(error)) },
+        "the LDAP server can't be used",
+      );
+      throw unavailable();
+    } finally {
+      // The connection is closed in any case, and the answer doesn't depend on how.
+      client?.unbind().catch(() => undefined);
+    }
+  }
+
+  async #authenticate(client: Client, { username, password }: PasswordLogin): Promise<Person | undefined> {
+    const { InvalidCredentialsError } = await import('ldapts');
+    const { lookup, userBase, userFilter, nameAttribute, groupBase, groupFilter } = this.#options;
+    const bindForLookup = async (): Promise<void> => {
+      if (lookup === undefined) return;
+      await client.bind(lookup.dn, await lookup.password()).catch((cause: unknown) => {
+        throw new Error('the bind as bind_dn failed', { cause });
+      });
+    };
+    await bindForLookup();
+    const filter = fillFilter(userFilter, { username });
+    const { searchEntries } = await client.search(userBase, {
+      filter,
+      attributes: [nameAttribute],
+      sizeLimit: 2,
+    });
+    const [entry, second] = searchEntries;
+    if (second !== undefined)
+      this.#ports.logger.warn({ dn: second.dn }, 'user_filter of [ldap] finds several people');
+    if (entry === undefined || second !== undefined) return undefined;
+    try {
+      await client.bind(entry.dn, password);
+    } catch (error) {
+      if (error instanceof InvalidCredentialsError) return undefined;
+      throw error;
+    }
+    const person = { dn: entry.dn, username: nameOf(entry, nameAttribute) };
+    if (groupBase === undefined) return { ...person, groups: [] };
+    await bindForLookup();
+    // With a `sizeLimit`, ldapts would accept a list that the server has cut short, and a group may carry a Deny.
+    const groups = await client.search(groupBase, {
+      filter: fillFilter(groupFilter, person),
+      attributes: ['1.1'],
+    });
+    if (groups.searchEntries.length > maxGroups)
+      throw new Error(`${entry.dn} is in more than ${maxGroups} groups`);
+    return { ...person, groups: groups.searchEntries.map(({ dn }) => dn) };
+  }
+}
+
+function wrongPassword(): ProviderError {
+  return new ProviderError('WrongPassword', 'the user name or the password is wrong');
+}
+
+/** Replaces the placeholders of a filter by values, escaped as RFC 4515 says. */
+export function fillFilter(
+  filter: string,
+  values: { readonly username: string; readonly dn?: string },
+): string {
+  return filter.replace(/\{(username|dn)\}/g, (_, name: 'username' | 'dn') =>
+    (values[name] ?? '').replace(
+      /[\0()*\\]/g,
+      (one) => `\\${one.charCodeAt(0).toString(16).padStart(2, '0')}`,
+    ),
+  );
+}
+
+function nameOf(entry: Entry, attribute: string): string {
+  const [name] = Object.entries(entry).flatMap(([key, values]) =>
+    key.toLowerCase() === attribute.toLowerCase() ? [values].flat() : [],
+  );
+  if (typeof name !== 'string') throw new Error(`${entry.dn} has no '${attribute}'; set name_attribute`);
+  return name;
+}
+
+/** Returns a DN in lower case, without the spaces that people write after commas, and with one form of escapes. */
+export function normalDn(dn: string): string {
+  const hex = (one: string): string => `\\${one.charCodeAt(0).toString(16)}`;
+  return dn
+    .replace(/\\([ "#+,;<=>\\])/g, (_, one: string) => hex(one))
+    .split(/([,=])/)
+    .map((part) => part.trim().toLowerCase())
+    .join('');
+}
+
+function mapPerson(person: Person, { accountId, rules }: LdapOptions): Mapped {
+  const subject = normalDn(person.dn);
+  const groups = person.groups.map(normalDn);
+  const names = new Set(['*', subject, ...groups]);
+  return {
+    accountId,
+    provider: ldapName,
+    subject,
+    displayName: person.username,
+    context: {
+      'ldap:user': [subject],
+      'ldap:username': [person.username],
+      ...(groups.length === 0 ? {} : { 'ldap:groups': groups }),
+    },
+    rights: rules.filter(({ dn }) => names.has(normalDn(dn))),
+    evidence: `DN: '${subject}'; groups: ${listed(groups)}`,
+  };
+}

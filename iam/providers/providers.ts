@@ -1,0 +1,179 @@
+import { makeRoom } from '../../base/make_room.ts';
+import { arnOf } from '../store/arns.ts';
+import type { DirectoryView } from '../store/directory.ts';
+import type { ExternalIdentity } from '../store/entities.ts';
+import { CodeFlow, type PendingLogin } from './code_flow.ts';
+import { ProviderError } from './errors.ts';
+import { invalid, Issuer, peekToken, type Ports, type VerifiedToken } from './issuer.ts';
+import { LdapLogins, ldapName, type PasswordLogin } from './ldap.ts';
+import { identityOf, mapToken, requireRights, tokenContext, type Mapped, type SignedIn } from './mapping.ts';
+import type { LdapOptions, OidcOptions } from './options.ts';
+
+/** Issuers of the IAM API whose keys are kept. */
+const maxRegistered = 100;
+
+export interface ProvidersOptions extends Ports {
+  readonly oidc: readonly OidcOptions[];
+  readonly ldap?: LdapOptions | undefined;
+  readonly directory: Pick<DirectoryView, 'find' | 'findPolicy'>;
+  /** Called for each person whom a provider of the config has verified, also before a refusal for lack of rights. */
+  readonly onSignIn?: ((identity: ExternalIdentity, accountId: string) => Promise<void>) | undefined;
+}
+
+/** A way to sign in. `oidc` goes through `beginLogin`, and `ldap` through `verifyPassword`. */
+export interface LoginChoice {
+  readonly kind: 'oidc' | 'ldap';
+  readonly name: string;
+  readonly label: string;
+}
+
+/** A verified token, as the trust policy of a role sees it. */
+export interface Federated {
+  readonly token: VerifiedToken;
+  /** The principal `Federated`. */
+  readonly providerArn: string;
+  /** Values of the condition keys `ISSUER:sub`, `ISSUER:aud` and `jwt:*`. */
+  readonly context: Readonly<Record<string, readonly string[]>>;
+}
+
+interface Configured {
+  readonly options: OidcOptions;
+  readonly issuer: Issuer;
+  readonly flow: CodeFlow | undefined;
+}
+
+/** The identity providers of a gateway. None is contacted before a login needs it. All refusals are `ProviderError`. */
+export class Providers {
+  readonly #options: ProvidersOptions;
+  readonly #configured: readonly Configured[];
+  readonly #registered = new Map<string, Issuer>();
+  readonly #ldap: LdapLogins | undefined;
+
+  constructor(options: ProvidersOptions) {
+    this.#options = options;
+    this.#configured = options.oidc.map((one) => {
+      const issuer = new Issuer(one, options);
+      const { client } = one;
+      const flow = client && new CodeFlow({ ...one, client }, { issuer, clock: options.clock });
+      return { options: one, issuer, flow };
+    });
+    this.#ldap = options.ldap && new LdapLogins(options.ldap, options);
+  }
+
+  /** Lists the providers for a login page. */
+  choices(): LoginChoice[] {
+    const { oidc, ldap } = this.#options;
+    return [
+      ...oidc.flatMap(({ name, label, client }) => (client ? [{ kind: 'oidc', name, label } as const] : [])),
+      ...(ldap ? [{ kind: 'ldap', name: ldapName, label: ldap.label } as const] : []),
+    ];
+  }
+
+  /** Returns whether the config still has the provider of an identity. If not, its tokens and keys must be refused. */
+  has(provider: string, accountId: string): boolean {
+    const { oidc, ldap } = this.#options;
+    return (
+      (provider === ldapName ? ldap : oidc.find(({ name }) => name === provider))?.accountId === accountId
+    );
+  }
+
+  /** Returns where to send the browser. The provider sends it back to `redirectUri`, which has no query. */
+  async beginLogin(provider: string, redirectUri: string): Promise<{ url: string; pending: PendingLogin }> {
+    return this.#withFlow(provider).flow.begin(redirectUri);
+  }
+
+  /** @param query of the request with which the browser came back */
+  async finishLogin(pending: PendingLogin, query: URLSearchParams): Promise<SignedIn> {
+    const { flow, options } = this.#withFlow(pending.provider);
+    return this.#admit(mapToken(await flow.finish(pending, query), options));
+  }
+
+  /** Verifies a token of a provider in the config, and maps it to rights. */
+  async verifyToken(text: string): Promise<SignedIn & { readonly token: VerifiedToken }> {
+    const claimed = await peekToken(text);
+    const found = chooseByAudience(this.#ofIssuer(claimed.issuer), claimed.audiences);
+    if (found === undefined)
+      throw invalid('no [[oidc]] table of the config has its issuer; name a role to use others');
+    const token = await found.issuer.verify(text, found.options.audiences);
+    return { ...(await this.#admit(mapToken(token, found.options))), token };
+  }
+
+  /** Verifies a token for a role. Its provider must be in the role's account, by the config or by the IAM API. */
+  async verifyFederated(text: string, accountId: string): Promise<Federated> {
+    const claimed = await peekToken(text);
+    const name = providerName(claimed.issuer);
+    const configured = this.#ofIssuer(claimed.issuer);
+    const own = configured.filter(({ options }) => options.accountId === accountId);
+    const stored = await this.#options.directory.find({ kind: 'provider', accountId, name });
+    // The directory ignores case and the scheme, but issuers are compared exactly.
+    const registered = stored?.url === claimed.issuer ? stored : undefined;
+    if (own.length === 0 && registered === undefined)
+      throw invalid("its issuer is no provider of the role's account");
+    const chosen = chooseByAudience(own, claimed.audiences);
+    const issuer = (chosen ?? configured[0])?.issuer ?? this.#registeredIssuer(claimed.issuer);
+    const token = await issuer.verify(text, [
+      ...(chosen?.options.audiences ?? []),
+      ...(registered?.clientIds ?? []),
+    ]);
+    const prefix = name.toLowerCase();
+    return {
+      token,
+      providerArn: arnOf('provider', registered ?? { accountId, path: '/', name }),
+      context: {
+        ...tokenContext(token, chosen?.options.contextClaims ?? []),
+        [`${prefix}:sub`]: [token.subject],
+        [`${prefix}:aud`]: [token.audience],
+      },
+    };
+  }
+
+  /** Verifies a password with the LDAP server, and maps its owner to rights. Wrong passwords are throttled. */
+  async verifyPassword(login: PasswordLogin): Promise<SignedIn> {
+    if (this.#ldap === undefined) throw new ProviderError('NoSuchProvider', 'the config has no [ldap] table');
+    return this.#admit(await this.#ldap.verify(login));
+  }
+
+  async #admit(mapped: Mapped): Promise<SignedIn> {
+    const identity = await identityOf(mapped, this.#options.directory);
+    await this.#options.onSignIn?.(identity, mapped.accountId);
+    requireRights(identity, mapped);
+    return { accountId: mapped.accountId, identity };
+  }
+
+  #withFlow(provider: string): { readonly flow: CodeFlow; readonly options: OidcOptions } {
+    const found = this.#configured.find(({ options }) => options.name === provider);
+    if (found?.flow === undefined)
+      throw new ProviderError(
+        'NoSuchProvider',
+        'the config has no [[oidc]] table with this name and a client_id',
+      );
+    return { flow: found.flow, options: found.options };
+  }
+
+  #ofIssuer(issuer: string): Configured[] {
+    return this.#configured.filter(({ options }) => options.issuer === issuer);
+  }
+
+  #registeredIssuer(url: string): Issuer {
+    const known = this.#registered.get(url);
+    this.#registered.delete(url);
+    makeRoom(this.#registered, maxRegistered);
+    const issuer = known ?? new Issuer({ issuer: url, reach: 'public' }, this.#options);
+    this.#registered.set(url, issuer);
+    return issuer;
+  }
+}
+
+/** Returns the first provider for one of the audiences, or else any, which then gives the reason for the refusal. */
+function chooseByAudience(
+  providers: readonly Configured[],
+  audiences: readonly unknown[],
+): Configured | undefined {
+  return (
+    providers.find(({ options }) => options.audiences.some((one) => audiences.includes(one))) ?? providers[0]
+  );
+}
+
+function providerName(issuer: string): string {
+  return issuer.replace(/^https?:\/\//, '');
+}

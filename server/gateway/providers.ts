@@ -1,0 +1,95 @@
+import { resolve } from 'node:path';
+import { systemClock } from '../../base/clock.ts';
+import { readTextFile } from '../../base/files/text_file.ts';
+import type { LdapOptions, OidcOptions, Secret } from '../../iam/providers/options.ts';
+import { Providers, type ProvidersOptions } from '../../iam/providers/providers.ts';
+import type { Config } from '../config/config.ts';
+import { UsageError } from '../errors.ts';
+import type { ProcessContext } from '../process/context.ts';
+
+/**
+ * Returns the identity providers of the config and of the IAM API. It contacts none of them.
+ * @throws UsageError if the environment lacks a secret
+ */
+export function openProviders(
+  { config, logger, clock }: Pick<ProcessContext, 'config' | 'logger' | 'clock'>,
+  users: Pick<ProvidersOptions, 'directory' | 'onSignIn'>,
+): Providers {
+  return new Providers({
+    oidc: config.oidc.map((table) => oidcOptions(config, table)),
+    ldap: config.ldap && ldapOptions(config, config.ldap),
+    ...users,
+    logger,
+    clock: { ...systemClock, nowMs: clock },
+  });
+}
+
+function oidcOptions(config: Config, table: Config['oidc'][number]): OidcOptions {
+  const {
+    client_id: id,
+    client_secret: value,
+    client_secret_file: file,
+    client_secret_env: variable,
+  } = table;
+  return {
+    name: table.name,
+    label: table.label ?? table.name,
+    issuer: table.issuer,
+    accountId: table.account_id,
+    client:
+      id === undefined
+        ? undefined
+        : { id, secret: secretOf(config, { value, file, variable }), scopes: table.scopes },
+    audiences: [...(id === undefined ? [] : [id]), ...table.audiences],
+    nameClaim: table.name_claim,
+    policyClaim: table.policy_claim,
+    groupsClaim: table.groups_claim,
+    contextClaims: table.context_claims,
+    rules: table.rules,
+    reach: table.allow_http ? 'any' : 'secure',
+    caFile: pathOf(config, table.ca_file),
+    bearerToken: secretOf(config, { file: table.token_file }),
+    jwksUrl: table.jwks_url,
+    jwksFile: pathOf(config, table.jwks_file),
+  };
+}
+
+function ldapOptions(config: Config, table: NonNullable<Config['ldap']>): LdapOptions {
+  const { bind_dn: dn, bind_password: value, bind_password_file: file, bind_password_env: variable } = table;
+  const password = secretOf(config, { value, file, variable });
+  return {
+    url: table.url,
+    label: table.label,
+    accountId: table.account_id,
+    caFile: pathOf(config, table.ca_file),
+    startTls: table.start_tls,
+    lookup: dn === undefined || password === undefined ? undefined : { dn, password },
+    userBase: table.user_base,
+    userFilter: table.user_filter,
+    nameAttribute: table.name_attribute,
+    groupBase: table.group_base,
+    groupFilter: table.group_filter,
+    rules: table.rules,
+  };
+}
+
+function pathOf(config: Config, path: string | undefined): string | undefined {
+  return path && resolve(config.base_path, path);
+}
+
+function secretOf(
+  config: Config,
+  { value, file, variable }: Partial<Record<'value' | 'file' | 'variable', string | undefined>>,
+): Secret | undefined {
+  const path = pathOf(config, file);
+  if (path !== undefined) {
+    return async () => {
+      const secret = (await readTextFile(path)).replace(/\r?\n$/, '');
+      if (secret === '') throw new Error(`${path} is empty`);
+      return secret;
+    };
+  }
+  const secret = variable === undefined ? value : (process.env[variable] ?? '');
+  if (secret === '') throw new UsageError(`${config.file}: the environment variable ${variable} is not set`);
+  return secret === undefined ? undefined : () => Promise.resolve(secret);
+}
