@@ -1,15 +1,15 @@
 import type { Context } from 'hono';
-import { evaluateAccess } from '../../auth/policy/access.ts';
-import { s3Arn } from '../../auth/policy/own_rights.ts';
+import { isGrantedThroughout } from '../../auth/policy/reach.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { AdminEnv } from '../options.ts';
 
-/** Returns whether the policy of the administrator's key grants an action on the bucket in the path, or else on all. */
+/**
+ * Returns whether the policies of the administrator's key allow an action on the bucket in the path, or else on all
+ * buckets. The routes that ask check no single object, so rights to a part of the bucket aren't enough.
+ */
 export function keyGrants(c: Context<AdminEnv>, action: string): boolean {
-  const { credential } = c.var;
   const bucket = c.req.param('bucket') ?? '*';
-  const question = { credential, action, resource: s3Arn(bucket), resourceAccount: credential.accountId };
-  return evaluateAccess({ ...question, values: () => undefined }).decision === 'allowed';
+  return isGrantedThroughout(c.var.credential, { action: action.toLowerCase(), bucket });
 }
 
 /** @throws BackendError AccessDenied unless the policy of the administrator's key grants all the actions */

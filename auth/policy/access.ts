@@ -78,5 +78,30 @@ export function evaluateAccess(request: AccessRequest): AccessAnswer {
   if (credential === undefined) return trust.allowed === 'named' ? allowedBy(byTrust) : refusedBy(untrusted);
   if (trust.allowed === 'none') return refusedBy(untrusted);
   if (inAccount && isEnoughInAccount(trust.allowed, own)) return allowedBy(byTrust);
-  return own.allowed !== undefined && own.beyond === undefined ? allowedBy(byTrust) : refusedBy(own.beyond);
+  // AWS also wants a policy of the caller if the role is in another account. Here, as in Ceph, it is enough to be named.
+  return (own.allowed !== undefined || trust.allowed === 'named') && own.beyond === undefined
+    ? allowedBy(byTrust)
+    : refusedBy(own.beyond);
 }
+
+/** A request that is only imagined. */
+export interface Simulation extends Omit<AccessRequest, 'credential' | 'federated' | 'steps'> {
+  readonly credential: Credential;
+  /** For a bucket that exists, its owner counts instead. */
+  readonly resourceAccount: string;
+  /** Replaces the policy of the resource's bucket. */
+  readonly bucketPolicy?: string | undefined;
+}
+
+export interface Explanation extends AccessAnswer {
+  /** Condition keys that the decision has read and that had no value, in lower case. */
+  readonly missingKeys: readonly string[];
+  /** ID of the account that owns the resource's bucket. Undefined if there is no such bucket. */
+  readonly bucketAccount: string | undefined;
+}
+
+/**
+ * Decides an imagined request as a real one, with the policy and the ACLs of its bucket. `s3/access/explain.ts` has it.
+ * @throws PolicyError if `bucketPolicy` is invalid; StepsExceededError
+ */
+export type ExplainAccess = (simulation: Simulation) => Promise<Explanation>;

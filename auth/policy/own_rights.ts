@@ -1,9 +1,8 @@
 /** The caller's side of a decision: its grants, its identity policies and its limits. */
-import type { Credential, NamedPolicy, Rights } from '../credentials.ts';
+import type { Credential, NamedPolicy } from '../credentials.ts';
 import type { Decider } from './answer.ts';
 import { compiledDocument } from './compiled.ts';
-import type { Statement } from './document.ts';
-import { evaluatePolicy, statementsAbout, type PolicyQuestion } from './evaluate.ts';
+import { evaluatePolicy, type PolicyQuestion } from './evaluate.ts';
 import { isGranted } from './grants.ts';
 import type { PrincipalMatch } from './principal.ts';
 
@@ -81,45 +80,4 @@ function weigh(policies: readonly NamedPolicy[], question: OwnQuestion): OwnRigh
 export function isEnoughInAccount(match: PrincipalMatch, { beyond }: OwnRights): boolean {
   if (match === 'named') return beyond?.limit !== 'key';
   return (match === 'role' || match === 'everyone') && beyond === undefined;
-}
-
-/** Returns whether the credential has no limit and no `Deny`, so that all its grants count. */
-export function isUnrestricted({ limits = [], policies = [] }: Credential): boolean {
-  return (
-    limits.length === 0 &&
-    policies.every(
-      ({ rights }) =>
-        typeof rights !== 'string' ||
-        compiledDocument(rights, 'identity').statements.every(({ effect }) => effect === 'Allow'),
-    )
-  );
-}
-
-/**
- * Returns whether the credential's grants or policies allow an action, given in lower case, on some part of a bucket.
- * Conditions and `Deny` aren't evaluated, so the answer for a particular request may still be no.
- */
-export function mayBeGranted(
-  credential: Credential,
-  { action, bucket }: { readonly action: string; readonly bucket: string },
-): boolean {
-  const mayAllow = (rights: Rights): boolean =>
-    typeof rights === 'string'
-      ? statementsAbout(compiledDocument(rights, 'identity'), action).some(
-          (statement) => statement.effect === 'Allow' && mayConcern(statement, bucket),
-        )
-      : isGranted(rights, action, bucket);
-  return mayAllow(credential.policy) || (credential.policies ?? []).some(({ rights }) => mayAllow(rights));
-}
-
-/** Returns false only if a statement applies neither to a bucket nor to any of its objects. */
-function mayConcern({ notResources, resourcePatterns }: Statement, bucket: string): boolean {
-  const objects = `${s3Arn(bucket)}/`;
-  return (
-    notResources ||
-    resourcePatterns.some((pattern) => {
-      const [fixed = ''] = pattern.split(/[*?$]/, 1);
-      return objects.startsWith(fixed) || fixed.startsWith(objects);
-    })
-  );
 }

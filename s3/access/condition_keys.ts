@@ -149,10 +149,18 @@ export function conditionValues(call: Call, subject: ConditionSubject): Conditio
       const keys = [...(subject.requestTags?.keys() ?? [])];
       return keys.length === 0 ? undefined : keys;
     }
-    if (key.startsWith(existingTag)) return tagsCalled(subject.object?.tags, key.slice(existingTag.length));
+    if (key.startsWith(existingTag)) return existingTagValues(subject.object, key);
     if (key.startsWith(requestTag)) return tagsCalled(subject.requestTags, key.slice(requestTag.length));
     return credentialValues(signed(call)?.credential)(key);
   };
+}
+
+/** Returns the values of a key such as `s3:existingobjecttag/team`, and undefined for any other key. */
+export function existingTagValues(
+  object: ExistingObject | undefined,
+  key: string,
+): readonly string[] | undefined {
+  return key.startsWith(existingTag) ? tagsCalled(object?.tags, key.slice(existingTag.length)) : undefined;
 }
 
 function listed(value: string | readonly string[] | undefined): readonly string[] | undefined {

@@ -1,6 +1,6 @@
 import { mayAllow } from '../../auth/policy/evaluate.ts';
 import { principalOf } from '../../auth/policy/identity.ts';
-import { mayBeGranted } from '../../auth/policy/own_rights.ts';
+import { mayBeGranted } from '../../auth/policy/reach.ts';
 import type { Bucket } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';

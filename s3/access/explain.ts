@@ -1,0 +1,95 @@
+import { keyActions, knownActions } from '../../auth/actions.ts';
+import { credentialValues, evaluateAccess, type ExplainAccess } from '../../auth/policy/access.ts';
+import { splitS3Arn } from '../../auth/policy/own_rights.ts';
+import type { Backend, Bucket, ExistingObject } from '../../backend/backend.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { accessPolicies, existingTagValues } from './condition_keys.ts';
+import { answerOf } from './decide.ts';
+
+interface ExplainerOptions {
+  readonly backend: Pick<Backend, 'headBucket' | 'headObject'>;
+  readonly region: string;
+  /** Returns the current time in milliseconds since 1970. */
+  readonly clock: () => number;
+}
+
+/** Returns the function that decides imagined requests. A bucket that doesn't exist counts as a new, private one. */
+export function accessExplainer({ backend, region, clock }: ExplainerOptions): ExplainAccess {
+  const policies = accessPolicies();
+  return async (simulation) => {
+    const { credential, bucketPolicy } = simulation;
+    const { bucket: name, key } = splitS3Arn(simulation.resource);
+    const lower = simulation.action.toLowerCase();
+    const action = keyActions.find((known) => known.toLowerCase() === lower) ?? simulation.action;
+    const isInBucket = name !== '' && knownActions.has(lower) && action !== 's3:CreateBucket';
+    const [versionId] = simulation.values('s3:versionid') ?? [];
+    const found = isInBucket ? await find(backend, { bucket: name, key, versionId }) : undefined;
+    const bucketAccount = found?.bucket.owner.id;
+    const account = bucketAccount ?? simulation.resourceAccount;
+
+    const nowMs = clock();
+    const usual = new Map([
+      ['aws:currenttime', [new Date(nowMs).toISOString()]],
+      ['aws:epochtime', [String(Math.floor(nowMs / 1000))]],
+      ['aws:requestedregion', [region]],
+      ['aws:resourceaccount', [account]],
+      ['s3:resourceaccount', [account]],
+    ]);
+    const missing = new Set<string>();
+    const values = (conditionKey: string): readonly string[] | undefined => {
+      const known =
+        simulation.values(conditionKey) ??
+        usual.get(conditionKey) ??
+        existingTagValues(found?.object, conditionKey) ??
+        credentialValues(credential)(conditionKey);
+      if (known === undefined) missing.add(conditionKey);
+      return known;
+    };
+    if (!isInBucket)
+      return { ...evaluateAccess({ ...simulation, values }), missingKeys: [...missing], bucketAccount };
+
+    const owner = { id: account, displayName: '' };
+    const stored = found?.bucket ?? {
+      name,
+      owner,
+      region,
+      createdMs: nowMs,
+      public: false,
+      settings: new Map(),
+    };
+    if (bucketPolicy !== undefined) policies.read(bucketPolicy, name);
+    const bucket: Bucket =
+      bucketPolicy === undefined
+        ? stored
+        : { ...stored, settings: new Map(stored.settings).set('policy', bucketPolicy) };
+    const answer = answerOf({ credential, action, bucket, key, object: found?.object, values }, policies);
+    return { ...answer, missingKeys: [...missing], bucketAccount };
+  };
+}
+
+interface Found {
+  readonly bucket: Bucket;
+  readonly object: ExistingObject | undefined;
+}
+
+/** Returns the bucket and the object as the backend shows them to the permission check of a request. */
+async function find(
+  backend: ExplainerOptions['backend'],
+  where: { readonly bucket: string; readonly key: string; readonly versionId: string | undefined },
+): Promise<Found | undefined> {
+  const { bucket, key, versionId } = where;
+  let found: Found | undefined;
+  const authorize = (seen: Bucket, object?: ExistingObject): void => {
+    found = { bucket: seen, object };
+    throw new BackendError('AccessDenied', 'nothing more is needed');
+  };
+  try {
+    if (key === '') await backend.headBucket({ bucket, authorize });
+    else
+      await backend.headObject({ bucket, key, authorize, ...(versionId === undefined ? {} : { versionId }) });
+  } catch (error) {
+    const expected = ['AccessDenied', 'NoSuchBucket', 'InvalidBucketName'];
+    if (!(error instanceof BackendError && expected.includes(error.code))) throw error;
+  }
+  return found;
+}
