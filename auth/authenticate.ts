@@ -48,7 +48,7 @@ export interface AuthenticateOptions {
   readonly service: string;
   /**
    * SHA-256 of the whole body in hex, if the caller has already read the body. It replaces a missing
-   * `x-amz-content-sha256` header, which is required only for `s3`.
+   * `x-amz-content-sha256` header, which is required only for `s3`, and `UNSIGNED-PAYLOAD` in a presigned URL.
    */
   readonly bodySha256?: string;
   /**
@@ -143,7 +143,7 @@ async function authenticatePresigned(
   checkSignature(request, claim, {
     credential,
     timestamp: claim.date,
-    contentSha256: signedSha256 ?? 'UNSIGNED-PAYLOAD',
+    contentSha256: signedSha256 ?? options.bodySha256 ?? 'UNSIGNED-PAYLOAD',
   });
   return {
     kind: 'signed',

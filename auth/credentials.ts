@@ -23,8 +23,10 @@ export interface Credential {
   readonly principal?: CredentialPrincipal;
   /** Values of further condition keys, by their names in lower case: `aws:principaltag/team`, `jwt:sub`. */
   readonly context?: Readonly<Record<string, readonly string[]>>;
-  /** Present for temporary credentials. */
-  readonly temporary?: { readonly token: string; readonly issuedMs: number };
+  /** Differs for a key that was removed and made again with the same ID and secret, so that its tokens stay ended. */
+  readonly incarnation?: string;
+  /** Present for temporary credentials. Those with the same `origin`, such as the ID of their key, count as one client. */
+  readonly temporary?: { readonly token: string; readonly issuedMs: number; readonly origin?: string };
 }
 
 /** Grants, or the text of an IAM document. Grants are a short form of a document, and cover only actions of S3. */

@@ -1,6 +1,7 @@
 import { AuthError, PolicyError, StepsExceededError } from '../../auth/errors.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { TokenTooLargeError } from '../sts/tokens.ts';
 import { UserRefusedError } from '../user_refusals.ts';
 
 /** The error codes of IAM and STS, with the statuses that AWS gives them. */
@@ -82,6 +83,7 @@ const ofAuthentication: Readonly<Record<string, Code>> = {
 export function refusalOf(error: unknown): QueryError | undefined {
   if (error instanceof QueryError) return error;
   if (error instanceof UserRefusedError) return new QueryError(ofDirectory[error.code], error.message);
+  if (error instanceof TokenTooLargeError) return new QueryError('PackedPolicyTooLarge', error.message);
   if (error instanceof PolicyError) return new QueryError('MalformedPolicyDocument', error.message);
   if (error instanceof AuthError) {
     return new QueryError(ofAuthentication[error.code] ?? 'IncompleteSignature', error.message);

@@ -24,8 +24,11 @@ const entityRef = record({ accountId: z.string(), name: z.string(), id: z.string
 /** `fingerprint` tells a key from a later one with the same ID. */
 const keySource = record({ kind: z.literal('key'), accessKeyId: z.string(), fingerprint: z.string() });
 
+const passwordSource = record({ kind: z.literal('password'), user: entityRef, fingerprint: z.string() });
+
 const roleOrigin = z.discriminatedUnion('kind', [
   keySource,
+  passwordSource,
   /** A provider in the config. */
   record({ kind: z.literal('configured'), provider: z.string(), accountId: z.string() }),
   /** An OIDC provider of the IAM API. */
@@ -34,6 +37,7 @@ const roleOrigin = z.discriminatedUnion('kind', [
 
 const source = z.discriminatedUnion('kind', [
   keySource,
+  passwordSource,
   record({ kind: z.literal('external'), accountId: z.string(), identity: externalIdentity }),
   record({
     kind: z.literal('role'),
@@ -61,6 +65,7 @@ const content = record({
 
 export type EntityRef = z.output<typeof entityRef>;
 export type KeySource = z.output<typeof keySource>;
+export type PasswordSource = z.output<typeof passwordSource>;
 export type RoleOrigin = z.output<typeof roleOrigin>;
 export type TokenSource = z.output<typeof source>;
 export type SessionLimit = z.output<typeof sessionLimit>;

@@ -8,7 +8,7 @@ import { readWhole } from '../../base/read_whole.ts';
 import { encodeForListing } from '../http/percent.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';
 import { RequestError } from './errors.ts';
-import { signedHeaders } from './signing.ts';
+import { signedHeaders, type Signer } from './signing.ts';
 
 /** Where a store listens, and how requests to it are signed. */
 export interface BucketAccess {
@@ -19,6 +19,8 @@ export interface BucketAccess {
   readonly region: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
+  /** Token of temporary credentials. */
+  readonly sessionToken?: string;
 }
 
 export interface BucketCall {
@@ -52,11 +54,18 @@ const answerLimit = { bytes: 64 * 1024 ** 2, error: () => new Error('the answer 
 export class BucketClient {
   readonly bucket: string;
   readonly #options: BucketOptions;
+  readonly #credential: Signer['credential'];
   #failures = 0;
 
   constructor(options: BucketOptions, bucket: string) {
     this.bucket = bucket;
     this.#options = options;
+    const { accessKeyId, secretAccessKey, sessionToken: token } = options;
+    this.#credential = {
+      accessKeyId,
+      secretAccessKey,
+      temporary: token === undefined ? undefined : { token },
+    };
   }
 
   /** Runs a step, and repeats it after transient failures. */
@@ -169,7 +178,7 @@ export class BucketClient {
       .join('&');
     const target = query === '' ? path : `${path}?${query}`;
     const headers = { ...call.headers, host: url.host, 'x-amz-content-sha256': sha256Hex(call.body ?? '') };
-    const signer = { credential: this.#options, region: this.#options.region, nowMs: Date.now() };
+    const signer = { credential: this.#credential, region: this.#options.region, nowMs: Date.now() };
     // node:http re-encodes Content-Disposition if it knows the length by then, so the length comes last, and not from end().
     const length = given({ 'content-length': call.body?.length.toString() });
     return {

@@ -20,10 +20,12 @@ const unsignedPayload = 'UNSIGNED-PAYLOAD';
 
 export interface Signer {
   readonly credential: Pick<Credential, 'accessKeyId' | 'secretAccessKey'> & {
-    readonly temporary?: { readonly token: string };
+    readonly temporary?: { readonly token: string } | undefined;
   };
   readonly region: string;
   readonly nowMs: number;
+  /** Default: `s3`. */
+  readonly service?: string;
 }
 
 interface UnsignedRequest {
@@ -65,8 +67,8 @@ export function presignedUrl(url: URL, signer: Signer & { readonly expiresSecond
   return `${url.origin}${target}&X-Amz-Signature=${signed}`;
 }
 
-function scopeOf({ nowMs, region }: Signer): SigningScope {
-  return { date: formatBasicIso(nowMs).slice(0, 8), region, service: 's3' };
+function scopeOf({ nowMs, region, service = 's3' }: Signer): SigningScope {
+  return { date: formatBasicIso(nowMs).slice(0, 8), region, service };
 }
 
 function credentialText(signer: Signer): string {
@@ -75,17 +77,17 @@ function credentialText(signer: Signer): string {
 
 function signature({ method, target, headers }: UnsignedRequest, signer: Signer): string {
   const { rawPath, rawQuery } = splitTarget(target);
+  const scope = scopeOf(signer);
   const names = Object.keys(headers).sort();
   const canonical = [
     method,
-    canonicalPath(rawPath, 's3'),
+    canonicalPath(rawPath, scope.service),
     canonicalQuery(rawQuery, { omitSignature: false }),
     ...names.map((name) => canonicalHeader(name, [headers[name] ?? ''])),
     '',
     names.join(';'),
     headers['x-amz-content-sha256'] ?? unsignedPayload,
   ].join('\n');
-  const scope = scopeOf(signer);
   const lines = [algorithm, formatBasicIso(signer.nowMs), scopeText(scope), sha256Hex(wireBytes(canonical))];
   return signHex(signingKeyFor(signer.credential, scope), lines.join('\n'));
 }

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BucketAccess } from '../../../s3/client/bucket_client.ts';
 import { formatAddress, loopbackOf, portOfUrl } from '../../../base/address.ts';
+import { given } from '../../../base/given.ts';
 import { readIfPresent } from '../../../server/certificates/files.ts';
 import type { Call } from '../../cli/call.ts';
 import { readEnvironment } from '../../../server/config/environment.ts';
@@ -141,6 +142,7 @@ async function fromEnvironment(call: Call, listener: Listener): Promise<Found> {
     region: setting('region', 'S3D_REGION', 'AWS_REGION', 'AWS_DEFAULT_REGION') ?? 'us-east-1',
     accessKeyId,
     secretAccessKey,
+    ...given({ sessionToken: read('session_token') }),
     source: prefix === undefined ? `the profile '${name}'` : `${prefix}_ACCESS_KEY_ID`,
   };
 }

@@ -1,0 +1,161 @@
+/** The signed actions of STS: https://docs.aws.amazon.com/STS/latest/APIReference/API_Operations.html */
+import { evaluateAccess, principalArn, principalId } from '../../auth/policy/access.ts';
+import { actorOf, type Actions, type SignedCall } from '../query/actions.ts';
+import { QueryError } from '../query/errors.ts';
+import type { Parameters } from '../query/parameters.ts';
+import type { Fields } from '../query/xml.ts';
+import {
+  assumedAnswer,
+  credentialsAnswer,
+  durationOf,
+  hourS,
+  roleArnOf,
+  sessionLimitsOf,
+  sessionNameRule,
+  type StsServices,
+} from './requests.ts';
+import { assumeRole, type RoleRequest } from './roles.ts';
+import type { SessionTag, TokenSource } from './tokens.ts';
+
+export function stsActions(services: StsServices): Actions {
+  return {
+    GetCallerIdentity: ({ credential }) => ({
+      Arn: principalArn(credential),
+      UserId: principalId(credential),
+      Account: credential.accountId,
+    }),
+    GetSessionToken: (call) => getSessionToken(call, services),
+    AssumeRole: (call) => {
+      refuseParameters(call, ['SerialNumber', 'TokenCode', 'ProvidedContexts']);
+      const externalId = call.parameters.optional('ExternalId', {
+        min: 2,
+        max: 1224,
+        pattern: /^[\w+=,.@:/-]+$/,
+      });
+      const values: SignedCall['values'] = (key) =>
+        key === 'sts:externalid' && externalId !== undefined ? [externalId] : call.values(key);
+      const roleArn = roleArnOf(call.parameters);
+      return roleArn === undefined
+        ? narrowOwnRights({ ...call, values }, services)
+        : assumeNamedRole({ ...call, values }, { ...services, roleArn });
+    },
+  };
+}
+
+function getSessionToken(call: SignedCall, { sessions }: StsServices): Fields {
+  const { credential, parameters } = call;
+  // A caller who sends a policy expects fewer rights than this action gives.
+  refuseParameters(call, ['SerialNumber', 'TokenCode', 'Policy', 'PolicyArns']);
+  if (credential.temporary !== undefined) {
+    throw new QueryError('AccessDenied', 'Cannot call GetSessionToken with session credentials');
+  }
+  return credentialsAnswer(
+    sessions.issue({
+      source: sessions.keySource(credential),
+      durationS: durationOf(parameters, { defaultS: 12 * hourS, maxS: 36 * hourS }),
+      notAfterMs: credential.expiresMs,
+      actor: actorOf(call, principalArn(credential)),
+    }),
+  );
+}
+
+/**
+ * Serves AssumeRole without a role. It needs no permission, because it gives no right, but a `Deny` forbids it. The
+ * caller's limits and expiry carry over. Tags and names go only to the audit log: no trust policy has checked them, so
+ * policies must not see them.
+ */
+async function narrowOwnRights(call: SignedCall, { directory, sessions }: StsServices): Promise<Fields> {
+  const { credential, parameters, values } = call;
+  const { accountId } = credential;
+  const arn = principalArn(credential);
+  const question = {
+    credential,
+    action: 'sts:AssumeRole',
+    resource: arn,
+    resourceAccount: accountId,
+    values,
+  };
+  if (evaluateAccess(question).decision === 'explicitDeny') {
+    throw new QueryError('AccessDenied', `User: ${arn} is not authorized to perform: sts:AssumeRole`);
+  }
+  const terms = sessions.termsOf(credential);
+  const session = sessions.issue({
+    ...terms,
+    limits: [...terms.limits, ...(await sessionLimitsOf(parameters, { directory, accountId }))],
+    durationS: durationOf(parameters),
+    notAfterMs: credential.expiresMs,
+    actor: actorOf(call, arn),
+    notes: {
+      sessionName: parameters.optional('RoleSessionName', sessionNameRule),
+      sourceIdentity: parameters.optional('SourceIdentity', sessionNameRule),
+      tags: tagsOf(parameters),
+    },
+  });
+  return assumedAnswer(session, { arn, id: principalId(credential) });
+}
+
+function assumeNamedRole(
+  call: SignedCall,
+  options: StsServices & { readonly roleArn: string },
+): Promise<Fields> {
+  const { credential, parameters } = call;
+  const terms = options.sessions.termsOf(credential);
+  const inherited = terms.tags.filter(({ isTransitive }) => isTransitive);
+  const tags = tagsOf(parameters);
+  if (tags.some((tag) => inherited.some(({ key }) => isSameKey(key, tag.key)))) {
+    throw new QueryError(
+      'InvalidParameterValue',
+      "A tag has the key of one of the caller's transitive tags.",
+    );
+  }
+  const [earlierIdentity] = terms.context['aws:sourceidentity'] ?? [];
+  const sourceIdentity = parameters.optional('SourceIdentity', sessionNameRule) ?? earlierIdentity;
+  if (earlierIdentity !== undefined && sourceIdentity !== earlierIdentity) {
+    throw new QueryError('ValidationError', "The source identity of a session can't be changed.");
+  }
+  return assumeRole(call, {
+    ...options,
+    ...ancestryOf(terms.source),
+    sessionName: parameters.required('RoleSessionName', sessionNameRule),
+    caller: { credential },
+    tags: [...inherited, ...tags],
+    sourceIdentity,
+    actor: actorOf(call, principalArn(credential)),
+  });
+}
+
+function ancestryOf(source: TokenSource): Pick<RoleRequest, 'origin' | 'earlierRoles'> {
+  switch (source.kind) {
+    case 'key':
+    case 'password':
+      return { origin: source };
+    case 'external':
+      return {
+        origin: { kind: 'configured', provider: source.identity.provider, accountId: source.accountId },
+      };
+    case 'role':
+      return { origin: source.origin, earlierRoles: [...source.earlierRoles, source.role] };
+  }
+}
+
+function tagsOf(parameters: Parameters): SessionTag[] {
+  const tags = parameters.tags();
+  const transitive = parameters.list('TransitiveTagKeys', { maxMembers: 50, max: 128 });
+  if (!transitive.every((key) => tags.some((tag) => isSameKey(tag.key, key)))) {
+    throw new QueryError(
+      'InvalidParameterValue',
+      'Each of TransitiveTagKeys must be the key of one of Tags.',
+    );
+  }
+  return tags.map((tag) => ({ ...tag, isTransitive: transitive.some((key) => isSameKey(tag.key, key)) }));
+}
+
+function isSameKey(a: string, b: string): boolean {
+  return a.toLowerCase() === b.toLowerCase();
+}
+
+function refuseParameters({ action, parameters }: SignedCall, names: readonly string[]): void {
+  const name = names.find((one) => parameters.has(one));
+  if (name !== undefined)
+    throw new QueryError('ValidationError', `${action} doesn't support the parameter ${name}.`);
+}

@@ -1,0 +1,88 @@
+/** Parameters and answers that the actions of STS share. */
+import { checkDocument } from '../../auth/policy/access.ts';
+import { given } from '../../base/given.ts';
+import { QueryError } from '../query/errors.ts';
+import type { Parameters } from '../query/parameters.ts';
+import type { Fields } from '../query/xml.ts';
+import type { DirectoryView } from '../store/directory.ts';
+import type { Sessions } from './sessions.ts';
+import { maxTokenLength, type Session, type SessionLimit } from './tokens.ts';
+
+export interface StsServices {
+  readonly directory: DirectoryView;
+  readonly sessions: Sessions;
+}
+
+export const hourS = 3600;
+const minDurationS = 900;
+/** Without a role, a session may last as long as a presigned URL. */
+const maxDurationS = 7 * 24 * hourS;
+const maxPolicyLength = 10_240;
+const maxPolicyArns = 10;
+
+/** The form of `RoleSessionName` and `SourceIdentity`. */
+export const sessionNameRule = { min: 2, max: 64, pattern: /^[\w+=,.@-]+$/ };
+
+/** Returns `DurationSeconds`. Default: one hour, and at most a week. */
+export function durationOf(parameters: Parameters, { defaultS = hourS, maxS = maxDurationS } = {}): number {
+  return parameters.integer('DurationSeconds', { min: minDurationS, max: maxS }) ?? Math.min(defaultS, maxS);
+}
+
+/**
+ * Returns the limit that `Policy` and `PolicyArns` ask for, or none. Call it only for a caller who gets a session, because
+ * its error tells whether a policy exists.
+ * @param options.accountId the account of the session
+ * @param options.kind default: `key`, which is that of a session without a role
+ * @throws PolicyError, QueryError
+ */
+export async function sessionLimitsOf(
+  parameters: Parameters,
+  options: {
+    readonly directory: DirectoryView;
+    readonly accountId: string;
+    readonly kind?: SessionLimit['kind'];
+  },
+): Promise<SessionLimit[]> {
+  const { directory, accountId, kind = 'key' } = options;
+  const policy = parameters.optional('Policy', { max: maxPolicyLength });
+  if (policy !== undefined) checkDocument(policy, 'session');
+  const arns = parameters
+    .members('PolicyArns', maxPolicyArns)
+    .map((member) => parameters.required(`${member}.arn`, { max: 2048, pattern: /^arn:[\x21-\x7e]+$/ }));
+  for (const arn of arns) {
+    if ((await directory.findPolicy(accountId, arn)) === undefined) {
+      throw new QueryError('MalformedPolicyDocument', `The account ${accountId} has no policy ${arn}.`);
+    }
+  }
+  return policy === undefined && arns.length === 0 ? [] : [{ kind, ...given({ policy }), arns }];
+}
+
+/**
+ * Returns `RoleArn`, or undefined if the caller wants no role. Some clients insist on the parameter, so MinIO's manual
+ * gives it as `arn:xxx:xxx:xxx:xxxx`. Any other value must name a role: a typing error must not yield the caller's rights.
+ */
+export function roleArnOf(parameters: Parameters): string | undefined {
+  const arn = parameters.optional('RoleArn', { min: 0, max: 2048 }) ?? '';
+  return /^(?:arn(?::x+)+)?$/.test(arn) ? undefined : arn;
+}
+
+/** Returns the element `Credentials`. */
+export function credentialsAnswer({ accessKeyId, secretAccessKey, token, content }: Session): Fields {
+  return {
+    Credentials: {
+      AccessKeyId: accessKeyId,
+      SecretAccessKey: secretAccessKey,
+      SessionToken: token,
+      Expiration: new Date(content.expiresMs),
+    },
+  };
+}
+
+/** Returns the elements that all `AssumeRole` actions have. `PackedPolicySize` is the percentage of the longest token. */
+export function assumedAnswer(session: Session, who: { readonly arn: string; readonly id: string }): Fields {
+  return {
+    ...credentialsAnswer(session),
+    AssumedRoleUser: { Arn: who.arn, AssumedRoleId: who.id },
+    PackedPolicySize: Math.ceil((100 * session.token.length) / maxTokenLength),
+  };
+}

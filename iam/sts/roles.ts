@@ -1,0 +1,131 @@
+/** Assuming a role, for callers with a credential and for those whom a provider has verified. */
+import type { Credential } from '../../auth/credentials.ts';
+import { evaluateAccess } from '../../auth/policy/access.ts';
+import type { ConditionValues } from '../../auth/policy/conditions.ts';
+import type { UnsignedCall } from '../query/actions.ts';
+import { QueryError } from '../query/errors.ts';
+import type { Fields } from '../query/xml.ts';
+import { arnOf } from '../store/arns.ts';
+import type { Actor } from '../store/directory.ts';
+import type { Role } from '../store/entities.ts';
+import { assumedAnswer, durationOf, hourS, sessionLimitsOf, type StsServices } from './requests.ts';
+import { refOf, type EntityRef, type RoleOrigin, type SessionTag, type TokenContent } from './tokens.ts';
+
+const maxEarlierRoles = 8;
+
+export interface RoleRequest {
+  readonly roleArn: string;
+  readonly sessionName: string;
+  /** A credential, or the ARN of the OIDC provider that has verified the caller's token. */
+  readonly caller: { readonly credential: Credential } | { readonly federated: string };
+  readonly origin: RoleOrigin;
+  readonly earlierRoles?: readonly EntityRef[];
+  /** A key may be repeated, for a claim with several values. */
+  readonly tags?: readonly SessionTag[];
+  readonly sourceIdentity?: string | undefined;
+  /** Values of condition keys for the trust policy, and for all requests of the session. */
+  readonly context?: TokenContent['context'];
+  readonly actor: Actor;
+}
+
+/**
+ * Returns the parts of a role's ARN.
+ * @throws QueryError ValidationError
+ */
+export function parseRoleArn(arn: string): { accountId: string; path: string; name: string } {
+  const [, accountId, path, name] =
+    /^arn:aws:iam::([^\s:]+):role(\/(?:[!-~]*\/)?)([\w+=,.@-]{1,64})$/.exec(arn) ?? [];
+  if (accountId !== undefined && path !== undefined && name !== undefined) return { accountId, path, name };
+  throw new QueryError(
+    'ValidationError',
+    'The parameter RoleArn must have the form arn:aws:iam::ACCOUNT:role/NAME.',
+  );
+}
+
+/**
+ * Issues a session of a role, if its trust policy and the caller's own policies allow the call's action. It reads
+ * `DurationSeconds`, `Policy` and `PolicyArns`; the trust policy also sees `call.values`.
+ * @throws QueryError AccessDenied, with the same message if the role doesn't exist
+ */
+export async function assumeRole(call: UnsignedCall, request: RoleRequest & StsServices): Promise<Fields> {
+  const { directory, sessions, sessionName, origin, caller, sourceIdentity } = request;
+  const { earlierRoles = [], tags = [] } = request;
+  const role = await trustingRole(call, request);
+  if (earlierRoles.length > maxEarlierRoles) {
+    throw new QueryError('ValidationError', `A chain may have at most ${maxEarlierRoles + 1} roles.`);
+  }
+  const { accountId } = role;
+  const arn = `arn:aws:sts::${accountId}:assumed-role/${role.name}/${sessionName}`;
+  const session = sessions.issue({
+    source: { kind: 'role', role: refOf(role), sessionName, origin, earlierRoles },
+    durationS: durationOf(call.parameters, { maxS: earlierRoles.length > 0 ? hourS : role.maxSessionS }),
+    notAfterMs: 'credential' in caller ? caller.credential.expiresMs : undefined,
+    limits: await sessionLimitsOf(call.parameters, { directory, accountId, kind: 'session' }),
+    tags,
+    context: {
+      ...request.context,
+      ...(sourceIdentity === undefined ? {} : { 'aws:sourceidentity': [sourceIdentity] }),
+    },
+    actor: request.actor,
+    notes: { session: arn, sourceIdentity, tags },
+  });
+  return {
+    ...assumedAnswer(session, { arn, id: `${role.id}:${sessionName}` }),
+    SourceIdentity: sourceIdentity,
+  };
+}
+
+async function trustingRole(call: UnsignedCall, request: RoleRequest & StsServices): Promise<Role> {
+  const { directory, roleArn, caller, actor, tags = [], sourceIdentity } = request;
+  const refusal = (action: string): QueryError =>
+    new QueryError(
+      'AccessDenied',
+      `User: ${actor.principal} is not authorized to perform: ${action} on resource: ${roleArn}`,
+    );
+  const { accountId, path, name } = parseRoleArn(roleArn);
+  const role = await directory.find({ kind: 'role', accountId, name });
+  if (role?.path !== path) throw refusal(`sts:${call.action}`);
+  const question = {
+    credential: undefined,
+    ...caller,
+    resource: arnOf('role', role),
+    resourceAccount: accountId,
+    trustPolicy: role.trustPolicy,
+    values: trustValues(call, { ...request, role }),
+  };
+  const refused = [
+    `sts:${call.action}`,
+    ...(tags.length === 0 ? [] : ['sts:TagSession']),
+    ...(sourceIdentity === undefined ? [] : ['sts:SetSourceIdentity']),
+  ].find((action) => evaluateAccess({ ...question, action }).decision !== 'allowed');
+  if (refused !== undefined) throw refusal(refused);
+  return role;
+}
+
+function trustValues(call: UnsignedCall, request: RoleRequest & { readonly role: Role }): ConditionValues {
+  const { role, sessionName, sourceIdentity, tags = [] } = request;
+  const keysOf = (some: readonly SessionTag[]): string[] => [...new Set(some.map(({ key }) => key))];
+  const values = new Map<string, readonly string[]>([
+    ...Object.entries(request.context ?? {}),
+    ...tagValues('aws:requesttag/', tags),
+    ...tagValues('aws:resourcetag/', role.tags),
+    ...tagValues('iam:resourcetag/', role.tags),
+    ['aws:tagkeys', keysOf(tags)],
+    ['sts:transitivetagkeys', keysOf(tags.filter(({ isTransitive }) => isTransitive))],
+    ['sts:rolesessionname', [sessionName]],
+    ['sts:sourceidentity', sourceIdentity === undefined ? [] : [sourceIdentity]],
+  ]);
+  return (key) => {
+    const found = values.get(key) ?? [];
+    return call.values(key) ?? (found.length > 0 ? found : undefined);
+  };
+}
+
+/** Returns tags as the values of condition keys with a prefix. */
+export function tagValues(
+  prefix: string,
+  tags: readonly { readonly key: string; readonly value: string }[],
+): [string, string[]][] {
+  const byName = Map.groupBy(tags, ({ key }) => prefix + key.toLowerCase());
+  return [...byName].map(([name, same]) => [name, same.map(({ value }) => value)]);
+}

@@ -1,0 +1,91 @@
+import type { Credential } from '../../auth/credentials.ts';
+import type { Logger } from '../../base/logger.ts';
+import { QueryError } from '../query/errors.ts';
+import type { Actor } from '../store/directory.ts';
+import type { User } from '../store/entities.ts';
+import {
+  refOf,
+  type KeySource,
+  type PasswordSource,
+  type Session,
+  type TokenContent,
+  type TokenSealer,
+} from './tokens.ts';
+
+/** The part of a token that says which rights it has. */
+export type SessionTerms = Pick<TokenContent, 'source' | 'limits' | 'tags' | 'context'>;
+
+export interface SessionRequest extends Pick<SessionTerms, 'source'>, Partial<Omit<SessionTerms, 'source'>> {
+  readonly durationS: number;
+  /** Shortens the session, so that it doesn't outlive the credential that asks for it. */
+  readonly notAfterMs?: number | undefined;
+  readonly actor: Actor;
+  /** Further fields for the audit log. */
+  readonly notes?: Readonly<Record<string, unknown>>;
+}
+
+interface SessionsOptions {
+  readonly tokens: TokenSealer;
+  readonly clock: () => number;
+  readonly logger: Pick<Logger, 'info'>;
+}
+
+/** Issues temporary credentials. Its callers have checked that the source may get them. */
+export class Sessions {
+  readonly #options: SessionsOptions;
+
+  constructor(options: SessionsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Issues a session, and writes it to the audit log.
+   * @throws TokenTooLargeError, QueryError ExpiredToken
+   */
+  issue(request: SessionRequest): Session {
+    const { tokens, clock, logger } = this.#options;
+    const { source, limits = [], tags = [], context = {}, notAfterMs = Infinity } = request;
+    const issuedMs = Math.floor(clock());
+    // Clients are told the expiry in whole seconds.
+    const expiresMs = Math.floor(Math.min(issuedMs + request.durationS * 1000, notAfterMs) / 1000) * 1000;
+    if (expiresMs <= issuedMs) throw new QueryError('ExpiredToken', "The caller's credentials have expired.");
+    const session = tokens.seal({ source, issuedMs, expiresMs, limits, tags, context });
+    logger.info(
+      {
+        audit: 'session',
+        ...request.actor,
+        issuedKeyId: session.accessKeyId,
+        expires: new Date(expiresMs).toISOString(),
+        hasSessionPolicy: limits.length > 0,
+        ...request.notes,
+      },
+      'temporary credentials issued',
+    );
+    return session;
+  }
+
+  /** Returns the terms for a session with the same rights as a credential, which may be temporary itself. */
+  termsOf(credential: Credential): SessionTerms {
+    const { accessKeyId, temporary } = credential;
+    if (temporary === undefined)
+      return { source: this.keySource(credential), limits: [], tags: [], context: {} };
+    const { source, limits, tags, context } = this.#options.tokens.open(accessKeyId, temporary.token).content;
+    return { source, limits, tags, context };
+  }
+
+  keySource({ accessKeyId, accountId, secretAccessKey, incarnation = '' }: Credential): KeySource {
+    const fingerprint = this.#options.tokens.fingerprint([
+      accessKeyId,
+      accountId,
+      secretAccessKey,
+      incarnation,
+    ]);
+    return { kind: 'key', accessKeyId, fingerprint };
+  }
+
+  /** Returns the source for a login by the user's present password. The session ends when the password changes. */
+  passwordSource(user: User): PasswordSource {
+    const fingerprint = this.#options.tokens.fingerprint([user.id, user.loginProfile?.hash ?? '']);
+    return { kind: 'password', user: refOf(user), fingerprint };
+  }
+}
