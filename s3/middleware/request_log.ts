@@ -1,3 +1,4 @@
+import { principalArn } from '../../auth/policy/identity.ts';
 import type { Exchange, Services } from '../exchange.ts';
 import { BodySample } from '../http/body_sample.ts';
 import type { Reply } from '../http/reply.ts';
@@ -63,10 +64,17 @@ function summaryOf(exchange: Exchange): object {
     client: exchange.remoteAddress,
     errorCode: exchange.errorCode,
     accessKeyId: exchange.caller?.kind === 'signed' ? exchange.caller.credential.accessKeyId : undefined,
+    ...principalOf(exchange),
     traceId: exchange.traceId,
     ...(exchange.broken ? { broken: true } : {}),
     ...(exchange.failure === undefined ? {} : { reason: exchange.failure }),
   };
+}
+
+/** The ID of a temporary key is stored nowhere, so it doesn't tell who has used it. */
+function principalOf({ caller }: Exchange): object {
+  if (caller?.kind !== 'signed' || caller.credential.temporary === undefined) return {};
+  return { principal: principalArn(caller.credential) };
 }
 
 function headersOf({ query, headers, caller, answer = {} }: Exchange): object {
