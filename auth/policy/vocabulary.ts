@@ -27,15 +27,15 @@ const s3Keys: ReadonlySet<string> = new Set([
     'object-lock-mode object-lock-remaining-retention-days object-lock-retain-until-date prefix signatureage',
     'signatureversion versionid x-amz-acl x-amz-bucket-namespace x-amz-content-sha256 x-amz-copy-source',
     'x-amz-grant-full-control x-amz-grant-read x-amz-grant-read-acp x-amz-grant-write x-amz-grant-write-acp',
-    'x-amz-metadata-directive x-amz-object-ownership x-amz-server-side-encryption x-amz-server-side-',
-    'encryption-aws-kms-key-id x-amz-server-side-encryption-customer-algorithm x-amz-storage-class x-amz-',
-    'website-redirect-location',
+    'x-amz-metadata-directive x-amz-object-ownership x-amz-server-side-encryption',
+    'x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-customer-algorithm',
+    'x-amz-storage-class x-amz-website-redirect-location',
   ]),
 ]);
 const iamKeys: ReadonlySet<string> = new Set([
   ...keysOf('iam', [
-    'awsservicename associatedresourcearn delegationduration delegationrequestowner fido-',
-    'fips-140-2-certification fido-fips-140-3-certification fido-certification notificationchannel',
+    'awsservicename associatedresourcearn delegationduration delegationrequestowner',
+    'fido-fips-140-2-certification fido-fips-140-3-certification fido-certification notificationchannel',
     'organizationspolicyid passedtoservice permissionsboundary policyarn registersecuritykey',
     'servicespecificcredentialagedays servicespecificcredentialservicename templatearn',
   ]),

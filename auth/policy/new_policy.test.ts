@@ -1,0 +1,69 @@
+import { describe, expect, it } from 'vitest';
+import { checkDocument } from './new_policy.ts';
+
+const plain = { Effect: 'Deny', Action: 's3:GetObject', Resource: '*' };
+const documentOf = (...statements: object[]): string =>
+  JSON.stringify({ Version: '2012-10-17', Statement: statements }, undefined, 1);
+const withKey = (key: string) => ({ Condition: { StringEquals: { [key]: 'x' } } });
+
+describe('an identity policy', () => {
+  it.each([
+    { Action: ['kms:Decrypt', 'ec2:*', 'sns:Publish', 'sqs:*', 'ram:Get*', 's3-object-lambda:*', 'admin:*'] },
+    { Action: ['s3:Describe*', 's3:CreateJob', 'iam:ListMFADevices', 'STS:assumerole', '*'] },
+    { Effect: 'Allow', Action: ['s3:HeadObject', 's3:ListenBucketNotification'] },
+    {
+      Resource: [
+        'arn:*:s3:::b/*',
+        'arn:aws:kms:eu-west-1:1:key/x',
+        'arn:aws:s3:*',
+        'arn:aws:iam::*:user/${aws:username}',
+      ],
+    },
+    ...['kms:ViaService', 'iam:PolicyARN', 'aws:ResourceTag/a', 'jwt:email', 'localhost:8080/r:aud'].map(
+      withKey,
+    ),
+  ])('may have %j', (part) => {
+    expect(() => checkDocument(documentOf({ ...plain, ...part }), 'identity')).not.toThrow();
+  });
+
+  it.each([
+    [{ Action: 's3:GetObjct' }, "did you mean 's3:GetObject'?"],
+    [{ Action: 'iam:Crate*' }, 'not an action'],
+    [{ Action: 'ima:CreateUser' }, "did you mean 'iam:CreateUser'?"],
+    [{ Action: 's33:GetObject' }, 'not an action'],
+    [{ Action: 'GetObject' }, 'not an action'],
+    [{ Action: 's3:HeadObject' }, 'not an action'],
+    [{ Effect: 'Allow', Action: undefined, NotAction: 's3:HeadObject' }, 'not an action'],
+    [withKey('aws:SourceIpp'), 'invalid condition key'],
+    [withKey('asw:SourceIp'), 'invalid condition key'],
+    [withKey('sts:ExternalIt'), 'invalid condition key'],
+    [{ Resource: 'arn:aws:s3:::b/${aws:usernme}/*' }, 'unknown variable'],
+    [{ Resource: 'b/*' }, 'or an ARN'],
+    [{ Resource: 'arn:aws:s3::b/*' }, 'or an ARN'],
+    [{ Resource: 'arn:aws-cn:s3:::b/*' }, "must begin with 'arn:aws:'"],
+    [{ Resource: undefined }, 'either Resource or NotResource'],
+    [{ Principal: '*' }, 'must not have a Principal'],
+    [{ Sid: 'First' }, 'the same Sid'],
+  ])('is refused for %j, with the place', (part, message) => {
+    const check = (): void =>
+      checkDocument(documentOf({ Sid: 'First', ...plain }, { ...plain, ...part }), 'identity');
+    expect(check).toThrow(message);
+    expect(check).toThrow(/^statement 2 \(.*line 10\): /);
+  });
+
+  it('is refused if its variables would be plain text, or if it is no JSON', () => {
+    const old = JSON.stringify({ Statement: { ...plain, Resource: 'arn:aws:s3:::b/${aws:username}' } });
+    expect(() => checkDocument(old, 'session')).toThrow('"Version": "2012-10-17"');
+    expect(() => checkDocument('{\n"a": 1\n"secret"}', 'identity')).toThrow(/invalid Json in line 3$/);
+  });
+});
+
+it('a trust policy has principals and actions of STS, and no resources', () => {
+  const trust = { Effect: 'Allow', Action: 'sts:AssumeRole', Principal: { Service: 'ec2.amazonaws.com' } };
+  const check = (part: object) => () => checkDocument(documentOf({ ...trust, ...part }), 'trust');
+  expect(check(withKey('sts:ExternalId'))).not.toThrow();
+  expect(check({ Resource: '*' })).toThrow('must not have a Resource');
+  expect(check({ Action: 's3:GetObject' })).toThrow('only actions of STS');
+  expect(check({ Principal: undefined })).toThrow('Principal');
+  expect(check({ Principal: { Federated: '*' } })).toThrow('Invalid principal');
+});
