@@ -9,6 +9,7 @@
  */
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { parts, runName } from './parts.ts';
 import { listedCases, reasons } from './reasons.ts';
 
 const backends = ['filesystem', 'distributed', 'postgres'] as const;
@@ -27,7 +28,7 @@ process.exitCode = differences.length > 0 || runs.length === 0 ? 1 : 0;
 
 async function readRuns(): Promise<readonly RunOutcomes[]> {
   const found: RunOutcomes[] = [];
-  for (const backend of backends) {
+  for (const backend of backends.flatMap((one) => Object.keys(parts).map((part) => runName(one, part)))) {
     const file = join('artifacts/conformance', `${backend}.txt`);
     const exists = await access(file).then(
       () => true,
@@ -47,7 +48,8 @@ async function readRuns(): Promise<readonly RunOutcomes[]> {
 function wrongCases(listed: readonly string[], of: readonly RunOutcomes[]): string[] {
   const wrong: string[] = [];
   for (const name of listed) {
-    if (of.length > 0 && of.every(({ cases }) => cases.get(name) === 'passed'))
+    const ran = of.filter(({ cases }) => cases.has(name));
+    if (ran.length > 0 && ran.every(({ cases }) => cases.get(name) === 'passed'))
       wrong.push(`listed, but passes: ${name}`);
   }
   for (const { backend, cases } of of) {

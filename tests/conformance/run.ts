@@ -1,11 +1,12 @@
 /**
  * Runs Ceph's public S3 suite (https://github.com/ceph/s3-tests) against a store that it starts, with three accounts:
  *
- *   node tests/conformance/run.ts --suite ../s3-tests [--backend filesystem|distributed|postgres] [--workers 4] [-- pytest arguments]
- *   node tests/conformance/run.ts --suite ../s3-tests [--backend filesystem|distributed|postgres] --again
+ *   node tests/conformance/run.ts --suite ../s3-tests [--backend filesystem|distributed|postgres] [--part NAME] [--workers 4] [-- pytest arguments]
+ *   node tests/conformance/run.ts --suite ../s3-tests [--backend filesystem|distributed|postgres] [--part NAME] --again
  *
- * The suite is a checkout of your own; nothing of it is kept here. Without pytest arguments all of test_s3.py and
- * test_headers.py run. Each case's outcome goes to artifacts/conformance/<backend>.xml (JUnit; `-alone.xml` for those
+ * The suite is a checkout of your own; nothing of it is kept here. Without `--part`, all parts in parts.ts run, or `s3` if
+ * there are pytest arguments. For other parts than `s3`, <backend> below is followed by `-NAME`.
+ * Each case's outcome goes to artifacts/conformance/<backend>.xml (JUnit; `-alone.xml` for those
  * that run by themselves) and, one line a case, to <backend>.txt; exit code 0 says that the suite ran, not that all
  * cases passed. `--again` runs only what failed in the last run, as a busy machine makes cases fail by their time limits,
  * and writes down what comes of it instead; pytest arguments run a choice and write no <backend>.txt. `check.ts` holds reasons.toml against the outcomes.
@@ -19,6 +20,7 @@ import { Cluster } from '../harness/cluster.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { otherKeys, testKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { outcomesOf, type CaseOutcome } from './outcomes.ts';
+import { parts, runName, type Part, type Preparation, type SuiteUser } from './parts.ts';
 
 const directory = resolve('artifacts/conformance');
 /** The suite creates its own buckets several times, which is only allowed in this region. */
@@ -34,44 +36,59 @@ const tenantKeys = {
 /** Names of the encryption keys that the suite uses. */
 const kmsKeys = ['suite-key-1', 'suite-key-2'] as const;
 
-const lonely = ['test_list_buckets_paginated'];
-
 const { values: flags, positionals: pytestArguments } = parseArgs({
   options: {
     suite: { type: 'string' },
     backend: { type: 'string', default: 'filesystem' },
+    part: { type: 'string' },
     workers: { type: 'string', default: '4' },
     again: { type: 'boolean', default: false },
   },
   allowPositionals: true,
 });
-const files = { s3: 's3tests/functional/test_s3.py', headers: 's3tests/functional/test_headers.py' };
-const outcomesFile = join(directory, `${flags.backend}.txt`);
 await main();
 
 async function main(): Promise<void> {
-  const suite = flags.suite;
-  if (suite === undefined || !['filesystem', 'distributed', 'postgres'].includes(flags.backend)) {
+  const { suite, backend, part: only = pytestArguments.length > 0 ? 's3' : undefined } = flags;
+  const chosen = Object.entries(parts).filter(([name]) => name === (only ?? name));
+  if (
+    suite === undefined ||
+    chosen.length === 0 ||
+    !['filesystem', 'distributed', 'postgres'].includes(backend)
+  ) {
     throw new Error(
-      'usage: run.ts --suite CHECKOUT [--backend filesystem|distributed|postgres] [--workers N]',
+      `usage: run.ts --suite CHECKOUT [--backend filesystem|distributed|postgres] [--part ${Object.keys(parts).join('|')}] [--workers N]`,
     );
   }
   const venv = await installSuite(suite);
+  for (const [name, part] of chosen)
+    await runPart(part, { suite, venv, stem: join(directory, runName(backend, name)) });
+}
+
+/** @param place.stem begins the names of the files with the outcomes. */
+async function runPart(
+  part: Part,
+  place: { readonly suite: string; readonly venv: string; readonly stem: string },
+): Promise<void> {
+  const { venv, stem } = place;
   const store = await startStore(flags.backend);
+  let prepared: Preparation = {};
   try {
+    prepared = (await part.prepare?.({ config: store.config, suite: place.suite })) ?? {};
+    const { suite = place.suite } = prepared;
     const settings = join(store.config.directory, 's3tests.conf');
-    await writeFile(settings, suiteSettings(store.config.port));
+    await writeFile(settings, suiteSettings(store.config.port, prepared));
     const caFile = join(store.config.basePath, 'certs', 'ca.pem');
-    const before = flags.again ? await lastOutcomes() : [];
+    const before = flags.again ? await lastOutcomes(`${stem}.txt`) : [];
     const outcomes = new Map(before.map((one) => [one.name, one]));
-    for (const { name, workers, cases } of await runs(suite, before)) {
-      const report = join(directory, `${flags.backend}${name}.xml`);
+    for (const { name, workers, cases } of await runs(part, { suite, before })) {
+      const report = `${stem}${name}.xml`;
       await runSuite({ suite, venv, settings, report, caFile, workers, cases });
       for (const one of outcomesOf(await readFile(report, 'utf8'))) outcomes.set(one.name, one);
     }
-    await conclude([...outcomes.values()]);
+    await conclude([...outcomes.values()], `${stem}.txt`);
   } finally {
-    await store.stop();
+    await Promise.all([prepared.stop?.(), store.stop()]);
   }
 }
 
@@ -82,7 +99,7 @@ interface Run {
   readonly cases: readonly string[];
 }
 
-async function lastOutcomes(): Promise<readonly CaseOutcome[]> {
+async function lastOutcomes(outcomesFile: string): Promise<readonly CaseOutcome[]> {
   const lines = (await readFile(outcomesFile, 'utf8')).trimEnd().split('\n');
   return lines.map((line) => {
     const [outcome, name = '', reason = ''] = line.split('\t');
@@ -93,7 +110,7 @@ async function lastOutcomes(): Promise<readonly CaseOutcome[]> {
   });
 }
 
-async function conclude(outcomes: readonly CaseOutcome[]): Promise<void> {
+async function conclude(outcomes: readonly CaseOutcome[], outcomesFile: string): Promise<void> {
   const sorted = [...outcomes].sort((a, b) => (a.name < b.name ? -1 : 1));
   const lines = sorted.map(({ name, outcome, reason }) => `${outcome}\t${name}\t${reason}`);
   if (pytestArguments.length === 0) await writeFile(outcomesFile, `${lines.join('\n')}\n`);
@@ -103,26 +120,25 @@ async function conclude(outcomes: readonly CaseOutcome[]): Promise<void> {
   }
 }
 
-/** Returns the runs. Cases that count all buckets come first and run alone, because there must be no other buckets. */
-async function runs(suite: string, before: readonly CaseOutcome[]): Promise<readonly Run[]> {
-  const workers = Number(flags.workers);
+async function runs(
+  { files, lonely = [], isSerial = false }: Part,
+  { suite, before }: { readonly suite: string; readonly before: readonly CaseOutcome[] },
+): Promise<readonly Run[]> {
+  const workers = isSerial ? 0 : Number(flags.workers);
   if (pytestArguments.length > 0) return [{ name: '-choice', workers, cases: pytestArguments }];
   if (flags.again) {
-    const headers = await readFile(join(suite, files.headers), 'utf8');
-    const failed = before.filter(({ outcome }) => outcome === 'failed');
-    failed.sort((a, b) => Number(lonely.includes(b.name)) - Number(lonely.includes(a.name)));
-    const cases = failed.map(({ name }) => {
-      const isOfHeaders = headers.includes(`def ${name.split('[')[0] ?? ''}(`);
-      return `${isOfHeaders ? files.headers : files.s3}::${name}`;
-    });
+    const sources = await Promise.all(files.map((file) => readFile(join(suite, file), 'utf8')));
+    const cases = before
+      .filter(({ outcome }) => outcome === 'failed')
+      .map(({ name }) => {
+        const at = sources.findLastIndex((source) => source.includes(`def ${name.split('[')[0] ?? ''}(`));
+        return `${files[Math.max(at, 0)]}::${name}`;
+      })
+      .sort((a, b) => Number(lonely.includes(b)) - Number(lonely.includes(a)));
     return cases.length === 0 ? [] : [{ name: '-again', workers: 0, cases }];
   }
-  const alone = lonely.map((name) => `${files.s3}::${name}`);
-  const others = [...alone.flatMap((name) => ['--deselect', name]), files.s3, files.headers];
-  return [
-    { name: '-alone', workers: 0, cases: alone },
-    { name: '', workers, cases: others },
-  ];
+  const others = { name: '', workers, cases: [...lonely.flatMap((name) => ['--deselect', name]), ...files] };
+  return lonely.length === 0 ? [others] : [{ name: '-alone', workers: 0, cases: lonely }, others];
 }
 
 async function startStore(
@@ -225,6 +241,8 @@ async function runSuite(run: {
       '--tb=line',
       '-p',
       'no:cacheprovider',
+      '-p',
+      'default_region',
       `--timeout=${caseTimeoutS}`,
       `--numprocesses=${run.workers}`,
       `--junitxml=${run.report}`,
@@ -235,6 +253,8 @@ async function runSuite(run: {
       stdio: ['ignore', 'inherit', 'inherit'],
       env: {
         ...process.env,
+        PYTHONPATH: import.meta.dirname,
+        PYTHONDONTWRITEBYTECODE: '1',
         S3TEST_CONF: run.settings,
         // A few cases ignore ssl_verify and need this.
         REQUESTS_CA_BUNDLE: run.caFile,
@@ -252,24 +272,22 @@ async function runSuite(run: {
   });
 }
 
-function suiteSettings(port: number): string {
-  const account = (
-    section: string,
-    keys: typeof testKeys,
-    who: { readonly id: string; readonly name: string },
-  ): string => `
+function suiteSettings(port: number, { users = {}, settings = '' }: Preparation): string {
+  const account = (section: string, usual: SuiteUser): string => {
+    const { name, id, accessKeyId, secretAccessKey } = users[section] ?? usual;
+    return `
 [${section}]
-display_name = ${who.name}
-user_id = ${who.id}
-email = ${who.name}@example.com
-access_key = ${keys.accessKeyId}
-secret_key = ${keys.secretAccessKey}
+display_name = ${name}
+user_id = ${id}
+email = ${name}@example.com
+access_key = ${accessKeyId}
+secret_key = ${secretAccessKey}
 `;
-  const main = { id: '111111111111', name: 'main' };
-  const other = { id: '222222222222', name: 'other' };
-  const tenant = { id: '333333333333', name: 'tenant' };
-  // The suite has no setting for a CA: verify=True would accept only public ones. The last three sections are for IAM
-  // and STS. The suite requires them although their cases are not run.
+  };
+  const main = { ...testKeys, id: '111111111111', name: 'main' };
+  const other = { ...otherKeys, id: '222222222222', name: 'other' };
+  const tenant = { ...tenantKeys, id: '333333333333', name: 'tenant' };
+  // The suite has no setting for a CA: verify=True would accept only public ones.
   return `[DEFAULT]
 host = 127.0.0.1
 port = ${port}
@@ -278,14 +296,15 @@ ssl_verify = False
 
 [fixtures]
 bucket prefix = s3d-{random}-
-${account('s3 main', testKeys, main)}api_name = ${region}
+${account('s3 main', main)}api_name = ${region}
 lc_debug_interval = ${lifecycleDayS}
 kms_keyid = ${kmsKeys[0]}
 kms_keyid2 = ${kmsKeys[1]}
-${account('s3 alt', otherKeys, other)}
-${account('s3 tenant', tenantKeys, tenant)}tenant =
-${account('iam', testKeys, main)}
-${account('iam root', testKeys, main)}
-${account('iam alt root', otherKeys, other)}
+${account('s3 alt', other)}
+${account('s3 tenant', tenant)}tenant =
+${account('iam', main)}
+${account('iam root', main)}
+${account('iam alt root', other)}
+${settings}
 `;
 }

@@ -1,0 +1,72 @@
+/** The parts of Ceph's suite. Each runs against a store of its own, because they need different users. */
+import { s3dOutput } from '../harness/run_s3d.ts';
+import type { TestConfig } from '../harness/test_config.ts';
+
+/** The key in a section of the suite's settings, and the `user_id` and name by which the cases know it. */
+export interface SuiteUser {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly id: string;
+  readonly name: string;
+}
+
+export interface Preparation {
+  /** Users that replace the usual ones, by section. */
+  readonly users?: Readonly<Record<string, SuiteUser>>;
+  /** Further sections of the suite's settings. */
+  readonly settings?: string;
+  /** Folder in which pytest runs, such as a patched copy. Default: the checkout. */
+  readonly suite?: string;
+  readonly stop?: () => Promise<void>;
+}
+
+export interface Part {
+  readonly files: readonly string[];
+  /** Cases that count all buckets. They come first and run alone. */
+  readonly lonely?: readonly string[];
+  /** Whether the cases share users or roles, so that they must run one at a time. */
+  readonly isSerial?: boolean;
+  /** Runs after the store has started. */
+  readonly prepare?: (place: { readonly config: TestConfig; readonly suite: string }) => Promise<Preparation>;
+}
+
+export const parts: Readonly<Record<string, Part>> = {
+  s3: {
+    files: ['s3tests/functional/test_s3.py', 's3tests/functional/test_headers.py'],
+    lonely: ['s3tests/functional/test_s3.py::test_list_buckets_paginated'],
+  },
+  iam: {
+    files: ['s3tests/functional/test_iam.py'],
+    isSerial: true,
+    // The roots give themselves keys and `alt` gets policies, which users of the config can't.
+    prepare: async ({ config }) => ({
+      users: {
+        'iam root': {
+          ...(await addUser(config, ['root1', '-account', '111111111111', '-admin'])),
+          id: '111111111111',
+          name: 'main',
+        },
+        'iam alt root': {
+          ...(await addUser(config, ['root2', '-account', '222222222222', '-admin'])),
+          id: '222222222222',
+          name: 'other',
+        },
+        's3 alt': { ...(await addUser(config, ['alt', '-account', '111111111111'])), id: 'alt', name: 'alt' },
+      },
+    }),
+  },
+};
+
+/** Returns the name of a run in artifacts/conformance/ and in reasons.toml. */
+export function runName(backend: string, part: string): string {
+  return part === 's3' ? backend : `${backend}-${part}`;
+}
+
+async function addUser(
+  config: TestConfig,
+  words: readonly string[],
+): Promise<Omit<SuiteUser, 'id' | 'name'>> {
+  const answer = await s3dOutput(['admin', 'user', 'add', ...words, '-json', '-config', config.file]);
+  const pair = JSON.parse(answer) as { access_key_id: string; secret_access_key: string };
+  return { accessKeyId: pair.access_key_id, secretAccessKey: pair.secret_access_key };
+}
