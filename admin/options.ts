@@ -9,6 +9,7 @@ import type { Usage } from '../backend/quotas/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
 import type { S3App } from '../s3/app.ts';
 import type { LockApi } from '../s3db/locks/lock_api.ts';
+import type { Directory } from '../iam/store/directory.ts';
 import type { UserStore } from '../iam/user_store.ts';
 import type { AuditControl, ClusterControl } from './cluster/cluster_control.ts';
 import type { ClusterView } from './cluster/cluster_view.ts';
@@ -28,6 +29,8 @@ export interface AdminOptions {
   readonly locks?: LockApi | undefined;
   /** Users that were created at run time. Absent if this isn't possible. */
   readonly users?: UserStore | undefined;
+  /** Users, groups, roles, policies and providers. Absent if `users` is. */
+  readonly directory?: Directory | undefined;
   /** Overview, background work, usage and inspection. If absent, there are no routes for them. */
   readonly maintenance?: Maintenance | undefined;
   /** Background jobs. If absent, there are no routes for them. */

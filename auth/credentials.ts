@@ -93,6 +93,8 @@ export interface CredentialStore {
    * removed could give himself new ones. Absent if `find` is never outdated.
    */
   findCurrent?(accessKeyId: string, token?: string): Promise<Credential | undefined>;
+  /** Records that a credential's signature or secret was verified, for `s3`, `iam`, `sts` or `admin`. It never waits or fails. */
+  noteUse?(credential: Credential, service: string): void;
 }
 
 /**
@@ -105,5 +107,8 @@ export function findAgain(store: CredentialStore, credential: Credential): Promi
 
 /** Returns a store whose `find` never gives an outdated key. */
 export function currentCredentials(store: CredentialStore): CredentialStore {
-  return { find: (...key) => store.findCurrent?.(...key) ?? store.find(...key) };
+  return {
+    find: (...key) => store.findCurrent?.(...key) ?? store.find(...key),
+    noteUse: (...use) => store.noteUse?.(...use),
+  };
 }

@@ -1,12 +1,15 @@
-import { given } from '../base/given.ts';
 import { makeRoom } from '../base/make_room.ts';
 import type { Account, AccountDirectory, Credential, CredentialStore } from '../auth/credentials.ts';
 import { BackendError } from '../backend/errors.ts';
 import { UnavailableError } from '../s3db/errors.ts';
+import { rightsOfKey } from './credential_of.ts';
 import { isPossibleKeyId } from './key_pair.ts';
 import { importableKeyId } from './path_names.ts';
 import type { SecretSealer } from './sealed_secret.ts';
-import type { KeyHolder, UserStore } from './user_store.ts';
+import type { DirectoryView, KeyHolder } from './store/directory.ts';
+import { holdingsOf } from './store/entity_rows.ts';
+import type { StoredDirectory } from './store/stored_directory.ts';
+import { UserRefusedError } from './user_refusals.ts';
 
 /**
  * Time for which an access key is cached. A change at another gateway takes effect here after this time at the latest.
@@ -34,7 +37,8 @@ async function lookedUp<T>(lookup: Promise<T>): Promise<T> {
   try {
     return await lookup;
   } catch (error) {
-    if (!(error instanceof UnavailableError)) throw error;
+    const isBusy = error instanceof UserRefusedError && error.code === 'Busy';
+    if (!(error instanceof UnavailableError) && !isBusy) throw error;
     throw new BackendError('ServiceUnavailable', 'Keys can not be looked up at the moment.');
   }
 }
@@ -42,7 +46,8 @@ async function lookedUp<T>(lookup: Promise<T>): Promise<T> {
 interface UserCredentialsOptions {
   /** Access keys and accounts in the config file. They take precedence over those in the database. */
   readonly configured: { readonly credentials: CredentialStore; readonly accounts: AccountDirectory };
-  readonly users: UserStore;
+  readonly directory: StoredDirectory;
+  readonly clock: () => number;
   readonly sealer: SecretSealer;
   /** Returns monotonic time in milliseconds. */
   readonly monotonicMs: () => number;
@@ -105,6 +110,12 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
     return this.#unlessExpired(await lookedUp(this.#read(accessKeyId, this.#keys.get(accessKeyId))));
   }
 
+  /** Records the use of a key that was created at run time. */
+  noteUse({ accessKeyId, temporary }: Credential, service: string): void {
+    if (temporary === undefined && this.#keys.has(accessKeyId))
+      this.#options.directory.noteUse(accessKeyId, service);
+  }
+
   /** Clears the cache. */
   forget(): void {
     this.#changes += 1;
@@ -130,14 +141,14 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
    * found is searched again the next time, so a new account is known at once.
    */
   async #account(name: string): Promise<Account | undefined> {
-    const { users, monotonicMs } = this.#options;
+    const { directory, monotonicMs } = this.#options;
     const readMs = monotonicMs();
     const known = this.#accounts.get(name);
     if (known !== undefined && readMs - known.readMs < freshMs) return known.account;
     const before = this.#changes;
     const seen = new Set<string>();
     let found: Account | undefined;
-    for await (const user of users.list()) {
+    for await (const user of directory.members()) {
       const account = { id: user.accountId, displayName: user.name };
       const names = [idName(user.accountId), ...(user.email === undefined ? [] : [emailName(user.email)])];
       for (const each of names) {
@@ -156,7 +167,7 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
 
   /** Every use of a key passes here, so its expiry counts at once, whatever the cache holds. */
   #unlessExpired(credential: Credential | undefined): Credential | undefined {
-    return this.#options.users.hasExpired(credential) ? undefined : credential;
+    return (credential?.expiresMs ?? Infinity) <= this.#options.clock() ? undefined : credential;
   }
 
   /** Until ids of another form have been imported, strangers can't make the database look for such ids. */
@@ -174,7 +185,7 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
     const before = this.#changes;
     const readMs = this.#options.monotonicMs();
     try {
-      const exist = await this.#options.users.hasForeignKeys();
+      const exist = await this.#options.directory.hasForeignKeys();
       if (before === this.#changes) this.#foreign = { exist, readMs };
       return exist;
     } finally {
@@ -193,11 +204,9 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
   }
 
   async #read(accessKeyId: string, known: Remembered | undefined): Promise<Credential | undefined> {
-    const { users, monotonicMs } = this.#options;
     const before = this.#changes;
-    const readMs = monotonicMs();
-    const holder = await users.byKey(accessKeyId);
-    const found = holder === undefined ? undefined : this.#credentialOf(holder, accessKeyId);
+    const readMs = this.#options.monotonicMs();
+    const found = await this.#stored(accessKeyId);
     // Keeps the old credential object if nothing changed, because the cache of signing keys finds them by this object.
     const credential = isSame(known?.credential, found) ? known?.credential : found;
     if (before === this.#changes) {
@@ -210,27 +219,25 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
     return credential;
   }
 
-  #credentialOf({ user, terms }: KeyHolder, accessKeyId: string): Credential | undefined {
-    const key = user.keys.find((candidate) => candidate.accessKeyId === accessKeyId);
-    if (key === undefined || key.disabled) return undefined;
-    const secret = this.#options.sealer.open(Buffer.from(key.sealedSecret, 'base64'), accessKeyId);
-    return Object.freeze({
-      accessKeyId,
-      secretAccessKey: secret,
-      accountId: user.accountId,
-      displayName: user.name,
-      admin: user.admin && terms?.policy === undefined,
-      ...given({ email: user.email, expiresMs: terms?.expiresMs }),
-      policy: user.policy,
-      ...(terms?.policy === undefined
-        ? {}
-        : {
-            limits: [
-              { kind: 'key' as const, policies: [{ source: 'policy of the key', rights: terms.policy }] },
-            ],
-            isOfAdmin: user.admin,
-          }),
+  async #stored(accessKeyId: string): Promise<Credential | undefined> {
+    const { directory } = this.#options;
+    const holder = await directory.keyHolder(accessKeyId);
+    if (holder === undefined) return undefined;
+    // A user that refers to no other entity has all its rights in one row.
+    if (holdingsOf(holder.user).length === 0 && holder.user.external === undefined)
+      return this.#credentialOf(directory, holder);
+    return directory.read(async (view) => {
+      const current = await view.keyHolder(accessKeyId);
+      return current && this.#credentialOf(view, current);
     });
+  }
+
+  async #credentialOf(view: DirectoryView, holder: KeyHolder): Promise<Credential | undefined> {
+    const rights = await rightsOfKey(view, holder);
+    if (rights === undefined) return undefined;
+    const { accessKeyId, sealedSecret } = holder.key;
+    const secretAccessKey = this.#options.sealer.open(Buffer.from(sealedSecret, 'base64'), accessKeyId);
+    return Object.freeze({ accessKeyId, secretAccessKey, ...rights });
   }
 }
 

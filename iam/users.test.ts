@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Credential } from '../auth/credentials.ts';
-import { staticAccounts, staticCredentials } from '../auth/static_credentials.ts';
 import type { GlobalState } from '../backend/global_state.ts';
 import { LocalState } from '../backend/filesystem/local_state.ts';
 import { UnavailableError } from '../s3db/errors.ts';
@@ -13,7 +12,8 @@ import { createAdminApp } from '../admin/app.ts';
 import { administrators } from '../admin/http/authenticate.ts';
 import type { AdminOptions } from '../admin/options.ts';
 import { SealedSecretError, SecretSealer } from './sealed_secret.ts';
-import { UserCredentials } from './user_credentials.ts';
+import { memoryDirectory } from './testing/memory_directory.ts';
+import type { UserCredentials } from './user_credentials.ts';
 import { accessKeyKey, decodeUser, userKey } from './user_rows.ts';
 import { UserStore } from './user_store.ts';
 
@@ -66,9 +66,12 @@ describe('users made at run time', () => {
       ...{ state: shared, sealer, clock: () => wallMs, randomBytes },
       onChange: () => credentials.forget(),
     });
-    const credentials = new UserCredentials({
-      configured: { credentials: staticCredentials([configured]), accounts: staticAccounts([configured]) },
-      ...{ users, sealer, monotonicMs: () => nowMs },
+    const { credentials } = memoryDirectory({
+      state: shared,
+      configured: [configured],
+      clusterSecret,
+      clock: () => wallMs,
+      monotonicMs: () => nowMs,
     });
     return { users, credentials };
   }

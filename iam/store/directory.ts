@@ -1,26 +1,42 @@
 import type { NewKey } from '../key_pair.ts';
 import type { AccessKey, Entities, EntityName, Kind, ManagedPolicy, User } from './entities.ts';
 
+/** Membership of a group by its name, or the use of a managed policy by its ARN. */
+export type Holding =
+  { readonly group: string } | { readonly attached: string } | { readonly boundary: string };
+
+export interface KeyHolder {
+  /** Its `keys` may lack the others. */
+  readonly user: User;
+  readonly key: AccessKey;
+}
+
+export interface NameRules {
+  /** Accepts what `user add` always has: the name of a user of the config, or of an older user in another case. */
+  readonly hasOlderRules?: boolean;
+}
+
 /** Reads entities as they are now. Names ignore case, but of two older users that differ only in case, the exact one counts. */
 export interface DirectoryView {
   find<K extends Kind>(name: EntityName<K>): Promise<Entities[K] | undefined>;
   /** @throws UserRefusedError NoSuchEntity */
   get<K extends Kind>(name: EntityName<K>): Promise<Entities[K]>;
-  /** Yields the entities of an account in a fixed order. `after` is the name of one, which need not exist any more. */
+  /** Yields the entities of an account in the order of their names in lower case. `after` is the name of one, which need not exist any more. The account `aws` has AWS's policies. */
   list<K extends Kind>(
     kind: K,
     where: { readonly accountId: string; readonly after?: string | undefined },
   ): AsyncIterable<Entities[K]>;
   /** Yields the users of all accounts. */
   allUsers(): AsyncIterable<User>;
+  /** Returns the users of all accounts that have exactly this name. */
+  usersNamed(name: string): Promise<User[]>;
   userOfKey(accessKeyId: string): Promise<User | undefined>;
+  /** Finds a key. It reads less than `userOfKey`. */
+  keyHolder(accessKeyId: string): Promise<KeyHolder | undefined>;
   /** Finds a managed policy of the account, or one of AWS's, by its ARN or name. The account's own name comes first. */
   findPolicy(accountId: string, arnOrName: string): Promise<ManagedPolicy | undefined>;
   /** Yields the members of a group, or the entities of the account that have a policy attached or as their boundary. */
-  holders(
-    accountId: string,
-    of: { readonly group: string } | { readonly attached: string } | { readonly boundary: string },
-  ): AsyncIterable<EntityName<'user' | 'group' | 'role'>>;
+  holders(accountId: string, of: Holding): AsyncIterable<EntityName<'user' | 'group' | 'role'>>;
 }
 
 /** One transaction. Its reads see its own writes. */
@@ -31,7 +47,11 @@ export interface DirectoryChange extends DirectoryView {
    * Adds an entity. Omitted fields are empty, and it gets a new ID. The checks are those of `update`.
    * @throws UserRefusedError AlreadyExists
    */
-  create<K extends Kind>(name: EntityName<K>, fields?: Partial<Entities[K]>): Promise<Entities[K]>;
+  create<K extends Kind>(
+    name: EntityName<K>,
+    fields?: Partial<Entities[K]>,
+    rules?: NameRules,
+  ): Promise<Entities[K]>;
   /**
    * Changes an entity; another `name` renames a user or a group. What has changed is checked: names, paths, tags, documents,
    * limits, that groups and policies exist, and that no other user has one of the keys.
@@ -40,6 +60,7 @@ export interface DirectoryChange extends DirectoryView {
   update<K extends Kind>(
     name: EntityName<K>,
     edit: (entity: Entities[K]) => Partial<Entities[K]>,
+    rules?: NameRules,
   ): Promise<Entities[K]>;
   /**
    * Deletes an entity with all that it holds.
@@ -80,6 +101,12 @@ export interface Directory extends DirectoryView {
     work: (change: DirectoryChange) => Promise<T>,
     options?: { readonly isDryRun?: boolean },
   ): Promise<T>;
+  /**
+   * Runs a few reads that must fit together, such as those of a user, its groups and their policies. `work` runs again if
+   * one of the entities has changed meanwhile.
+   * @throws UserRefusedError Busy
+   */
+  read<T>(work: (view: DirectoryView) => Promise<T>): Promise<T>;
   /** Returns when a key was last used. It can be some minutes behind. */
   lastUse(accessKeyId: string): Promise<KeyUse | undefined>;
 }

@@ -5,7 +5,7 @@ import { z } from 'zod';
 const record = z.strictObject;
 const list = <T extends z.ZodType>(item: T): z.ZodReadonly<z.ZodArray<T>> => z.array(item).readonly();
 
-const grants = list(record({ bucket: z.string(), actions: list(z.string()) }));
+export const grants = list(record({ bucket: z.string(), actions: list(z.string()) }));
 const tags = list(record({ key: z.string(), value: z.string() }));
 
 const entity = {
@@ -24,14 +24,14 @@ const policyHolder = {
   attachedPolicies: list(z.string()),
 };
 
-const keyTerms = record({
+export const keyTerms = record({
   expiresMs: z.number().optional(),
   description: z.string().optional(),
   /** Narrows the user's rights: grants, or an IAM document. */
   policy: z.union([grants, z.string()]).optional(),
 });
 
-const accessKey = record({
+export const accessKey = record({
   accessKeyId: z.string(),
   /** Encrypted, in base64. */
   sealedSecret: z.string(),

@@ -73,7 +73,7 @@ export async function startGateway(
   const certificate = isAdminSecure ? await identity.certificate(host) : undefined;
   const certificateFor = await openPublicCertificates(context);
   const identities = openUsers(context, state);
-  const { users, credentials } = identities;
+  const { directory, users, credentials } = identities;
   const locks = new LockService({ database: state, logger });
   shutdown.add('locks', async () => locks.close());
 
@@ -90,6 +90,7 @@ export async function startGateway(
     locks,
     diagnostics: context.diagnostics,
     users,
+    directory,
     maintenance: {
       version: readVersion,
       inspector: backend.inspector,

@@ -3,6 +3,8 @@ import type { GlobalState } from '../../backend/global_state.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openCredentials } from '../process/credentials.ts';
 import { SecretSealer } from '../../iam/sealed_secret.ts';
+import type { Directory } from '../../iam/store/directory.ts';
+import { StoredDirectory } from '../../iam/store/stored_directory.ts';
 import { UserCredentials } from '../../iam/user_credentials.ts';
 import { UserStore } from '../../iam/user_store.ts';
 
@@ -10,14 +12,22 @@ import { UserStore } from '../../iam/user_store.ts';
 export function openUsers(
   context: ProcessContext,
   state: GlobalState,
-): { readonly users: UserStore; readonly credentials: UserCredentials } {
-  const { config, identity, clock, threads } = context;
+): { readonly directory: Directory; readonly users: UserStore; readonly credentials: UserCredentials } {
+  const { config, identity, clock, threads, logger } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
   const onChange = (): void => {
     credentials.forget();
     threads?.forgetKeys();
   };
   const configured = openCredentials(config);
+  const directory = new StoredDirectory({
+    configured: config.auth.map((auth) => ({
+      accessKeyId: auth.access_key_id,
+      accountId: auth.account_id,
+      displayName: auth.name,
+    })),
+    ...{ state, sealer, clock, randomBytes, logger, onChange },
+  });
   const users = new UserStore({
     configured: configured.credentials,
     configuredMembers: config.auth.map(({ account_id: accountId, email }) => ({ accountId, email })),
@@ -29,9 +39,10 @@ export function openUsers(
   });
   const credentials = new UserCredentials({
     configured,
-    users,
+    directory,
+    clock,
     sealer,
     monotonicMs: () => performance.now(),
   });
-  return { users, credentials };
+  return { directory, users, credentials };
 }

@@ -31,17 +31,18 @@ async function openStore() {
   const owner = { name: 'main', account_id: account, email: 'main@example.com' };
   const config = { auth: [{ ...main, ...owner, admin: true, policy: everything }] };
   const [secret, clock, region] = [Buffer.alloc(32, 7), Date.now, 'us-east-1'];
-  const context = { config, identity: { secret }, clock } as unknown as ProcessContext;
-  const { users, credentials } = openUsers(context, state);
-  const sessions = new Sessions({ clusterSecret: secret, credentials, state, clock });
   const log: object[] = [];
   const note = (fields: object): void => void log.push(fields);
+  const logger = { debug: note, info: note, warn: note, error: note };
+  const context = { config, identity: { secret }, clock, logger } as unknown as ProcessContext;
+  const { users, credentials } = openUsers(context, state);
+  const sessions = new Sessions({ clusterSecret: secret, credentials, state, clock });
   const port = await freePortBlock();
   const server = await serveAdmin({
     ...{ host: '127.0.0.1', port, users, region, console: { sessions, credentials, clock } },
     authenticate: administrators({ credentials, region, clock }),
     mayReadMetrics: () => false,
-    logger: { debug: note, info: note, warn: note, error: note },
+    logger,
   } as unknown as Parameters<typeof serveAdmin>[0]);
   const close = async (): Promise<void> => {
     await server.close();

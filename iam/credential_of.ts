@@ -1,0 +1,151 @@
+/**
+ * Collects the rights of an identity from the directory. Use a view of `Directory.read` or of a transaction: with others,
+ * a change between two reads can hide a Deny that it only moves.
+ */
+import type { Credential, Limit, NamedPolicy } from '../auth/credentials.ts';
+import { given } from '../base/given.ts';
+import { arnOf } from './store/arns.ts';
+import type { DirectoryView, KeyHolder } from './store/directory.ts';
+import type { ExternalIdentity, Group, KeyTerms, ManagedPolicy, Role, User } from './store/entities.ts';
+
+/** A credential without what proves it. */
+export type CredentialRights = Omit<Credential, 'accessKeyId' | 'secretAccessKey' | 'temporary'>;
+
+const denyAll = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [{ Effect: 'Deny', Action: '*', Resource: '*' }],
+});
+
+/** Returns the rights of a key, or undefined if it or its user is disabled. The caller checks `expiresMs`. */
+export async function rightsOfKey(
+  view: DirectoryView,
+  { user, key }: KeyHolder,
+): Promise<CredentialRights | undefined> {
+  const rights = key.disabled ? undefined : await rightsOfUser(view, user);
+  return rights && withTerms(rights, key.terms ?? {});
+}
+
+/** Returns the rights of a user, or undefined if it is disabled. */
+export async function rightsOfUser(view: DirectoryView, user: User): Promise<CredentialRights | undefined> {
+  if (user.disabled) return undefined;
+  const { accountId, path } = user;
+  const [own, ofGroups, boundary, external] = await Promise.all([
+    policiesOf(view, user, 'user'),
+    Promise.all(
+      user.groups.map(async (name) => {
+        const group = await view.find({ kind: 'group', accountId, name });
+        return group === undefined ? [missing(`group '${name}'`)] : policiesOf(view, group, 'group');
+      }),
+    ),
+    boundaryOf(view, user),
+    user.external && rightsOfExternal(view, { accountId, identity: user.external }),
+  ]);
+  const policies = distinct([...own, ...ofGroups.flat(), ...(external?.policies ?? [])]);
+  const context = { ...external?.context, ...tagValues(user) };
+  const principal = { kind: 'user' as const, path, ...(user.hasAwsId && { id: user.id }) };
+  const rights = {
+    accountId,
+    displayName: external?.displayName ?? user.name,
+    admin: user.admin || external?.admin === true,
+    policy: user.grants,
+    ...given({
+      email: user.email,
+      policies: policies.length === 0 ? undefined : policies,
+      principal: external?.principal ?? (user.hasAwsId || path !== '/' ? principal : undefined),
+      context: Object.keys(context).length === 0 ? undefined : context,
+    }),
+  };
+  return boundary === undefined ? rights : limited(rights, boundary);
+}
+
+/** Returns the rights of a session of a role. */
+export async function rightsOfRole(
+  view: DirectoryView,
+  { role, sessionName }: { readonly role: Role; readonly sessionName: string },
+): Promise<CredentialRights> {
+  const { accountId, name, path, id } = role;
+  const [policies, boundary] = await Promise.all([policiesOf(view, role, 'role'), boundaryOf(view, role)]);
+  return {
+    ...{ accountId, displayName: name, admin: false, policy: [], policies },
+    ...(boundary && { limits: [boundary] }),
+    principal: { kind: 'role', name, path, id, sessionName },
+    context: tagValues(role),
+  };
+}
+
+/** Returns the rights of a person who signed in through a provider. A policy or group that doesn't exist grants nothing. */
+export async function rightsOfExternal(
+  view: DirectoryView,
+  { accountId, identity }: { readonly accountId: string; readonly identity: ExternalIdentity },
+): Promise<CredentialRights> {
+  const { provider, subject, displayName, admin, context } = identity;
+  const policies = await Promise.all([
+    ...identity.policies.map(async (name) => {
+      const policy = await view.findPolicy(accountId, name);
+      return policy === undefined ? [] : [namedPolicy(policy)];
+    }),
+    ...identity.groups.map(async (name) => {
+      const group = await view.find({ kind: 'group', accountId, name });
+      return group === undefined ? [] : policiesOf(view, group, 'group');
+    }),
+  ]);
+  return {
+    ...{ accountId, displayName, admin, policy: [], context },
+    policies: distinct(policies.flat()),
+    principal: { kind: 'external', provider, subject },
+  };
+}
+
+/** Returns the default version of a managed policy. */
+export function namedPolicy(policy: ManagedPolicy): NamedPolicy {
+  const version = policy.versions.find(({ number }) => number === policy.defaultVersion);
+  return { source: arnOf('policy', policy), rights: version?.document ?? denyAll };
+}
+
+/** Adds a limit. The admin listener knows no limits, and could lift them, so the result is no administrator. */
+export function limited(rights: CredentialRights, limit: Limit): CredentialRights {
+  const isOfAdmin = rights.admin || rights.isOfAdmin === true;
+  return { ...rights, admin: false, isOfAdmin, limits: [...(rights.limits ?? []), limit] };
+}
+
+function withTerms(rights: CredentialRights, { expiresMs, policy }: KeyTerms): CredentialRights {
+  const expiring = { ...rights, ...given({ expiresMs }) };
+  if (policy === undefined) return expiring;
+  return limited(expiring, { kind: 'key', policies: [{ source: 'policy of the key', rights: policy }] });
+}
+
+async function policiesOf(view: DirectoryView, holder: Group, kind: string): Promise<NamedPolicy[]> {
+  return [
+    ...holder.inlinePolicies.map(({ name, document }) => ({
+      source: `inline policy '${name}' of ${kind} '${holder.name}'`,
+      rights: document,
+    })),
+    ...(await Promise.all(holder.attachedPolicies.map((arn) => managedPolicy(view, holder.accountId, arn)))),
+  ];
+}
+
+async function boundaryOf(
+  view: DirectoryView,
+  { accountId, boundary }: User | Role,
+): Promise<Limit | undefined> {
+  if (boundary === undefined) return undefined;
+  return { kind: 'boundary', policies: [await managedPolicy(view, accountId, boundary)] };
+}
+
+async function managedPolicy(view: DirectoryView, accountId: string, arn: string): Promise<NamedPolicy> {
+  const policy = await view.findPolicy(accountId, arn);
+  return policy === undefined ? missing(arn) : namedPolicy(policy);
+}
+
+/** Stands for a policy or group that can't be found. It may have had a Deny, so everything is denied. */
+function missing(source: string): NamedPolicy {
+  return { source: `${source}, which doesn't exist`, rights: denyAll };
+}
+
+function distinct(policies: readonly NamedPolicy[]): NamedPolicy[] {
+  return [...new Map(policies.map((policy) => [policy.source, policy])).values()];
+}
+
+function tagValues({ tags }: User | Role): Record<string, readonly string[]> {
+  return Object.fromEntries(tags.map(({ key, value }) => [`aws:principaltag/${key.toLowerCase()}`, [value]]));
+}

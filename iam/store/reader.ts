@@ -1,0 +1,205 @@
+import { UserRefusedError } from '../user_refusals.ts';
+import { awsAccount, awsPolicies } from './aws_policies.ts';
+import type { DirectoryView, Holding, KeyHolder } from './directory.ts';
+import type { AccessKey, Entities, EntityName, Kind, ManagedPolicy, User } from './entities.ts';
+import {
+  decodeEntity,
+  decodeName,
+  decodeServiceKey,
+  decodeUser,
+  holdingsOf,
+  keyRowKeys,
+  originOf,
+  plainFields,
+  rowKeys,
+  type Stored,
+  type UserRow,
+} from './entity_rows.ts';
+import { rowsPerLargePage, textOf, type Rows } from './rows.ts';
+
+/** Longest name of any entity. Longer ones, and those that aren't ASCII, aren't looked up. */
+const possibleName = /^[!-~]{1,255}$/;
+
+/**
+ * Reads entities from their rows. An earlier version may have removed or replaced a user without the rows that it doesn't
+ * know, so an extended user counts only with its placeholder, and an index row only if its entity agrees.
+ */
+export class Reader implements DirectoryView {
+  protected readonly rows: Rows;
+
+  constructor(rows: Rows) {
+    this.rows = rows;
+  }
+
+  async find<K extends Kind>(name: EntityName<K>): Promise<Entities[K] | undefined> {
+    return (await this.stored(name))?.entity;
+  }
+
+  async get<K extends Kind>(name: EntityName<K>): Promise<Entities[K]> {
+    return (await this.find(name)) ?? noSuchEntity(name);
+  }
+
+  async *list<K extends Kind>(
+    kind: K,
+    { accountId, after }: { readonly accountId: string; readonly after?: string | undefined },
+  ): AsyncGenerator<Entities[K]> {
+    const start = after?.toLowerCase();
+    if (kind === 'user') yield* this.#users(accountId, after) as AsyncGenerator<Entities[K]>;
+    else if (kind === 'policy' && accountId === awsAccount)
+      yield* awsPolicies.filter(({ name }) => name.toLowerCase() > (start ?? '')) as Entities[K][];
+    else {
+      for await (const { value } of this.rows.scan(rowKeys.entity({ kind, accountId, name: '' }), {
+        after: start,
+      }))
+        yield decodeEntity(kind, value).entity;
+    }
+  }
+
+  async *allUsers(): AsyncGenerator<User> {
+    for await (const { value } of this.rows.scan(rowKeys.user(''))) {
+      const user = await this.#userOfRow(decodeUser(value));
+      if (user !== undefined) yield user;
+    }
+  }
+
+  async usersNamed(name: string): Promise<User[]> {
+    if (!possibleName.test(name) || name.includes(':')) return [];
+    const row = await this.userRow(name);
+    const users = [row && (await this.#userOfRow(row))];
+    for await (const { value } of this.rows.scan(rowKeys.namesakes(name))) {
+      const { accountId } = decodeName(value);
+      if (accountId !== row?.accountId) users.push((await this.#user(accountId, name))?.entity);
+    }
+    return users.filter((user) => user !== undefined);
+  }
+
+  async userOfKey(accessKeyId: string): Promise<User | undefined> {
+    const user = (await this.keyHolder(accessKeyId))?.user;
+    return user && (await this.#user(user.accountId, user.name))?.entity;
+  }
+
+  async keyHolder(accessKeyId: string): Promise<KeyHolder | undefined> {
+    const [plain, service, extended] = await Promise.all(
+      keyRowKeys(accessKeyId).map((key) => this.rows.get(key)),
+    );
+    const holding = (user: User | undefined): KeyHolder | undefined => {
+      const key = user?.keys.find((each) => each.accessKeyId === accessKeyId);
+      return user && key && { user, key };
+    };
+    const name = plain === undefined ? service && decodeServiceKey(service).user : textOf(plain);
+    const row = name === undefined ? undefined : await this.userRow(name);
+    const keys = row?.keys.filter((key) => key.accessKeyId === accessKeyId) ?? [];
+    if (row !== undefined && keys.length > 0) return holding(await this.#plainUser({ ...row, keys }));
+    const holder = extended && decodeName(extended);
+    return holder && holding((await this.#user(holder.accountId, holder.name))?.entity);
+  }
+
+  async findPolicy(accountId: string, arnOrName: string): Promise<ManagedPolicy | undefined> {
+    const kind = 'policy';
+    if (!arnOrName.startsWith('arn:')) {
+      const own = await this.find({ kind, accountId, name: arnOrName });
+      return own ?? this.find({ kind, accountId: awsAccount, name: arnOrName });
+    }
+    const name = arnOrName.slice(arnOrName.lastIndexOf('/') + 1);
+    const owner = arnOrName.startsWith(`arn:aws:iam::${awsAccount}:`) ? awsAccount : accountId;
+    const policy = await this.find({ kind, accountId: owner, name });
+    return policy && arnOrName === `arn:aws:iam::${owner}:policy${policy.path}${name}` ? policy : undefined;
+  }
+
+  async *holders(accountId: string, of: Holding): AsyncGenerator<EntityName<'user' | 'group' | 'role'>> {
+    const prefix = rowKeys.holders(accountId, of);
+    for await (const { value } of this.rows.scan(prefix)) {
+      const name = decodeName(value);
+      const entity = await this.find(name);
+      if (entity?.name !== name.name) continue;
+      if (holdingsOf(entity).some((held) => rowKeys.holders(accountId, held) === prefix)) yield name;
+    }
+  }
+
+  protected async stored<K extends Kind>(wanted: EntityName<K>): Promise<Stored<K> | undefined> {
+    const { kind, accountId, name } = wanted;
+    if (!possibleName.test(name)) return undefined;
+    if (kind === 'user') {
+      const exact = await this.#user(accountId, name);
+      const users = exact === undefined ? await this.usersSpelt(wanted) : [exact];
+      return users.length === 1 ? (users[0] as Stored<K>) : undefined;
+    }
+    if (kind === 'policy' && accountId === awsAccount) {
+      const entity = awsPolicies.find((policy) => policy.name.toLowerCase() === name.toLowerCase());
+      return entity && ({ entity } as Stored<K>);
+    }
+    const bytes = await this.rows.get(rowKeys.entity(wanted));
+    return bytes && decodeEntity(kind, bytes);
+  }
+
+  /** Returns the users of the account whose names differ from this one at most in case. */
+  protected async usersSpelt({ accountId, name }: EntityName): Promise<Stored<'user'>[]> {
+    const prefixes = [rowKeys.user(''), rowKeys.entity({ kind: 'user', accountId, name: '' })];
+    const names = await Promise.all(prefixes.map((prefix) => this.rows.spellings(prefix, name)));
+    const users = await Promise.all([...new Set(names.flat())].map((each) => this.#user(accountId, each)));
+    return users.filter((user) => user !== undefined);
+  }
+
+  protected async userRow(slot: string): Promise<UserRow | undefined> {
+    const bytes = await this.rows.get(rowKeys.user(slot));
+    return bytes && decodeUser(bytes);
+  }
+
+  /** Finds the user with exactly this name. */
+  async #user(accountId: string, name: string): Promise<Stored<'user'> | undefined> {
+    const row = await this.userRow(name);
+    if (row?.accountId === accountId && row.placeholderOf === undefined)
+      return { entity: await this.#plainUser(row) };
+    const bytes = await this.rows.get(rowKeys.entity({ kind: 'user', accountId, name }));
+    if (bytes === undefined) return undefined;
+    const stored = decodeEntity('user', bytes);
+    const placeholder = await this.userRow(stored.slot ?? name);
+    return placeholder?.placeholderOf === stored.entity.id ? stored : undefined;
+  }
+
+  async #userOfRow(row: UserRow): Promise<User | undefined> {
+    if (row.placeholderOf === undefined) return this.#plainUser(row);
+    const stored = await this.#user(row.accountId, nameInSlot(row.name));
+    return stored?.slot === row.name ? stored.entity : undefined;
+  }
+
+  async #plainUser(row: UserRow): Promise<User> {
+    const { policy, keys, ...rest } = row;
+    const [origin, found] = await Promise.all([
+      this.rows.get(rowKeys.userId(row.name)),
+      Promise.all(keys.map((key) => this.#withTerms(key))),
+    ]);
+    return { ...plainFields, ...rest, ...originOf(row, origin), grants: policy, keys: found.flat() };
+  }
+
+  /** A key that has neither row was removed after its user was read. It must not be taken for a plain key. */
+  async #withTerms(key: AccessKey): Promise<AccessKey[]> {
+    if ((await this.rows.get(rowKeys.plainKey(key.accessKeyId))) !== undefined) return [key];
+    const bytes = await this.rows.get(rowKeys.serviceKey(key.accessKeyId));
+    return bytes === undefined ? [] : [{ ...key, terms: decodeServiceKey(bytes).terms }];
+  }
+
+  /** Earlier versions write no index by account or by lower case, so the names come from all rows `user:`. */
+  async *#users(accountId: string, after = ''): AsyncGenerator<User> {
+    const order = (name: string): string => `${name.toLowerCase()} ${name}`;
+    const names = new Set<string>();
+    for await (const { value } of this.rows.scan(rowKeys.user(''), { limit: rowsPerLargePage })) {
+      const row = decodeUser(value);
+      if (row.accountId === accountId) names.add(nameInSlot(row.name));
+    }
+    const rest = [...names].filter((name) => order(name) > order(after));
+    for (const name of rest.sort((a, b) => (order(a) < order(b) ? -1 : 1))) {
+      const stored = await this.#user(accountId, name);
+      if (stored !== undefined) yield stored.entity;
+    }
+  }
+}
+
+/** Returns the user's name in `NAME` or `ACCOUNT:NAME`. */
+export function nameInSlot(slot: string): string {
+  return slot.slice(slot.lastIndexOf(':') + 1);
+}
+
+export function noSuchEntity({ kind, name }: EntityName): never {
+  throw new UserRefusedError('NoSuchEntity', `${kind} '${name}' doesn't exist`);
+}

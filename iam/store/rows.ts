@@ -1,0 +1,160 @@
+import type { GlobalState } from '../../backend/global_state.ts';
+import { scanPages } from '../../backend/state_rows.ts';
+import type { Condition, Operation } from '../../s3db/database.ts';
+
+const table = 'users';
+const rowsPerPage = 128;
+export const rowsPerLargePage = 1000;
+/** After this many requests for one family of rows, it is cheaper to read all of it. An import makes thousands. */
+const maxRequestsPerFamily = 500;
+
+export type RowValue = Uint8Array | undefined;
+
+/**
+ * The table `users` as one reader or one transaction sees it. A row is read once, so it doesn't change between two
+ * reads, and writes stay here until they are committed. Keys are ASCII; their part before the first colon is the family.
+ */
+export class Rows {
+  readonly #state: GlobalState;
+  readonly #read = new Map<string, RowValue>();
+  readonly #written = new Map<string, RowValue>();
+  /** Keys of the rows that were found or written, by their lower case. */
+  readonly #spellings = new Map<string, Set<string>>();
+  readonly #requests = new Map<string, number>();
+  readonly #wholeFamilies = new Map<string, Promise<void>>();
+
+  constructor(state: GlobalState) {
+    this.#state = state;
+  }
+
+  async get(key: string): Promise<RowValue> {
+    if (!this.#written.has(key) && !this.#read.has(key)) {
+      const isKnown = await this.#hasFamily(key);
+      this.#remember(key, isKnown ? undefined : await this.#state.get(table, Buffer.from(key)));
+    }
+    return this.#current(key);
+  }
+
+  /** Writes a row, or deletes it if the value is undefined. */
+  set(key: string, value: RowValue): void {
+    this.#written.set(key, value);
+    this.#addSpelling(key);
+  }
+
+  /** Yields the rows under a prefix in order, each with the rest of its key. */
+  async *scan(
+    prefix: string,
+    { after, limit }: { readonly after?: string | undefined; readonly limit?: number } = {},
+  ): AsyncGenerator<{ name: string; value: Uint8Array }> {
+    let start = after === undefined ? undefined : prefix + after;
+    do {
+      const { keys, isCut } = await this.#page(prefix, { start, limit });
+      const [from = '', end] = [start, isCut ? keys.at(-1) : undefined];
+      const written = [...this.#written.keys()].filter(
+        (key) => key.startsWith(prefix) && key > from && (end === undefined || key <= end),
+      );
+      for (const key of [...new Set([...keys, ...written])].sort()) {
+        const value = this.#current(key);
+        if (value !== undefined) yield { name: key.slice(prefix.length), value };
+      }
+      start = end;
+    } while (start !== undefined);
+  }
+
+  /** Returns the names under a prefix that differ from `name` at most in case. It needs no index, and reads few pages. */
+  async spellings(prefix: string, name: string): Promise<string[]> {
+    if (!(await this.#hasFamily(prefix))) await this.#readSpellings(prefix, name);
+    return [...(this.#spellings.get((prefix + name).toLowerCase()) ?? [])]
+      .filter((key) => key.startsWith(prefix) && this.#current(key) !== undefined)
+      .map((key) => key.slice(prefix.length));
+  }
+
+  /** Reads all rows again. If none has changed, there was a moment at which all had the values that were read. */
+  async areUnchanged(): Promise<boolean> {
+    const checks = [...this.#read].map(async ([key, value]) =>
+      isSame(value, await this.#state.get(table, Buffer.from(key))),
+    );
+    return (await Promise.all(checks)).every(Boolean);
+  }
+
+  /** Returns the keys that were written, except those that are known to have that value already. */
+  changedKeys(): string[] {
+    return [...this.#written]
+      .filter(([key, value]) => !this.#read.has(key) || !isSame(this.#read.get(key), value))
+      .map(([key]) => key);
+  }
+
+  operation(key: string): Operation {
+    const place = { table, key: Buffer.from(key) };
+    const value = this.#current(key);
+    return value === undefined ? { type: 'delete', ...place } : { type: 'put', ...place, value };
+  }
+
+  /** Returns the condition that a row is still as it was read. */
+  condition(key: string): Condition {
+    const place = { table, key: Buffer.from(key) };
+    const value = this.#read.get(key);
+    return value === undefined ? { ...place, exists: false } : { ...place, equals: value };
+  }
+
+  #current(key: string): RowValue {
+    return (this.#written.has(key) ? this.#written : this.#read).get(key);
+  }
+
+  #remember(key: string, value: RowValue): void {
+    if (this.#read.has(key)) return;
+    this.#read.set(key, value);
+    if (value !== undefined) this.#addSpelling(key);
+  }
+
+  #addSpelling(key: string): void {
+    const folded = key.toLowerCase();
+    this.#spellings.set(folded, (this.#spellings.get(folded) ?? new Set<string>()).add(key));
+  }
+
+  async #page(
+    prefix: string,
+    { start, limit = rowsPerPage }: { start?: string | undefined; limit?: number | undefined } = {},
+  ): Promise<{ keys: string[]; isCut: boolean }> {
+    const { items, truncated } = await this.#state.scan({
+      ...{ table, prefix: Buffer.from(prefix), limit },
+      ...(start === undefined ? {} : { startAfter: Buffer.from(start) }),
+    });
+    for (const { key, value } of items) this.#remember(textOf(key), value);
+    return { keys: items.map(({ key }) => textOf(key)), isCut: truncated };
+  }
+
+  /** Follows the name letter by letter in both cases, until the rows that begin so fit in a page. */
+  async #readSpellings(prefix: string, rest: string): Promise<void> {
+    if (!(await this.#page(prefix)).isCut || rest === '') return;
+    const letter = rest.charAt(0);
+    for (const next of new Set([letter.toLowerCase(), letter.toUpperCase()]))
+      await this.#readSpellings(prefix + next, rest.slice(1));
+  }
+
+  /** Counts a request, and returns whether all rows of the key's family have been read. */
+  async #hasFamily(key: string): Promise<boolean> {
+    const family = key.slice(0, key.indexOf(':') + 1);
+    const requests = (this.#requests.get(family) ?? 0) + 1;
+    this.#requests.set(family, requests);
+    if (family === '' || requests <= maxRequestsPerFamily) return false;
+    const reading = this.#wholeFamilies.get(family) ?? this.#readFamily(family);
+    this.#wholeFamilies.set(family, reading);
+    await reading;
+    return true;
+  }
+
+  async #readFamily(family: string): Promise<void> {
+    const request = { table, prefix: Buffer.from(family), limit: rowsPerLargePage } as const;
+    for await (const { items } of scanPages(this.#state, request))
+      for (const { key, value } of items) this.#remember(textOf(key), value);
+  }
+}
+
+export function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('utf8');
+}
+
+export function isSame(a: RowValue, b: RowValue): boolean {
+  return a === undefined || b === undefined ? a === b : Buffer.compare(a, b) === 0;
+}

@@ -1,0 +1,178 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { GlobalState } from '../../backend/global_state.ts';
+import type { Logger } from '../../base/logger.ts';
+import { ConditionFailedError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { UserRefusedError } from '../user_refusals.ts';
+import { describeChange } from './audit.ts';
+import type {
+  Actor,
+  Directory,
+  DirectoryChange,
+  DirectoryView,
+  Holding,
+  KeyHolder,
+  KeyUse,
+} from './directory.ts';
+import type { Entities, EntityName, Kind, ManagedPolicy, User } from './entities.ts';
+import { decodeUser, rowKeys } from './entity_rows.ts';
+import { KeyUses } from './key_uses.ts';
+import { nameInSlot, Reader } from './reader.ts';
+import { isSame, Rows, rowsPerLargePage } from './rows.ts';
+import { Transaction, type TransactionOptions } from './transaction.ts';
+
+/** Time for which a change that conflicts with others is tried again. */
+const retryMs = 20_000;
+const maxBackoffMs = 500;
+const maxReadAttempts = 8;
+const conflict = Symbol('conflict');
+
+export interface StoredDirectoryOptions extends TransactionOptions {
+  readonly state: GlobalState;
+  readonly logger: Pick<Logger, 'info' | 'debug'>;
+  /** Called after every change through this directory. */
+  readonly onChange: () => void;
+}
+
+/** The directory in the table `users`. It has no cache, and its transactions are optimistic. */
+export class StoredDirectory implements Directory {
+  readonly #options: StoredDirectoryOptions;
+  readonly #uses: KeyUses;
+
+  constructor(options: StoredDirectoryOptions) {
+    this.#options = options;
+    this.#uses = new KeyUses(options);
+  }
+
+  find<K extends Kind>(name: EntityName<K>): Promise<Entities[K] | undefined> {
+    return this.#reader().find(name);
+  }
+
+  get<K extends Kind>(name: EntityName<K>): Promise<Entities[K]> {
+    return this.#reader().get(name);
+  }
+
+  list<K extends Kind>(kind: K, where: Parameters<Directory['list']>[1]): AsyncIterable<Entities[K]> {
+    return this.#reader().list(kind, where);
+  }
+
+  allUsers(): AsyncIterable<User> {
+    return this.#reader().allUsers();
+  }
+
+  usersNamed(name: string): Promise<User[]> {
+    return this.#reader().usersNamed(name);
+  }
+
+  userOfKey(accessKeyId: string): Promise<User | undefined> {
+    return this.#reader().userOfKey(accessKeyId);
+  }
+
+  keyHolder(accessKeyId: string): Promise<KeyHolder | undefined> {
+    return this.#reader().keyHolder(accessKeyId);
+  }
+
+  findPolicy(accountId: string, arnOrName: string): Promise<ManagedPolicy | undefined> {
+    return this.#reader().findPolicy(accountId, arnOrName);
+  }
+
+  holders(accountId: string, of: Holding): AsyncIterable<EntityName<'user' | 'group' | 'role'>> {
+    return this.#reader().holders(accountId, of);
+  }
+
+  /** Yields name, account and address of all users. It reads much less than `allUsers`. */
+  async *members(): AsyncGenerator<Pick<User, 'name' | 'accountId' | 'email'>> {
+    for await (const { value } of new Rows(this.#options.state).scan(rowKeys.user(''), {
+      limit: rowsPerLargePage,
+    })) {
+      const { name, accountId, email } = decodeUser(value);
+      yield { name: nameInSlot(name), accountId, email };
+    }
+  }
+
+  /** Returns whether an access key ID was ever imported that s3d can't have made. */
+  hasForeignKeys(): Promise<boolean> {
+    return this.#options.state.exists('users', Buffer.from(rowKeys.foreignKeys));
+  }
+
+  lastUse(accessKeyId: string): Promise<KeyUse | undefined> {
+    return this.#uses.read(accessKeyId);
+  }
+
+  /** Notes that a key has signed a request. It never waits and never fails. */
+  noteUse(accessKeyId: string, service: string): void {
+    this.#uses.note(accessKeyId, service);
+  }
+
+  async read<T>(work: (view: DirectoryView) => Promise<T>): Promise<T> {
+    for (let attempt = 0; attempt < maxReadAttempts; attempt += 1) {
+      const rows = new Rows(this.#options.state);
+      const result = await work(new Reader(rows));
+      if (await rows.areUnchanged()) return result;
+    }
+    throw busy();
+  }
+
+  async change<T>(
+    actor: Actor,
+    work: (change: DirectoryChange) => Promise<T>,
+    { isDryRun = false }: { readonly isDryRun?: boolean } = {},
+  ): Promise<T> {
+    const deadlineMs = performance.now() + retryMs;
+    for (let attempt = 1; performance.now() < deadlineMs; attempt += 1) {
+      const result = await this.#attempt(work, { actor, isDryRun });
+      if (result !== conflict) return result;
+      await sleep(Math.random() * Math.min(maxBackoffMs, 4 * 2 ** attempt));
+    }
+    throw busy();
+  }
+
+  async #attempt<T>(
+    work: (change: DirectoryChange) => Promise<T>,
+    { actor, isDryRun }: { readonly actor: Actor; readonly isDryRun: boolean },
+  ): Promise<T | typeof conflict> {
+    const { state } = this.#options;
+    const rows = new Rows(state);
+    const mark = await rows.get(rowKeys.lastChange);
+    const isOutdated = async (): Promise<boolean> =>
+      !isSame(mark, await new Rows(state).get(rowKeys.lastChange));
+    const transaction = new Transaction(rows, this.#options);
+    let result: T;
+    try {
+      result = await work(transaction);
+    } catch (error) {
+      // The refusal may come from reading some rows before another change and some after it.
+      if (error instanceof UserRefusedError && (await isOutdated())) return conflict;
+      throw error;
+    }
+    const batch = transaction.batch();
+    if (isDryRun || transaction.changes.length === 0) return (await isOutdated()) ? conflict : result;
+    try {
+      await state.batch(batch);
+    } catch (error) {
+      if (error instanceof ConditionFailedError) return conflict;
+      if (error instanceof UnknownOutcomeError) this.#report(transaction, actor, 'identity may have changed');
+      throw error;
+    }
+    this.#report(transaction, actor, 'identity changed');
+    return result;
+  }
+
+  #report(
+    { changes }: Transaction,
+    { principal, accessKeyId, client, action }: Actor,
+    message: string,
+  ): void {
+    const { onChange, logger } = this.#options;
+    onChange();
+    for (const change of changes)
+      logger.info({ principal, accessKeyId, client, action, ...describeChange(change) }, message);
+  }
+
+  #reader(): Reader {
+    return new Reader(new Rows(this.#options.state));
+  }
+}
+
+function busy(): UserRefusedError {
+  return new UserRefusedError('Busy', 'users are being changed by other requests; try again');
+}
