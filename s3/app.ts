@@ -119,7 +119,13 @@ export function createS3App(options: S3AppOptions): S3App {
       c.env.translated?.operation ??
       (resource?.website === true && method !== 'OPTIONS'
         ? serveWebsite
-        : selectOperation({ method, level: resource?.level ?? 'service', query, headers }));
+        : selectOperation({
+            method,
+            level: resource?.level ?? 'service',
+            query,
+            headers,
+            isControl: resource?.control,
+          }));
     exchange.operation = operation.name;
     sampleBodies(exchange, services.requestLog());
     const call = callOf(exchange, services);

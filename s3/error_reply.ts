@@ -45,7 +45,10 @@ export function errorElement(refusal: Refusal, context: ErrorContext): string {
 }
 
 /** Returns the complete error response. Answers to HEAD and answers with status 304 have no body. */
-export function errorReply(refusal: Refusal, context: ErrorContext & { readonly head: boolean }): Reply {
+export function errorReply(
+  refusal: Refusal,
+  context: ErrorContext & { readonly head: boolean; readonly isControl?: boolean },
+): Reply {
   const { status } = errorTable[refusal.code];
   const headers: Record<string, string> = {};
   for (const [name, value] of Object.entries(refusal.details)) {
@@ -60,5 +63,10 @@ export function errorReply(refusal: Refusal, context: ErrorContext & { readonly 
   if (region !== undefined) headers['x-amz-bucket-region'] = region;
   if (context.head || status === 304) return { status, headers };
   headers['content-type'] = 'application/xml';
-  return { status, headers, body: xmlDeclaration + errorElement(refusal, context) };
+  const error = errorElement(refusal, context);
+  return {
+    status,
+    headers,
+    body: xmlDeclaration + (context.isControl === true ? parent('ErrorResponse', error) : error),
+  };
 }

@@ -1,3 +1,4 @@
+import { controlledBucket } from './control.ts';
 import { S3Error } from './errors.ts';
 import { decodePercent } from './http/percent.ts';
 
@@ -14,6 +15,8 @@ export interface Resource {
   readonly website?: boolean;
   /** Whether the Host header names the bucket. */
   readonly hosted?: boolean;
+  /** Whether the request is a call of S3 Control. */
+  readonly control?: boolean;
 }
 
 /** Maximum length of a key in bytes of UTF-8. */
@@ -33,12 +36,14 @@ export function parseResource(
     readonly domain?: string | undefined;
     readonly websiteDomain?: string | undefined;
     readonly websiteHosts?: ReadonlySet<string> | undefined;
+    readonly isControl?: boolean;
   },
 ): Resource {
   const host = (options.host ?? '').replace(/:\d+$/, '').toLowerCase();
   const site =
     options.websiteHosts?.has(host) === true ? host : virtualHostBucket(host, options.websiteDomain);
   if (site !== undefined) return { ...resourceOf(site, rawPath.slice(1)), website: true };
+  if (options.isControl === true) return { ...resourceOf(controlledBucket(rawPath), ''), control: true };
   const hosted = virtualHostBucket(host, options.domain);
   if (hosted !== undefined) return { ...resourceOf(hosted, rawPath.slice(1)), hosted: true };
   const at = rawPath.indexOf('/', 1);

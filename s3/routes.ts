@@ -55,6 +55,8 @@ import { restoreObject } from './operations/objects/restore_object.ts';
 import { uploadPart } from './operations/uploads/upload_part.ts';
 import { uploadPartCopy } from './operations/uploads/upload_part_copy.ts';
 import { overrideParameters } from './request/read_request.ts';
+import { missingControlCall } from './control.ts';
+import { controlOperations } from './operations/bucket_settings/control_tags.ts';
 import { S3Error } from './errors.ts';
 import type { ResourceLevel } from './resource.ts';
 
@@ -215,10 +217,16 @@ export function selectOperation(request: {
   readonly level: ResourceLevel;
   readonly query: Query;
   readonly headers: RequestHeaders;
+  readonly isControl?: boolean | undefined;
 }): Operation {
   const { method, level, query, headers } = request;
   // A browser's CORS preflight is about the whole URL, whatever the query says.
   if (method === 'OPTIONS') return preflight;
+  if (request.isControl === true) {
+    const operation = controlOperations.get(method);
+    if (operation === undefined) throw missingControlCall();
+    return operation;
+  }
   for (const row of routesOf.get(`${method} ${level}`) ?? []) {
     if (row.header !== undefined && !headers.has(row.header)) continue;
     if (!row.query.every((name) => query.has(name))) continue;

@@ -3,6 +3,7 @@ import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context, Hono } from 'hono';
 import { BackendError } from '../../backend/errors.ts';
 import { preflight } from '../../s3/cors/preflight.ts';
+import { controlOperations } from '../../s3/operations/bucket_settings/control_tags.ts';
 import { routes } from '../../s3/routes.ts';
 import type { RequestFilter } from '../../s3/watch/request_record.ts';
 import { serveWebsite } from '../../s3/website/serve.ts';
@@ -19,7 +20,12 @@ import { sendStream, type StreamLine } from './stream.ts';
 const maxFeeds = 16;
 const operations = [
   'none',
-  ...[...routes.map(({ operation }) => operation), preflight, serveWebsite].map(({ name }) => name),
+  ...[
+    ...routes.map(({ operation }) => operation),
+    ...controlOperations.values(),
+    preflight,
+    serveWebsite,
+  ].map(({ name }) => name),
 ];
 
 /** Routes that show what this process does: its requests, its log, and a report for whoever helps with a problem. */

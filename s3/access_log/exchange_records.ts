@@ -167,6 +167,7 @@ function operationOf(exchange: Exchange): string {
   const named = operation === undefined ? undefined : names[operation];
   if (named !== undefined) return named;
   if (method === 'OPTIONS') return 'REST.OPTIONS.PREFLIGHT';
+  if (resource?.control === true) return `REST.${method}.RESOURCE_TAGGING`;
   if (resource?.website === true) {
     return method === 'GET' || method === 'HEAD' ? `WEBSITE.${method}.OBJECT` : 'WEBSITE.INVALIDOPERATION';
   }

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context } from 'hono';
 import { causesOf } from '../../base/error_causes.ts';
+import { isControlCall } from '../control.ts';
 import { errorReply, wireCode } from '../error_reply.ts';
 import { isRefusal, refusalOf } from '../errors.ts';
 import type { Exchange, S3Env, Services } from '../exchange.ts';
@@ -71,6 +72,7 @@ export class Answerer {
       requestId: exchange.requestId,
       hostId: this.#services.hostId,
       head: exchange.method === 'HEAD',
+      isControl: isControlCall(exchange.target.rawPath, exchange.headers),
     });
     if (reply.status >= 500 && refusal.cause instanceof Error) exchange.failure = reasonOf(refusal.cause);
     try {

@@ -1,5 +1,6 @@
 import type { MiddlewareHandler } from 'hono';
 import type { QueryApi } from '../../auth/query_api.ts';
+import { isControlCall } from '../control.ts';
 import type { S3Env } from '../exchange.ts';
 import { Query } from '../http/query.ts';
 import { parseResource } from '../resource.ts';
@@ -23,6 +24,7 @@ export function findResource(options: ResourceOptions): MiddlewareHandler<S3Env>
       domain: options.domain,
       websiteDomain: options.websiteDomain,
       websiteHosts: options.websiteHosts,
+      isControl: c.env.translated === undefined && isControlCall(exchange.target.rawPath, exchange.headers),
     });
     exchange.query = exchange.resource.website === true ? Query.empty : Query.parse(exchange.target.rawQuery);
     if (options.queryApi !== undefined && c.env.translated === undefined && isQueryCall(exchange)) {

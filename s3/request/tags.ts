@@ -97,6 +97,9 @@ function invalidTag(message: string, key?: string): S3Error {
 
 /** Returns the `<Tagging>` document. */
 export function taggingXml(tags: Iterable<readonly [string, string]>): string {
-  const set = [...tags].map(([key, value]) => parent('Tag', element('Key', key), element('Value', value)));
-  return root('Tagging', parent('TagSet', ...set));
+  return root('Tagging', parent('TagSet', ...tagElements(tags)));
+}
+
+export function tagElements(tags: Iterable<readonly [string, string]>): string[] {
+  return [...tags].map(([key, value]) => parent('Tag', element('Key', key), element('Value', value)));
 }

@@ -124,6 +124,7 @@ const documents = {
       BlockedEncryptionTypes: { 'EncryptionType*': text },
     },
   },
+  TagResourceRequest: { Tags: tags },
   Tagging: { TagSet: tags },
   VersioningConfiguration: { Status: text, MfaDelete: text },
   WebsiteConfiguration: {
