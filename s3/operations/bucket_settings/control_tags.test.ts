@@ -24,6 +24,10 @@ const tag = (tags: Record<string, string>, request: Partial<TestRequest> = {}) =
     ...request,
   });
 };
+const setPolicy = (Effect: string) => {
+  const Statement = { Effect, Principal: '*', Action: 's3:PutBucketTagging', Resource: 'arn:aws:s3:::bkt' };
+  return harness.send({ method: 'PUT', target: '/bkt?policy', body: JSON.stringify({ Statement }) });
+};
 const pairsIn = async (answer: Response) => {
   const xml = await answer.text();
   return textsOf(xml, 'Key').map((key, i) => `${key}=${textsOf(xml, 'Value')[i]}`);
@@ -38,10 +42,13 @@ test("tags are added to and removed from those that S3's own calls show", async 
   expect(await pairsIn(await control())).toEqual([]);
   expect((await tag({ b: '1', c: '2', 'd d': '3' })).status).toBe(204);
   await tag({ a: '4', b: '5' });
-  expect((await control({ method: 'DELETE', target: `${target}?tagKeys=c&tagKeys=d%20d` })).status).toBe(204);
+  // aws4 signs only the first value of a repeated parameter, so these requests are anonymous.
+  await setPolicy('Allow');
+  const untag = (query: string) => control({ method: 'DELETE', target: `${target}?${query}`, as: null });
+  expect((await untag('tagKeys=c&tagKeys=d%20d')).status).toBe(204);
   expect(await pairsIn(await control())).toEqual(['a=4', 'b=5']);
   expect(await pairsIn(await harness.send({ target: '/bkt?tagging' }))).toEqual(['a=4', 'b=5']);
-  await control({ method: 'DELETE', target: `${target}?tagKeys=a&tagKeys=b` });
+  await untag('tagKeys=a&tagKeys=b');
   expect((await harness.send({ target: '/bkt?tagging' })).status).toBe(404);
 });
 
@@ -59,13 +66,7 @@ test('the limit counts old and new tags together', async () => {
 test("strangers are refused, and a Deny of S3's own call holds", async () => {
   expect((await control({ as: bob })).status).toBe(403);
   expect((await tag({ a: '1' }, { as: null })).status).toBe(403);
-  const Statement = {
-    Effect: 'Deny',
-    Principal: '*',
-    Action: 's3:PutBucketTagging',
-    Resource: 'arn:aws:s3:::bkt',
-  };
-  await harness.send({ method: 'PUT', target: '/bkt?policy', body: JSON.stringify({ Statement }) });
+  await setPolicy('Deny');
   expect((await tag({ a: '1' })).status).toBe(403);
   expect((await control({ method: 'DELETE', target: `${target}?tagKeys=a` })).status).toBe(403);
 });
