@@ -73,6 +73,12 @@ export async function authenticate(
   request: SignedRequest,
   options: AuthenticateOptions,
 ): Promise<Authenticated> {
+  const caller = await identify(request, options);
+  if (caller.kind === 'signed') options.credentials.noteUse?.(caller.credential, options.service);
+  return caller;
+}
+
+async function identify(request: SignedRequest, options: AuthenticateOptions): Promise<Authenticated> {
   const authorization = request.headers.get('authorization');
   const parameters = queryParameters(request.rawQuery);
   const queryVersion = querySignatureVersion(parameters);
@@ -269,7 +275,7 @@ function headerContentSha256(request: SignedRequest, options: AuthenticateOption
  * Returns the session token in the header or, for a presigned URL, in the query. The token needn't be signed, because it
  * opens only with its own access key ID, and the secret is derived from it.
  */
-export function sessionToken({ headers, rawQuery }: SignedRequest): string | undefined {
+function sessionToken({ headers, rawQuery }: SignedRequest): string | undefined {
   const header = headers.get(tokenName);
   if (header !== undefined) return header.join().trim();
   if (headers.has('authorization')) return undefined;

@@ -47,5 +47,6 @@ export async function authenticateBasic(
   const expected = digest(credential?.secretAccessKey ?? '');
   const matches = timingSafeEqual(digest(given?.password ?? ''), expected);
   if (credential === undefined || !matches) throw new AuthError('AccessDenied', 'Access Denied');
+  options.credentials.noteUse?.(credential, 's3d-admin');
   return credential;
 }

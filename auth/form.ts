@@ -61,6 +61,7 @@ export async function authenticateForm(
   const credential = await signerOf(accessKeyId, fields, options.credentials);
   if (!equalInConstantTime(signHex(signingKeyFor(credential, scope), encoded), signature))
     throw wrongSignature();
+  options.credentials.noteUse?.(credential, 's3');
   return { credential, policy: decodePolicy(encoded), signedAtMs };
 }
 
@@ -69,6 +70,7 @@ async function authenticateOlderForm(fields: FormFields, credentials: Credential
   const signature = required(fields, 'signature');
   const credential = await signerOf(required(fields, 'awsaccesskeyid'), fields, credentials);
   if (!equalInConstantTime(signOlder(credential, encoded), signature)) throw wrongSignature();
+  credentials.noteUse?.(credential, 's3');
   // The form doesn't tell when it was signed. For a policy that limits the age of signatures, it is too old.
   return { credential, policy: decodePolicy(encoded), signedAtMs: 0, version: 2 };
 }

@@ -9,6 +9,9 @@ import type { SecretSealer } from './sealed_secret.ts';
 import type { DirectoryView, KeyHolder } from './store/directory.ts';
 import { holdingsOf } from './store/entity_rows.ts';
 import type { StoredDirectory } from './store/stored_directory.ts';
+import type { SourcesOptions } from './sts/sources.ts';
+import { TemporaryCredentials } from './sts/temporary_credentials.ts';
+import { isTemporaryKeyId } from './sts/tokens.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
 /**
@@ -43,7 +46,7 @@ async function lookedUp<T>(lookup: Promise<T>): Promise<T> {
   }
 }
 
-interface UserCredentialsOptions {
+interface UserCredentialsOptions extends Pick<SourcesOptions, 'tokens' | 'hasProvider'> {
   /** Access keys and accounts in the config file. They take precedence over those in the database. */
   readonly configured: { readonly credentials: CredentialStore; readonly accounts: AccountDirectory };
   readonly directory: StoredDirectory;
@@ -54,12 +57,13 @@ interface UserCredentialsOptions {
 }
 
 /**
- * Finds the access keys in the config file and those created at run time. The latter are read from the database and
+ * Finds temporary credentials, the access keys in the config file and those created at run time. The last are read from the database and
  * cached for 5 seconds. A change at this gateway takes effect at once, because every change clears the cache
  * (`forget`). Requests that change who has access use `findCurrent`, which doesn't use the cache.
  */
 export class UserCredentials implements CredentialStore, AccountDirectory {
   readonly #options: UserCredentialsOptions;
+  readonly #temporary: TemporaryCredentials;
   readonly #keys = new Map<string, Remembered>();
   /**
    * Ids without a key that can be used. They have a table of their own: strangers can send any number of them, and must
@@ -81,13 +85,16 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
 
   constructor(options: UserCredentialsOptions) {
     this.#options = options;
+    this.#temporary = new TemporaryCredentials({ ...options, keys: this, freshMs });
   }
 
   /**
    * Finds the credential for an access key id.
-   * @throws BackendError ServiceUnavailable
+   * @throws BackendError ServiceUnavailable; AuthError InvalidToken, ExpiredToken
    */
-  async find(accessKeyId: string): Promise<Credential | undefined> {
+  async find(accessKeyId: string, token?: string): Promise<Credential | undefined> {
+    if (token !== undefined && isTemporaryKeyId(accessKeyId))
+      return lookedUp(this.#temporary.find({ accessKeyId, token }, 'cached'));
     const configured = await this.#options.configured.credentials.find(accessKeyId);
     if (configured !== undefined) return configured;
     const known = this.#keys.get(accessKeyId) ?? this.#unknown.get(accessKeyId);
@@ -101,9 +108,11 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
 
   /**
    * Finds the credential for an access key id without the cache.
-   * @throws BackendError ServiceUnavailable
+   * @throws BackendError ServiceUnavailable; AuthError InvalidToken, ExpiredToken
    */
-  async findCurrent(accessKeyId: string): Promise<Credential | undefined> {
+  async findCurrent(accessKeyId: string, token?: string): Promise<Credential | undefined> {
+    if (token !== undefined && isTemporaryKeyId(accessKeyId))
+      return lookedUp(this.#temporary.find({ accessKeyId, token }, 'current'));
     const configured = await this.#options.configured.credentials.find(accessKeyId);
     if (configured !== undefined) return configured;
     if (!(await this.#mayBeStored(accessKeyId))) return undefined;
@@ -119,6 +128,7 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
   /** Clears the cache. */
   forget(): void {
     this.#changes += 1;
+    this.#temporary.forget();
     this.#keys.clear();
     this.#unknown.clear();
     this.#lookups.clear();
@@ -235,9 +245,12 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
   async #credentialOf(view: DirectoryView, holder: KeyHolder): Promise<Credential | undefined> {
     const rights = await rightsOfKey(view, holder);
     if (rights === undefined) return undefined;
+    const { external, accountId } = holder.user;
+    if (external !== undefined && !this.#options.hasProvider(external.provider, accountId)) return undefined;
     const { accessKeyId, sealedSecret } = holder.key;
     const secretAccessKey = this.#options.sealer.open(Buffer.from(sealedSecret, 'base64'), accessKeyId);
-    return Object.freeze({ accessKeyId, secretAccessKey, ...rights });
+    const incarnation = `${holder.user.id}/${holder.key.createdMs}`;
+    return Object.freeze({ accessKeyId, secretAccessKey, ...rights, incarnation });
   }
 }
 

@@ -3,14 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Actor } from '../store/directory.ts';
 import type { User } from '../store/entities.ts';
-import {
-  refOf,
-  type KeySource,
-  type PasswordSource,
-  type Session,
-  type TokenContent,
-  type TokenSealer,
-} from './tokens.ts';
+import type { KeySource, PasswordSource, Session, TokenContent, TokenSealer } from './tokens.ts';
 
 /** The part of a token that says which rights it has. */
 export type SessionTerms = Pick<TokenContent, 'source' | 'limits' | 'tags' | 'context'>;
@@ -73,19 +66,12 @@ export class Sessions {
     return { source, limits, tags, context };
   }
 
-  keySource({ accessKeyId, accountId, secretAccessKey, incarnation = '' }: Credential): KeySource {
-    const fingerprint = this.#options.tokens.fingerprint([
-      accessKeyId,
-      accountId,
-      secretAccessKey,
-      incarnation,
-    ]);
-    return { kind: 'key', accessKeyId, fingerprint };
+  keySource(credential: Credential): KeySource {
+    return this.#options.tokens.keySource(credential);
   }
 
   /** Returns the source for a login by the user's present password. The session ends when the password changes. */
   passwordSource(user: User): PasswordSource {
-    const fingerprint = this.#options.tokens.fingerprint([user.id, user.loginProfile?.hash ?? '']);
-    return { kind: 'password', user: refOf(user), fingerprint };
+    return this.#options.tokens.passwordSource(user);
   }
 }

@@ -2,9 +2,10 @@
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { z } from 'zod';
+import type { Credential } from '../../auth/credentials.ts';
 import { AuthError } from '../../auth/errors.ts';
 import { base32 } from '../key_pair.ts';
-import { externalIdentity } from '../store/entities.ts';
+import { externalIdentity, type User } from '../store/entities.ts';
 
 /** Most characters of a token. With the rest of a presigned URL, it fits into the 8 KiB that proxies allow for a line. */
 export const maxTokenLength = 6144;
@@ -150,8 +151,24 @@ export class TokenSealer {
     return { accessKeyId, secretAccessKey, token, content: parsed.data };
   }
 
+  keySource({ accessKeyId, accountId, secretAccessKey, incarnation = '' }: Credential): KeySource {
+    return {
+      kind: 'key',
+      accessKeyId,
+      fingerprint: this.#fingerprint([accountId, secretAccessKey, incarnation]),
+    };
+  }
+
+  passwordSource(user: User): PasswordSource {
+    return {
+      kind: 'password',
+      user: refOf(user),
+      fingerprint: this.#fingerprint([user.id, user.loginProfile?.hash ?? '']),
+    };
+  }
+
   /** Returns a short text that changes with each of the values, and reveals none of them. */
-  fingerprint(values: readonly (string | number)[]): string {
+  #fingerprint(values: readonly string[]): string {
     const digest = createHmac('sha256', this.#fingerprintKey).update(JSON.stringify(values)).digest();
     return digest.toString('base64url', 0, 12);
   }

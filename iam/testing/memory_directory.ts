@@ -6,6 +6,8 @@ import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { SecretSealer } from '../sealed_secret.ts';
 import type { Actor } from '../store/directory.ts';
 import { StoredDirectory } from '../store/stored_directory.ts';
+import { Sessions } from '../sts/sessions.ts';
+import { TokenSealer } from '../sts/tokens.ts';
 import { UserCredentials } from '../user_credentials.ts';
 
 export const testActor: Actor = { principal: 'a test', action: 'Test' };
@@ -15,6 +17,8 @@ interface MemoryDirectoryOptions {
   readonly state?: GlobalState;
   /** Keys of the config file. */
   readonly configured?: readonly Credential[];
+  /** Returns whether the config has a provider. Default: it has all. */
+  readonly hasProvider?: (name: string, accountId: string) => boolean;
   readonly clusterSecret?: Uint8Array;
   readonly clock?: () => number;
   /** Time for the cache of credentials. Default: `clock`. */
@@ -24,17 +28,20 @@ interface MemoryDirectoryOptions {
 /** Returns the real directory and lookup of credentials of one gateway, over rows in memory. `log` is its audit log. */
 export function memoryDirectory(options: MemoryDirectoryOptions = {}) {
   const { state = new MemoryState(), configured = [], clusterSecret = Buffer.alloc(32, 7) } = options;
-  const { clock = Date.now, monotonicMs = clock } = options;
+  const { clock = Date.now, monotonicMs = clock, hasProvider = () => true } = options;
   const sealer = new SecretSealer({ clusterSecret, randomBytes });
+  const tokens = new TokenSealer({ clusterSecret, randomBytes });
   const log: object[] = [];
+  const logger = { info: (fields: object) => void log.push(fields), debug: () => undefined };
   const directory = new StoredDirectory({
     ...{ state, configured, sealer, clock, randomBytes },
-    logger: { info: (fields) => void log.push(fields), debug: () => undefined },
+    logger,
     onChange: () => credentials.forget(),
   });
   const credentials: UserCredentials = new UserCredentials({
     configured: { credentials: staticCredentials(configured), accounts: staticAccounts(configured) },
-    ...{ directory, sealer, clock, monotonicMs },
+    ...{ directory, sealer, clock, monotonicMs, tokens, hasProvider },
   });
-  return { directory, credentials, state, sealer, log };
+  const sessions = new Sessions({ tokens, clock, logger });
+  return { directory, credentials, sessions, state, sealer, log };
 }

@@ -33,7 +33,10 @@ export function inFlightLimit(options: InFlightLimitOptions): MiddlewareHandler<
   let anonymous = 0;
 
   function takeSlot({ onSettled, remoteAddress }: Exchange, caller: Caller | undefined): void {
-    const key = caller?.kind === 'signed' ? caller.credential.accessKeyId : undefined;
+    const key =
+      caller?.kind === 'signed'
+        ? (caller.credential.temporary?.origin ?? caller.credential.accessKeyId)
+        : undefined;
     const mayUseReserve = key !== undefined && ofKeys.of(key) < fewRequests;
     if (inFlight >= (mayUseReserve ? max + reserve : max)) throw new S3Error('SlowDown');
     if (key !== undefined) {

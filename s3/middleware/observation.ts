@@ -6,6 +6,8 @@ const failureOfCode: ReadonlyMap<string, AuthFailure> = new Map([
   ['InvalidClientTokenId', 'unknown_key'],
   ['RequestExpired', 'clock_skew'],
   ['IncompleteSignature', 'malformed'],
+  ['InvalidToken', 'unknown_key'],
+  ['ExpiredToken', 'unknown_key'],
   ['SignatureDoesNotMatch', 'wrong_signature'],
   ['RequestTimeTooSkewed', 'clock_skew'],
   ['AuthorizationHeaderMalformed', 'malformed'],

@@ -1,6 +1,7 @@
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
 import { queryProtocol } from '../../iam/query/protocol.ts';
+import { stsActions } from '../../iam/sts/actions.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { openUsers } from './runtime_users.ts';
 
@@ -13,7 +14,7 @@ export function openQueryApi(
   const { credentials } = gateway.identities;
   return queryProtocol({
     iam: {},
-    sts: {},
+    sts: stsActions(gateway.identities),
     credentials,
     region: config.region,
     clock,

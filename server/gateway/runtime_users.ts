@@ -2,9 +2,12 @@ import { randomBytes } from 'node:crypto';
 import type { GlobalState } from '../../backend/global_state.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openCredentials } from '../process/credentials.ts';
+import { ldapName } from '../../iam/providers/ldap.ts';
 import { SecretSealer } from '../../iam/sealed_secret.ts';
 import type { Directory } from '../../iam/store/directory.ts';
 import { StoredDirectory } from '../../iam/store/stored_directory.ts';
+import { Sessions } from '../../iam/sts/sessions.ts';
+import { TokenSealer } from '../../iam/sts/tokens.ts';
 import { UserCredentials } from '../../iam/user_credentials.ts';
 import { UserStore } from '../../iam/user_store.ts';
 
@@ -12,7 +15,12 @@ import { UserStore } from '../../iam/user_store.ts';
 export function openUsers(
   context: ProcessContext,
   state: GlobalState,
-): { readonly directory: Directory; readonly users: UserStore; readonly credentials: UserCredentials } {
+): {
+  readonly directory: Directory;
+  readonly users: UserStore;
+  readonly credentials: UserCredentials;
+  readonly sessions: Sessions;
+} {
   const { config, identity, clock, threads, logger } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
   const onChange = (): void => {
@@ -37,12 +45,17 @@ export function openUsers(
     randomBytes,
     onChange,
   });
+  const tokens = new TokenSealer({ clusterSecret: identity.secret, randomBytes });
   const credentials = new UserCredentials({
     configured,
     directory,
     clock,
     sealer,
+    tokens,
+    hasProvider: (name, accountId) =>
+      (name === ldapName ? config.ldap : config.oidc.find((one) => one.name === name))?.account_id ===
+      accountId,
     monotonicMs: () => performance.now(),
   });
-  return { directory, users, credentials };
+  return { directory, users, credentials, sessions: new Sessions({ tokens, clock, logger }) };
 }

@@ -4,12 +4,14 @@ import { guideRecipes } from './guide.ts';
 import { loki } from './loki.ts';
 import { migrationRecipes } from './migrations.ts';
 import type { Recipe } from './recipe.ts';
+import { temporaryRecipes } from './temporary.ts';
 import { thanos } from './thanos.ts';
 import { velero } from './velero.ts';
 
 export const allRecipes: readonly Recipe[] = [
   ...clientRecipes,
   ...guideRecipes,
+  ...temporaryRecipes,
   ...[pgBackRest, velero, iceberg, terraform, thanos, loki, nextcloud, gitLab],
   ...migrationRecipes,
 ];

@@ -9,6 +9,7 @@ export const pages = [
   'docs/use/migrate.md',
   'docs/use/access.md',
   'docs/use/buckets.md',
+  'docs/use/temporary.md',
   'docs/operate/disks.md',
   'docs/operate/backup.md',
 ] as const;
