@@ -26,7 +26,13 @@ export interface Credential {
   /** Differs for a key that was removed and made again with the same ID and secret, so that its tokens stay ended. */
   readonly incarnation?: string;
   /** Present for temporary credentials. Those with the same `origin`, such as the ID of their key, count as one client. */
-  readonly temporary?: { readonly token: string; readonly issuedMs: number; readonly origin?: string };
+  readonly temporary?: {
+    readonly token: string;
+    readonly issuedMs: number;
+    readonly origin?: string;
+    /** True for the session of a login with a password. */
+    readonly isLogin?: boolean;
+  };
 }
 
 /** Grants, or the text of an IAM document. Grants are a short form of a document, and cover only actions of S3. */

@@ -1,7 +1,7 @@
 import { escapeXml } from '../../base/escape_xml.ts';
 
-/** An array becomes `<member>` elements, and a field that is undefined is left out. */
-type Value = string | number | boolean | Date | Fields | readonly Value[];
+/** An array becomes `<member>` elements and a map `<entry>` elements. A field that is undefined is left out. */
+type Value = string | number | boolean | Date | Fields | readonly Value[] | ReadonlyMap<string, Value>;
 
 export interface Fields {
   readonly [name: string]: Value | undefined;
@@ -18,6 +18,7 @@ export function xmlDocument(
 function content(value: Value): string {
   if (typeof value !== 'object') return escapeXml(String(value));
   if (value instanceof Date) return `${value.toISOString().slice(0, -'.000Z'.length)}Z`;
+  if (isMap(value)) return [...value].map(([key, one]) => content({ entry: { key, value: one } })).join('');
   const children = isList(value) ? value.map((member) => ['member', member] as const) : Object.entries(value);
   return children
     .map(([name, child]) => (child === undefined ? '' : `<${name}>${content(child)}</${name}>`))
@@ -26,4 +27,8 @@ function content(value: Value): string {
 
 function isList(value: Value): value is readonly Value[] {
   return Array.isArray(value);
+}
+
+function isMap(value: Value): value is ReadonlyMap<string, Value> {
+  return value instanceof Map;
 }

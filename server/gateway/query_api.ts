@@ -1,7 +1,10 @@
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
+import { iamActions } from '../../iam/api/actions.ts';
+import { Passwords } from '../../iam/passwords.ts';
 import { queryProtocol } from '../../iam/query/protocol.ts';
 import { stsActions } from '../../iam/sts/actions.ts';
+import { accessExplainer } from '../../s3/access/explain.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { openUsers } from './runtime_users.ts';
 
@@ -11,10 +14,11 @@ export function openQueryApi(
   gateway: { readonly identities: ReturnType<typeof openUsers>; readonly backend: Backend },
 ): QueryApi {
   const { config, clock, logger } = context;
-  const { credentials } = gateway.identities;
+  const { credentials, directory } = gateway.identities;
+  const explain = accessExplainer({ backend: gateway.backend, region: config.region, clock });
   return queryProtocol({
-    iam: {},
     sts: stsActions(gateway.identities),
+    iam: iamActions({ directory, passwords: new Passwords(), explain }),
     credentials,
     region: config.region,
     clock,

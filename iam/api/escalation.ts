@@ -1,0 +1,42 @@
+/** Refusals that no policy overrides, because AWS's policies can't describe these parts of s3d. */
+import type { Credential } from '../../auth/credentials.ts';
+import { QueryError } from '../query/errors.ts';
+import type { User } from '../store/entities.ts';
+
+/** A user that holds the keys of a provider's person has its rights from the provider, and its keys must expire. */
+const actionsOnExternal: ReadonlySet<string> = new Set(['DeleteAccessKey', 'UpdateAccessKey', 'DeleteUser']);
+
+/** Refuses to change a user that the caller may not change. An administrator rules all accounts, and `iam:*` only one. */
+export function refuseProtectedUser(
+  credential: Credential,
+  { user, action }: { readonly user: User; readonly action: string },
+): void {
+  if ((user.admin || user.external?.admin === true) && !credential.admin) {
+    throw new QueryError('AccessDenied', `Only an administrator may change the administrator ${user.name}.`);
+  }
+  if (user.external !== undefined && !actionsOnExternal.has(action)) {
+    throw new QueryError(
+      'AccessDenied',
+      `The user ${user.name} belongs to the provider ${user.external.provider}. You can only disable, enable and delete its keys, and delete it.`,
+    );
+  }
+}
+
+/**
+ * Refuses a credential that has fewer rights than its user, or ends sooner, another way to act as that user. The session
+ * of a login counts as its password, and an administrator's key can make any key with `s3d admin` anyway.
+ */
+export function refuseWidening(credential: Credential, user: User): void {
+  const { accessKeyId, displayName, principal, limits = [], expiresMs, temporary, admin } = credential;
+  const isOwnUser =
+    temporary === undefined
+      ? user.keys.some((key) => key.accessKeyId === accessKeyId)
+      : (principal?.kind ?? 'user') === 'user' && displayName === user.name;
+  if (!isOwnUser || admin) return;
+  const ends = temporary === undefined ? expiresMs !== undefined : temporary.isLogin !== true;
+  if (!ends && limits.every(({ kind }) => kind === 'boundary')) return;
+  throw new QueryError(
+    'AccessDenied',
+    "A token, or a key with a policy or an expiry, can't give its own user a key, a password or another name.",
+  );
+}

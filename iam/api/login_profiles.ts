@@ -1,0 +1,85 @@
+import { passwordLength } from '../passwords.ts';
+import { QueryError } from '../query/errors.ts';
+import type { Fields } from '../query/xml.ts';
+import type { User } from '../store/entities.ts';
+import type { IamActions, IamCall } from './call.ts';
+import { refuseWidening } from './escalation.ts';
+import { noSuchEntity } from './subjects.ts';
+
+const orSelf = { orSelf: true };
+
+export const loginProfileActions: IamActions = {
+  async CreateLoginProfile(call) {
+    const mustChange = call.parameters.boolean('PasswordResetRequired') ?? false;
+    const hash = await newHash(call, 'Password');
+    const changed = await call.edit('user', orSelf, (user, { nowMs }) => {
+      refuseWidening(call.credential, user);
+      if (user.loginProfile === undefined) return { loginProfile: { hash, mustChange, createdMs: nowMs } };
+      throw new QueryError('EntityAlreadyExists', `The user ${user.name} has a login profile already.`);
+    });
+    return describeProfile(changed);
+  },
+
+  GetLoginProfile: async (call) => describeProfile(await call.read('user', orSelf)),
+
+  async UpdateLoginProfile(call) {
+    const mustChange = call.parameters.boolean('PasswordResetRequired');
+    const hash = call.parameters.has('Password') ? await newHash(call, 'Password') : undefined;
+    await call.edit('user', orSelf, (user) => {
+      refuseWidening(call.credential, user);
+      const old = profileOf(user);
+      return { loginProfile: { ...old, hash: hash ?? old.hash, mustChange: mustChange ?? old.mustChange } };
+    });
+    return undefined;
+  },
+
+  async DeleteLoginProfile(call) {
+    await call.edit('user', orSelf, (user) => {
+      profileOf(user);
+      return { loginProfile: undefined };
+    });
+    return undefined;
+  },
+
+  async ChangePassword(call) {
+    if (call.parameters.has('UserName')) {
+      throw new QueryError(
+        'ValidationError',
+        "ChangePassword is for the caller's own password. Use UpdateLoginProfile.",
+      );
+    }
+    const self = await call.read('user', orSelf);
+    refuseWidening(call.credential, self);
+    const oldHash = profileOf(self).hash;
+    const wrong = new QueryError('AccessDenied', 'The old password is wrong.');
+    if (!(await call.options.passwords.verify(call.parameters.required('OldPassword'), oldHash))) throw wrong;
+    const hash = await newHash(call, 'NewPassword');
+    await call.edit('user', orSelf, (user) => {
+      const old = profileOf(user);
+      if (old.hash !== oldHash) throw wrong;
+      return { loginProfile: { ...old, hash, mustChange: false } };
+    });
+    return undefined;
+  },
+};
+
+/** Hashing is slow, so it happens outside the transaction, and only for a caller who has the permission. */
+async function newHash(call: IamCall, parameter: string): Promise<string> {
+  const password = call.parameters.required(parameter);
+  await call.read('user', orSelf);
+  const { min, max } = passwordLength;
+  if (password.length >= min && password.length <= max) return call.options.passwords.hash(password);
+  throw new QueryError('PasswordPolicyViolation', `A password must have ${min} to ${max} characters.`);
+}
+
+function profileOf(user: User): NonNullable<User['loginProfile']> {
+  if (user.loginProfile === undefined) throw noSuchEntity('login profile of the user', user.name);
+  return user.loginProfile;
+}
+
+function describeProfile(user: User): Fields {
+  const { createdMs, mustChange } = profileOf(user);
+  return {
+    LoginProfile: { UserName: user.name, CreateDate: new Date(createdMs), PasswordResetRequired: mustChange },
+  };
+}
