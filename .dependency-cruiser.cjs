@@ -40,6 +40,7 @@ const floors = {
     'settings',
     'locks',
     'users',
+    'access',
     'maintenance',
     'jobs',
     'diagnostics',

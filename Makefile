@@ -147,8 +147,9 @@ bench-content: $(WASM) ## compression algorithms, the location cache, and GET wi
 	node tests/bench/micro/location_cache.ts
 	node tests/bench/content.ts
 
-bench-policy: ## what a bucket policy of 100 statements costs a request; the target is 50 microseconds
+bench-policy: $(WASM) ## what 100 statements cost a request (target: 50 microseconds), and GETs with three policies (within 5%). OTHER=checkout
 	node tests/bench/policy.ts
+	node tests/bench/policy_gets.ts $(if $(OTHER),--other $(OTHER))
 
 bench-strangers: $(WASM) ## what requests without a signature cost at most, on every listener; the target is 5 ms. SEED=n repeats a run
 	node tests/bench/strangers.ts $(addprefix --seed ,$(SEED))

@@ -1,4 +1,5 @@
 /** All routes of the admin listener. Commands import only the types, so that they load no schema. */
+import { access } from './access/api.ts';
 import { objects, usage } from './buckets/api.ts';
 import { cluster, health } from './cluster/api.ts';
 import { diagnostics } from './diagnostics/api.ts';
@@ -17,7 +18,7 @@ const document = {
 export const subjects = {
   objects,
   locks,
-  users,
+  users: { ...users, ...access },
   cluster,
   maintenance: { ...maintenance, ...jobs, ...usage },
   service: { ...health, ...settings, ...document },

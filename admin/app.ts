@@ -1,4 +1,5 @@
 import { Hono } from 'hono';
+import { accessRoutes } from './access/routes.ts';
 import { bucketRoutes } from './buckets/bucket_routes.ts';
 import { uploadRoutes } from './buckets/upload_routes.ts';
 import { usageRoutes } from './buckets/usage_routes.ts';
@@ -51,6 +52,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', diagnosticsRoutes(options));
   app.route('/', adminLockRoutes(options));
   app.route('/', userRoutes(options));
+  app.route('/', accessRoutes(options));
   app.route('/', bucketRoutes(options));
   app.route('/', usageRoutes(options));
   app.route('/', uploadRoutes(options));

@@ -31,6 +31,8 @@ export interface AdminOptions {
   readonly users?: UserStore | undefined;
   /** Users, groups, roles, policies and providers. Absent if `users` is. */
   readonly directory?: Directory | undefined;
+  /** The keys of the config, and the time. If absent, there is no route that explains decisions. */
+  readonly access?: { readonly configured: readonly Credential[]; readonly clock: () => number } | undefined;
   /** Overview, background work, usage and inspection. If absent, there are no routes for them. */
   readonly maintenance?: Maintenance | undefined;
   /** Background jobs. If absent, there are no routes for them. */

@@ -1,4 +1,5 @@
 import type { Command } from '../cli/command.ts';
+import { accessCommands } from './access/table.ts';
 import { databaseCommands } from './database/table.ts';
 import { exportCommands } from './export/table.ts';
 import { diagnosticCommands } from './diagnostics/table.ts';
@@ -23,6 +24,7 @@ export const commands: readonly Command[] = [
   ...maintenanceCommands,
   ...settingCommands,
   ...userCommands,
+  ...accessCommands,
   ...databaseCommands,
   ...lockCommands,
   ...exportCommands,

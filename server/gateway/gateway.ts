@@ -27,6 +27,7 @@ import { openPublicCertificates } from './public_certificates.ts';
 import { openQueryApi } from './query_api.ts';
 import type { ReadUsages } from './quotas.ts';
 import { adminUsesTls, hostOf } from '../config/roles.ts';
+import { toCredential } from '../process/credentials.ts';
 import { openUsers } from './runtime_users.ts';
 import { openS3App, serveClients } from './s3_listener.ts';
 import type { StoredSettings } from './stored_settings.ts';
@@ -91,6 +92,7 @@ export async function startGateway(
     diagnostics: context.diagnostics,
     users,
     directory,
+    access: { configured: config.auth.map(toCredential), clock },
     maintenance: {
       version: readVersion,
       inspector: backend.inspector,

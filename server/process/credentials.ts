@@ -40,7 +40,7 @@ export function refuseExampleKeys(config: Config, roles: Roles): void {
   }
 }
 
-function toCredential(auth: Config['auth'][number]): Credential {
+export function toCredential(auth: Config['auth'][number]): Credential {
   return {
     accessKeyId: auth.access_key_id,
     secretAccessKey: auth.secret_access_key,

@@ -7,6 +7,8 @@ import { testKeys, testRegion } from '../harness/test_config.ts';
 export interface Target {
   readonly urls: readonly string[];
   readonly ca: Buffer;
+  /** Default: the main key of the test config. */
+  readonly keys?: typeof testKeys;
 }
 
 export interface Load {
@@ -43,7 +45,7 @@ export async function drive(target: Target, load: Load): Promise<Result> {
       const i = next++;
       const url = new URL(load.path(i), target.urls[i % target.urls.length]);
       const at = performance.now();
-      const answer = await send({ agent, url, method: load.method, body });
+      const answer = await send({ agent, url, method: load.method, body, keys: target.keys ?? testKeys });
       latencies.push(performance.now() - at);
       if (answer.status >= 300) failed++;
       bytes += answer.bytes + (body?.length ?? 0);
@@ -63,16 +65,17 @@ interface Sending {
   readonly url: URL;
   readonly method: string;
   readonly body: Buffer | undefined;
+  readonly keys: typeof testKeys;
 }
 
 /** Sends one signed request. Reads and counts the answer's body without storing it. */
-async function send({ agent, url, method, body }: Sending): Promise<{ status: number; bytes: number }> {
+async function send({ agent, url, method, body, keys }: Sending): Promise<{ status: number; bytes: number }> {
   const headers: Record<string, string> = { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
   if (body !== undefined) headers['content-length'] = String(body.length);
   const path = `${url.pathname}${url.search}`;
   const signed = aws4.sign(
     { host: url.host, path, method, service: 's3', region: testRegion, headers },
-    testKeys,
+    keys,
   );
   return new Promise((resolve, reject) => {
     const options = {

@@ -1,18 +1,19 @@
 /**
- * `node tests/bench/policy.ts`: measures what a bucket policy with 100 statements costs for each request. All
- * statements match the requested action and have a condition, and only the last one decides. Target: less than 50
+ * `node tests/bench/policy.ts`: measures what 100 statements cost for each request, in a bucket policy and in identity
+ * policies. All statements match the requested action and have a condition that doesn't hold. Target: less than 50
  * microseconds.
  */
 import type { Credential } from '../../auth/credentials.ts';
 import type { Bucket } from '../../backend/backend.ts';
 import { knownActions, knownObjectActions } from '../../auth/actions.ts';
 import { isAllowed } from '../../s3/access/decide.ts';
+import { checkDocument } from '../../auth/policy/access.ts';
 import { Policies } from '../../auth/policy/policies.ts';
 
 const statementCount = 100;
 const targetMicroseconds = 50;
 const rounds = 5;
-const decisionsPerRound = 20_000;
+const decisionsPerRound = Number(process.env['BENCH_DECISIONS'] ?? 20_000);
 
 const statements = Array.from({ length: statementCount }, (_, i) => ({
   Effect: i % 2 === 0 ? 'Allow' : 'Deny',
@@ -46,17 +47,33 @@ const values = (key: string): readonly string[] | undefined =>
       ? ['10.1.2.3']
       : undefined;
 
-/** Returns the microseconds per decision in the fastest of several rounds. */
-function measure(list: readonly object[]): number {
+function documentOf(list: readonly object[]): string {
   // A policy has at most 20 KiB, so longer names are shortened.
-  const text = JSON.stringify({ Version: '2012-10-17', Statement: list.map(shortened) });
+  return JSON.stringify({ Version: '2012-10-17', Statement: list.map(shortened) });
+}
+
+/** Returns the statements as identity policies, in so many documents. */
+function identityPolicies(documents: number): Partial<Credential> {
+  const size = statementCount / documents;
+  const own = statements.map((statement) => ({ ...statement, Principal: undefined }));
+  const policies = Array.from({ length: documents }, (_, i) => ({
+    source: `policy ${i}`,
+    rights: documentOf(own.slice(i * size, (i + 1) * size)),
+  }));
+  for (const { rights } of policies) checkDocument(rights, 'identity');
+  return { policies };
+}
+
+/** Returns the microseconds per decision in the fastest of several rounds. */
+function measure(list: readonly object[] | undefined, rights: Partial<Credential> = {}): number {
+  const caller = { ...credential, ...rights };
   const bucket: Bucket = {
     name: 'photos',
     owner: { id: '111111111111', displayName: 'main' },
     createdMs: 0,
     region: 'eu-central-1',
     public: false,
-    settings: new Map([['policy', text]]),
+    settings: new Map(list === undefined ? [] : [['policy', documentOf(list)]]),
   };
   let best = Infinity;
   let allowed = 0;
@@ -65,7 +82,7 @@ function measure(list: readonly object[]): number {
     const begun = process.threadCpuUsage().user;
     for (let i = 0; i < decisionsPerRound; i += 1) {
       const question = {
-        credential,
+        credential: caller,
         action: 's3:GetObject',
         bucket,
         key: `a/b/c/${i}`,
@@ -91,8 +108,14 @@ function shortened(statement: object): object {
       };
 }
 
-const results = { 'named accounts': measure(statements), everyone: measure(everyone) };
+const results = {
+  '100 statements, named accounts': measure(statements),
+  '100 statements, everyone': measure(everyone),
+  '100 statements, one identity policy': measure(undefined, identityPolicies(1)),
+  '100 statements, ten identity policies': measure(undefined, identityPolicies(10)),
+  'only grants': measure(undefined),
+};
 for (const [name, microseconds] of Object.entries(results)) {
-  process.stdout.write(`${statementCount} statements, ${name}: ${microseconds.toFixed(1)} us a request\n`);
+  process.stdout.write(`${name}: ${microseconds.toFixed(1)} us a request\n`);
 }
 process.exitCode = Math.max(...Object.values(results)) > targetMicroseconds ? 1 : 0;

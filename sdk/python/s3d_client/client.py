@@ -354,6 +354,34 @@ class Client(Transport):
         """Deletes a key."""
         return self._json("DELETE", "/keys/{id}", path={"id": id})
 
+    def explain_access(
+        self,
+        caller: str,
+        action: str,
+        resource: str,
+        *,
+        account_id: str | None = None,
+        context: dict[str, list[str]] | None = None,
+    ) -> models.AccessExplanation:
+        """Decides a request without making it, and tells which statement of which policy decides.
+
+        :param caller: Name of a user, role/NAME, the ARN of either, or the ID of an access key.
+        :param account_id: Account of the user or role. Default for a role: your own.
+        :param resource: An ARN, `*`, BUCKET or BUCKET/KEY. For a listing, KEY is the prefix.
+        :param context: Values of condition keys.
+        """
+        return self._json(
+            "POST",
+            "/access/explain",
+            fields={
+                "caller": caller,
+                "account_id": account_id,
+                "action": action,
+                "resource": resource,
+                "context": context,
+            },
+        )
+
     def get_cluster(self) -> models.Cluster:
         """Returns the state of databases, shard nodes, ring and repair."""
         return self._json("GET", "/cluster")

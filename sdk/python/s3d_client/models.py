@@ -1,6 +1,30 @@
 # Generated from the OpenAPI document by `make sdk`. Do not edit.
 from typing import Any, Literal, NotRequired, TypedDict
 
+AccessDecider = TypedDict("AccessDecider", {
+    # limit: a limit of the caller leaves the request out.
+    "kind": Literal["statement", "grant", "limit", "rule"],
+    # The policy, or a few words about the rule.
+    "source": str,
+    # The first statement of a policy has the number 1.
+    "statement": int | None,
+    "sid": str | None,
+    "line": int | None,
+})
+
+AccessExplanation = TypedDict("AccessExplanation", {
+    "decision": Literal["allowed", "explicitDeny", "implicitDeny"],
+    "reason": str,
+    "decided_by": "AccessDecider | None",
+    # ARN of the caller.
+    "principal": str,
+    # ARN of the resource.
+    "resource": str,
+    # Condition keys that the decision has read and that had no value.
+    "missing_keys": list[str],
+    "notes": list[str],
+})
+
 AccessKey = TypedDict("AccessKey", {
     "access_key_id": str,
     "disabled": bool,

@@ -2,6 +2,30 @@
 import type { Download, ObjectInfo, Upload } from './bodies.ts';
 import { Transport, type CallOptions, type ClientOptions } from './transport.ts';
 
+export interface AccessDecider {
+  /** limit: a limit of the caller leaves the request out. */
+  kind: 'statement' | 'grant' | 'limit' | 'rule';
+  /** The policy, or a few words about the rule. */
+  source: string;
+  /** The first statement of a policy has the number 1. */
+  statement: number | null;
+  sid: string | null;
+  line: number | null;
+}
+
+export interface AccessExplanation {
+  decision: 'allowed' | 'explicitDeny' | 'implicitDeny';
+  reason: string;
+  decided_by: AccessDecider | null;
+  /** ARN of the caller. */
+  principal: string;
+  /** ARN of the resource. */
+  resource: string;
+  /** Condition keys that the decision has read and that had no value. */
+  missing_keys: string[];
+  notes: string[];
+}
+
 export interface AccessKey {
   access_key_id: string;
   disabled: boolean;
@@ -1189,6 +1213,35 @@ export class Client {
   /** Deletes a key. */
   deleteKey(request: { id: string }, options?: CallOptions): Promise<Outcome> {
     return this.#transport.json({ method: 'DELETE', route: '/keys/{id}', path: { id: request.id }, options });
+  }
+
+  /** Decides a request without making it, and tells which statement of which policy decides. */
+  explainAccess(
+    request: {
+      /** Name of a user, role/NAME, the ARN of either, or the ID of an access key. */
+      caller: string;
+      /** Account of the user or role. Default for a role: your own. */
+      account_id?: string | undefined;
+      action: string;
+      /** An ARN, `*`, BUCKET or BUCKET/KEY. For a listing, KEY is the prefix. */
+      resource: string;
+      /** Values of condition keys. */
+      context?: Record<string, string[]> | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<AccessExplanation> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/access/explain',
+      fields: {
+        caller: request.caller,
+        account_id: request.account_id,
+        action: request.action,
+        resource: request.resource,
+        context: request.context,
+      },
+      options,
+    });
   }
 
   /** Returns the state of databases, shard nodes, ring and repair. */

@@ -1,0 +1,48 @@
+import { z } from 'zod';
+import { named, oneOf, text, type Routes } from '../http/route.ts';
+
+const decider = named('AccessDecider', {
+  kind: oneOf(['statement', 'grant', 'limit', 'rule']).describe(
+    'limit: a limit of the caller leaves the request out.',
+  ),
+  source: text.describe('The policy, or a few words about the rule.'),
+  statement: z.int().nullable().describe('The first statement of a policy has the number 1.'),
+  sid: text.nullable(),
+  line: z.int().nullable(),
+});
+
+/** Reasons for access decisions. */
+export const access = {
+  'POST /access/explain': {
+    id: 'explainAccess',
+    summary: 'Decides a request without making it, and tells which statement of which policy decides.',
+    body: z.strictObject({
+      caller: text
+        .min(1)
+        .max(2048)
+        .describe('Name of a user, role/NAME, the ARN of either, or the ID of an access key.'),
+      account_id: text
+        .min(1)
+        .max(256)
+        .optional()
+        .describe('Account of the user or role. Default for a role: your own.'),
+      action: text.regex(/^[\w-]+:\w+$/, 'expected one action, such as s3:GetObject').max(128),
+      resource: text
+        .min(1)
+        .max(2048)
+        .describe('An ARN, `*`, BUCKET or BUCKET/KEY. For a listing, KEY is the prefix.'),
+      context: z.record(text, z.array(text)).optional().describe('Values of condition keys.'),
+    }),
+    answer: named('AccessExplanation', {
+      decision: oneOf(['allowed', 'explicitDeny', 'implicitDeny']),
+      reason: text,
+      decided_by: decider.nullable(),
+      principal: text.describe('ARN of the caller.'),
+      resource: text.describe('ARN of the resource.'),
+      missing_keys: z
+        .array(text)
+        .describe('Condition keys that the decision has read and that had no value.'),
+      notes: z.array(text),
+    }),
+  },
+} satisfies Routes;

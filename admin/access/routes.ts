@@ -1,0 +1,120 @@
+import type { Hono } from 'hono';
+import { knownActions, knownObjectActions } from '../../auth/actions.ts';
+import { StepsExceededError } from '../../auth/errors.ts';
+import { describeAnswer, principalArn, type Explanation } from '../../auth/policy/access.ts';
+import { s3Arn, splitS3Arn } from '../../auth/policy/own_rights.ts';
+import { actionMistake, isIdentityKey } from '../../auth/policy/vocabulary.ts';
+import type { DirectoryView } from '../../iam/store/directory.ts';
+import { HttpError } from '../http/errors.ts';
+import type { AnswerOf } from '../http/route.ts';
+import { Router } from '../http/router.ts';
+import { invalidParameter } from '../http/validation.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { accessExplainer } from '../../s3/access/explain.ts';
+import { access as api } from './api.ts';
+import { findCaller } from './callers.ts';
+
+export function accessRoutes({ access, directory, backend, region }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(api);
+  if (access === undefined || directory === undefined) return router;
+  const { configured, clock } = access;
+  const explain = accessExplainer({ backend, region, clock });
+
+  router.serve('POST /access/explain', async ({ body }, c) => {
+    const action = body.action.toLowerCase();
+    const mistake = actionMistake(body.action, { isGranting: false });
+    if (mistake !== undefined) throw invalidParameter('action', mistake);
+    const { resource, prefix } = resourceOf(body.resource, action);
+    const values = contextOf(body.context ?? {});
+    if (prefix !== undefined && !values.has('s3:prefix')) values.set('s3:prefix', [prefix]);
+
+    const query = { caller: body.caller, accountId: body.account_id, ownAccountId: c.var.owner.id };
+    const [credential, trustPolicy] = await directory.read((view) =>
+      Promise.all([
+        findCaller(view, { ...query, configured, nowMs: clock() }),
+        trustPolicyOf(view, { action, resource }),
+      ]),
+    );
+    const resourceAccount = /^arn:aws:(?:iam|sts)::([^:]+):/.exec(resource)?.[1];
+    const explanation = await explain({
+      ...{ credential, action, resource, trustPolicy },
+      resourceAccount:
+        resourceAccount === undefined || resourceAccount === 'aws' ? credential.accountId : resourceAccount,
+      values: (key) => values.get(key),
+    }).catch((error: unknown) => {
+      if (!(error instanceof StepsExceededError)) throw error;
+      throw new HttpError(error.message, { code: 'PolicyTooComplex', status: 409 });
+    });
+    const lacksBucket =
+      knownActions.has(action) && action !== 's3:createbucket' && explanation.bucketAccount === undefined;
+    return {
+      ...describe(explanation),
+      principal: principalArn(credential),
+      resource,
+      notes: lacksBucket
+        ? ["the bucket doesn't exist; this is the decision for a new one in the caller's account"]
+        : [],
+    };
+  });
+  return router;
+}
+
+const listings: ReadonlySet<string> = new Set([
+  's3:listbucket',
+  's3:listbucketversions',
+  's3:listbucketmultipartuploads',
+]);
+
+/** Returns the ARN that a real request has, and the prefix of a listing. */
+function resourceOf(text: string, action: string): { readonly resource: string; readonly prefix?: string } {
+  if (action === 's3:listallmybuckets') return { resource: s3Arn('*') };
+  const isArn = text === '*' || text.startsWith('arn:');
+  if (!isArn && !action.startsWith('s3:')) throw invalidParameter('resource', "expected an ARN or '*'");
+  const arn = isArn ? text : s3Arn(text.replace(/^s3:\/\//, ''));
+  if (!knownActions.has(action)) return { resource: arn };
+  const { bucket, key } = splitS3Arn(arn);
+  if (listings.has(action) && bucket !== '' && key !== '') return { resource: s3Arn(bucket), prefix: key };
+  const isOnObjects = knownObjectActions.has(action);
+  if (bucket === '' || isOnObjects === (key === '')) {
+    throw invalidParameter(
+      'resource',
+      `this action needs ${isOnObjects ? 'an object: BUCKET/KEY' : 'a bucket'}`,
+    );
+  }
+  return { resource: s3Arn(bucket, key) };
+}
+
+function contextOf(context: Readonly<Record<string, readonly string[]>>): Map<string, readonly string[]> {
+  const unknown = Object.keys(context).find((key) => !isIdentityKey(key.toLowerCase()));
+  if (unknown !== undefined)
+    throw invalidParameter('context', `'${unknown.slice(0, 64)}' is no condition key`);
+  return new Map(Object.entries(context).map(([key, values]) => [key.toLowerCase(), values]));
+}
+
+/** Returns the trust policy of the role that is the resource, for the actions that it decides. */
+async function trustPolicyOf(
+  view: DirectoryView,
+  { action, resource }: { readonly action: string; readonly resource: string },
+): Promise<string | undefined> {
+  const [, accountId, name] = /^arn:aws:iam::([^:]+):role\/(?:.*\/)?([^/]+)$/.exec(resource) ?? [];
+  if (accountId === undefined || name === undefined || !action.startsWith('sts:')) return undefined;
+  return (await view.get({ kind: 'role', accountId, name })).trustPolicy;
+}
+
+type Described = Omit<AnswerOf<(typeof api)['POST /access/explain']>, 'principal' | 'resource' | 'notes'>;
+
+function describe(explanation: Explanation): Described {
+  const { decision, by, missingKeys } = explanation;
+  const place = by?.statement;
+  const where = {
+    statement: place?.number ?? null,
+    sid: place?.sid ?? null,
+    line: place?.span?.start.line ?? null,
+  };
+  return {
+    decision,
+    reason: describeAnswer(explanation),
+    decided_by: by === undefined ? null : { kind: by.kind, source: by.source, ...where },
+    missing_keys: missingKeys,
+  };
+}

@@ -1,0 +1,25 @@
+import type { Command } from '../../cli/command.ts';
+import { accessFlags } from '../shared_flags.ts';
+
+/** Commands about access decisions. */
+export const accessCommands: readonly Command[] = [
+  {
+    name: 'admin access explain',
+    args: 'USER ACTION RESOURCE',
+    summary: 'say whether a request would be allowed, and which statement of which policy decides',
+    details:
+      'USER is the name of a user, role/NAME, the ARN of either, or the ID of an access key. ' +
+      "RESOURCE is BUCKET, BUCKET/KEY, an ARN or '*'; for a listing, KEY is the prefix. " +
+      "The bucket's policy and ACLs count too. The exit code is 0 whether the request is allowed or not.",
+    flags: {
+      account: { value: 'ID', help: 'the account of the user or role (default for a role: your own)' },
+      context: {
+        value: 'KEY=VALUE',
+        multiple: true,
+        help: 'a value of a condition key, such as aws:SourceIp=10.0.0.7',
+      },
+    },
+    shared: accessFlags,
+    load: () => import('./explain.ts').then(({ explain }) => explain),
+  },
+];
