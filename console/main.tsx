@@ -1,5 +1,6 @@
 import { render } from 'preact';
 import { messageOf } from './api/http.ts';
+import { finishProviderLogin } from './api/provider_login.ts';
 import { Session } from './api/session.ts';
 import { Login } from './login.tsx';
 import { Shell } from './shell.tsx';
@@ -23,7 +24,9 @@ for (const type of ['dragover', 'drop'] as const) {
 
 try {
   setTheme(currentTheme());
-  const session = await Session.restore();
+  const session = await (location.pathname === '/console/callback'
+    ? finishProviderLogin()
+    : Session.restore());
   if (session === undefined) showLogin();
   else showRooms(session);
 } catch (error) {

@@ -1,10 +1,29 @@
 /** Answers of the routes under `/console`. Only the web console calls them, so the OpenAPI document leaves them out. */
 import type { Cluster } from '../cluster/api.ts';
-import type { User } from '../users/api.ts';
+import type { AccessKey, User } from '../users/api.ts';
+
+/** Answer to `GET /console/login`. An access key and a user's password are always possible. */
+export interface LoginChoices {
+  readonly oidc: readonly { readonly name: string; readonly label: string }[];
+  /** Label of the LDAP directory, if there is one. */
+  readonly ldap?: string | undefined;
+}
+
+/** Answer to `POST /console/login`. The page keeps `flow`, goes to `url`, and is sent back to `/console/callback`. */
+export interface ProviderLogin {
+  readonly url: string;
+  readonly flow: string;
+}
 
 /** Answer to `GET /console/session`. */
 export interface Person extends Pick<User, 'name' | 'account_id' | 'admin' | 'policy'> {
+  /** Without a key, the ID of the session's temporary credentials. */
   readonly access_key_id: string;
+  readonly login: 'key' | 'password' | 'oidc' | 'ldap';
+  /** ARN by which policies name the person. */
+  readonly arn: string;
+  /** Names of the IAM policies that apply beside the grants in `policy`. */
+  readonly policies: readonly string[];
   readonly expires: string;
   readonly region: string;
   /** The S3 listener, to which share links point by default. `url` is its address behind a proxy. */
@@ -21,6 +40,28 @@ export interface Tokens {
 export interface Link {
   readonly url: string;
   readonly expires: string;
+  /** Whether the link expires earlier than asked, because the session's credentials do. */
+  readonly shortened: boolean;
+}
+
+/** Answer to `GET /console/keys`. */
+export interface OwnKeys {
+  readonly keys: readonly Pick<
+    AccessKey,
+    'access_key_id' | 'disabled' | 'created' | 'expires' | 'description'
+  >[];
+  /** Reason why this session can't make a key. */
+  readonly create_refusal?: string | undefined;
+  /** Longest life of a new key, if there is a limit. */
+  readonly max_days?: number | undefined;
+  readonly has_password: boolean;
+}
+
+/** Answer to `POST /console/keys`. */
+export interface OwnNewKey {
+  readonly access_key_id: string;
+  readonly secret_access_key: string;
+  readonly expires?: string | undefined;
 }
 
 /** An event of `GET /console/events`. */

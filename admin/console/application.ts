@@ -3,6 +3,7 @@ import type { LoginThrottle } from '../../base/login_throttle.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { assetRoutes } from './asset_routes.ts';
 import { eventRoutes } from './event_routes.ts';
+import { ownRoutes } from './own_routes.ts';
 import { s3Routes } from './s3_routes.ts';
 import { sessionRoutes } from './session_routes.ts';
 import { shareRoutes } from './share_routes.ts';
@@ -17,7 +18,7 @@ const securityHeaders = new Map([
   ['Vary', '*'],
 ]);
 
-/** Returns all routes under `/console`. They check sessions themselves, because any access key may sign in. */
+/** Returns all routes under `/console`. They check sessions themselves, because not only administrators sign in. */
 export function consoleApplication(admin: AdminOptions, throttle: LoginThrottle): Hono<AdminEnv> {
   const app = new Hono<AdminEnv>();
   if (admin.console === undefined) return app;
@@ -29,6 +30,7 @@ export function consoleApplication(admin: AdminOptions, throttle: LoginThrottle)
   });
   app.route('/', assetRoutes());
   app.route('/console', sessionRoutes(options, throttle));
+  app.route('/console', ownRoutes(options, throttle));
   app.route('/console', s3Routes(options));
   app.route('/console', shareRoutes(options));
   app.route('/console', eventRoutes(options));

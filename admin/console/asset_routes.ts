@@ -24,7 +24,8 @@ export function assetRoutes(): Hono<AdminEnv> {
   let loading: Promise<Map<string, string>> | undefined;
   app.get('/console', (c) => c.redirect('/console/'));
   for (const [name, type] of Object.entries(assetTypes)) {
-    app.get(`/console/${name === 'index.html' ? '' : name}`, async (c) => {
+    const paths = name === 'index.html' ? ['/console/', '/console/callback'] : [`/console/${name}`];
+    app.on('GET', paths, async (c) => {
       loading ??= loadAssets().catch((error: unknown) => {
         loading = undefined;
         throw error;

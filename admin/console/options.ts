@@ -1,4 +1,9 @@
 import type { CredentialStore } from '../../auth/credentials.ts';
+import type { Passwords } from '../../iam/passwords.ts';
+import type { Providers } from '../../iam/providers/providers.ts';
+import type { SecretSealer } from '../../iam/sealed_secret.ts';
+import type { Directory } from '../../iam/store/directory.ts';
+import type { Sessions as TemporarySessions } from '../../iam/sts/sessions.ts';
 import type { S3App } from '../../s3/app.ts';
 import type { Sessions } from '../http/sessions.ts';
 import type { Person } from './api.ts';
@@ -7,6 +12,14 @@ import type { Person } from './api.ts';
 export interface ConsoleOptions {
   readonly sessions: Sessions;
   readonly credentials: CredentialStore;
+  readonly directory: Directory;
+  readonly passwords: Passwords;
+  readonly providers: Pick<Providers, 'choices' | 'beginLogin' | 'finishLogin' | 'verifyPassword'>;
+  /** Issues the credentials of those who sign in without a key. */
+  readonly temporary: TemporarySessions;
+  readonly sealer: SecretSealer;
+  /** Names of the admin listener, as HOST or HOST:PORT, to which a provider may send people back. */
+  readonly ownHosts: readonly string[];
   readonly clock: () => number;
   /** Returns the app of the S3 listener, or undefined while the gateway starts or stops. */
   readonly s3App: () => S3App | undefined;

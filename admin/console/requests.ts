@@ -9,7 +9,13 @@ import type { Session } from '../http/sessions.ts';
 
 export type RouteOptions = ConsoleOptions & Pick<AdminOptions, 'region' | 'logger' | 'view' | 'registry'>;
 
-const statuses = { InvalidArgument: 400, InvalidSession: 401, AccessDenied: 403, SlowDown: 429 } as const;
+const statuses = {
+  InvalidArgument: 400,
+  InvalidSession: 401,
+  AccessDenied: 403,
+  PasswordChangeRequired: 403,
+  SlowDown: 429,
+} as const;
 const maxBodyBytes = 16 * 1024;
 
 /** A request to a route under `/console` was refused. */
@@ -37,6 +43,11 @@ export const objectFields = {
       'expected 1 to 1024 bytes of UTF-8',
     ),
 };
+
+export const origin = z.string().refine((text) => {
+  const url = URL.parse(text);
+  return url !== null && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`;
+}, 'expected http(s)://HOST[:PORT] without a path');
 
 /** Returns the input as the schema parses it, or throws InvalidArgument with the name of the wrong field. */
 export function validated<T>(input: unknown, schema: z.ZodType<T>): T {

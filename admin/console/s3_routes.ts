@@ -27,7 +27,7 @@ const contentQuery = z.object({
     .optional(),
 });
 
-/** Routes that pass requests of a session to the S3 API. */
+/** Routes that pass requests of a session to the APIs of S3, IAM and STS. */
 export function s3Routes(options: RouteOptions): Hono<AdminEnv> {
   const { sessions } = options;
   const app = new Hono<AdminEnv>();
@@ -37,6 +37,13 @@ export function s3Routes(options: RouteOptions): Hono<AdminEnv> {
     const session = required(await sessions.verify(proofOf(c.env.incoming)));
     return forward(c, { ...options, session, target: validated(c.req.query(), s3Query).target });
   });
+
+  for (const service of ['iam', 'sts'] as const) {
+    app.post(`/${service}`, async (c) => {
+      const session = required(await sessions.verify(proofOf(c.env.incoming)));
+      return forward(c, { ...options, session, target: '/', service });
+    });
+  }
 
   app.get('/content', async (c) => {
     const session = required(await sessions.verify(proofOf(c.env.incoming, c.req.query('token'))));
@@ -62,21 +69,25 @@ function contentTarget({ bucket, key, type }: z.output<typeof contentQuery>): st
 }
 
 /**
- * Signs the request with the session's key, and lets the S3 app answer it on the browser's own connection. So policies
+ * Signs the request with the session's credentials, and lets the S3 app answer it on the browser's own connection. So policies
  * and access logs see the browser's address and TLS version.
  */
 async function forward(
   c: Context<AdminEnv>,
-  call: RouteOptions & { readonly session: Session; readonly target: string },
+  call: RouteOptions & {
+    readonly session: Session;
+    readonly target: string;
+    readonly service?: 'iam' | 'sts';
+  },
 ): Promise<Response> {
   const { incoming, outgoing } = c.env;
-  const { session, target, region } = call;
+  const { session, target, region, service = 's3' } = call;
   const app = call.s3App();
   if (app === undefined) throw new BackendError('ServiceUnavailable', 'the gateway is starting or stopping');
   // The S3 app would wait for a `close` event that has already passed.
   if (outgoing.destroyed) return RESPONSE_ALREADY_SENT;
   const headers = { ...forwardedHeaders(incoming), host };
-  const signer = { credential: session.credential, region, nowMs: call.clock() };
+  const signer = { credential: session.credential, region, service, nowMs: call.clock() };
   const method = incoming.method ?? 'GET';
   incoming.rawHeaders = Object.entries(signedHeaders({ method, target, headers }, signer)).flat();
   await app.fetch(new Request(`http://${host}/`), { incoming, outgoing, target });

@@ -1,43 +1,37 @@
 import { Hono } from 'hono';
 import { z } from 'zod';
-import { currentCredentials } from '../../auth/credentials.ts';
-import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
-import { askToWait, auditAction, auditRefusal, clientOf, loggedKeyId } from '../http/login.ts';
+import { principalArn } from '../../auth/policy/access.ts';
+import { auditAction, auditedAs, clientOf } from '../http/login.ts';
 import type { LoginThrottle } from '../../base/login_throttle.ts';
 import type { AdminEnv } from '../options.ts';
-import type { Person, Tokens } from './api.ts';
-import { ConsoleError, jsonBody, required, smallBody, type RouteOptions } from './requests.ts';
+import type { LoginChoices, Person, Tokens } from './api.ts';
+import { Logins } from './logins.ts';
+import { beginFlow } from './provider_flow.ts';
+import { jsonBody, origin, required, smallBody, type RouteOptions } from './requests.ts';
 import { proofOf, sessionCookie } from '../http/session_proof.ts';
 import { sessionLifetimeMs, type Session } from '../http/sessions.ts';
 
-const loginBody = z.strictObject({
-  access_key_id: z.string().min(1).max(256),
-  secret_access_key: z.string().min(1).max(4096),
-});
+const flowBody = z.strictObject({ provider: z.string().max(256), origin });
 
 /** Routes that begin, describe and end a session. */
 export function sessionRoutes(options: RouteOptions, throttle: LoginThrottle): Hono<AdminEnv> {
-  const { sessions, credentials, logger } = options;
+  const { sessions, providers, logger } = options;
   const app = new Hono<AdminEnv>();
 
+  app.get('/login', (c) => {
+    const choices = providers.choices();
+    return c.json({
+      oidc: choices.filter(({ kind }) => kind === 'oidc').map(({ name, label }) => ({ name, label })),
+      ldap: choices.find(({ kind }) => kind === 'ldap')?.label,
+    } satisfies LoginChoices);
+  });
+
+  app.post('/login', smallBody, async (c) => c.json(await beginFlow(await jsonBody(c, flowBody), options)));
+
   app.post('/session', smallBody, async (c) => {
-    const { access_key_id: accessKeyId, secret_access_key: secret } = await jsonBody(c, loginBody);
-    const client = clientOf(c.env.incoming);
-    const login = { address: client ?? '', accessKeyId };
-    if (throttle.waitMs(login) > 0) return askToWait(c, throttle.waitMs(login));
-    const credential = await currentCredentials(credentials).find(accessKeyId);
-    // Parallel guesses may have failed during the lookup.
-    if (throttle.waitMs(login) > 0) return askToWait(c, throttle.waitMs(login));
-    const matches = equalInConstantTime(sha256Hex(secret), sha256Hex(credential?.secretAccessKey ?? ''));
-    if (credential === undefined || !matches) {
-      const reason = 'the access key or its secret is wrong';
-      throttle.failed(login);
-      const exists = credential !== undefined;
-      auditRefusal(logger, c, { reason, client, accessKeyId: loggedKeyId(accessKeyId, { exists }) });
-      throw new ConsoleError('AccessDenied', reason);
-    }
-    throttle.succeeded(login);
-    const session = await sessions.begin(credential);
+    const body = await jsonBody(c, z.record(z.string(), z.unknown()));
+    const { credential, keyless } = await new Logins(c, { ...options, throttle }).verify(body);
+    const session = await sessions.begin(credential, keyless);
     c.header(
       'Set-Cookie',
       sessionCookie(c.env.incoming, { value: session.cookie, lifetimeMs: sessionLifetimeMs }),
@@ -47,7 +41,7 @@ export function sessionRoutes(options: RouteOptions, throttle: LoginThrottle): H
       csrf_token: session.csrf,
       link_token: session.link,
     } satisfies Person & Tokens);
-    auditAction(logger, c, { client, accessKeyId });
+    auditAction(logger, c, { client: clientOf(c.env.incoming), ...auditedAs(credential) });
     return c.res;
   });
 
@@ -62,19 +56,22 @@ export function sessionRoutes(options: RouteOptions, throttle: LoginThrottle): H
     await sessions.end(session);
     c.header('Set-Cookie', sessionCookie(incoming, { value: '', lifetimeMs: 0 }));
     c.res = c.json({});
-    auditAction(logger, c, { client: clientOf(incoming), accessKeyId: session.credential.accessKeyId });
+    auditAction(logger, c, { client: clientOf(incoming), ...auditedAs(session.credential) });
     return c.res;
   });
   return app;
 }
 
-function describe({ credential, expiresMs }: Session, options: RouteOptions): Person {
+function describe({ credential, expiresMs, keyless }: Session, options: RouteOptions): Person {
   return {
     access_key_id: credential.accessKeyId,
+    login: keyless?.kind ?? 'key',
+    arn: principalArn(credential),
     name: credential.displayName,
     account_id: credential.accountId,
     admin: credential.admin,
     policy: credential.policy,
+    policies: (credential.policies ?? []).map(({ source }) => source),
     expires: new Date(expiresMs).toISOString(),
     region: options.region,
     s3: options.s3Listener,

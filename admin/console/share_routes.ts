@@ -1,9 +1,17 @@
 import { Hono } from 'hono';
 import { z } from 'zod';
-import { auditAction, clientOf } from '../http/login.ts';
+import { auditAction, auditedAs, clientOf } from '../http/login.ts';
 import type { AdminEnv } from '../options.ts';
 import type { Link } from './api.ts';
-import { ConsoleError, jsonBody, objectFields, required, smallBody, type RouteOptions } from './requests.ts';
+import {
+  ConsoleError,
+  jsonBody,
+  objectFields,
+  origin,
+  required,
+  smallBody,
+  type RouteOptions,
+} from './requests.ts';
 import { proofOf } from '../http/session_proof.ts';
 import { presignedUrl } from '../../s3/client/signing.ts';
 
@@ -11,30 +19,29 @@ const expiryRule = 'expected 1 to 604800 seconds (7 days)';
 const shareBody = z.strictObject({
   ...objectFields,
   expires_s: z.int(expiryRule).min(1, expiryRule).max(604_800, expiryRule),
-  endpoint: z.string().refine(isOrigin, 'expected http(s)://HOST[:PORT] without a path'),
+  endpoint: origin,
 });
 
 /** Route that creates share links. They are presigned URLs, so S3 checks the key's rights each time one is used. */
 export function shareRoutes({ sessions, region, clock, logger }: RouteOptions): Hono<AdminEnv> {
   const app = new Hono<AdminEnv>();
   app.post('/share', smallBody, async (c) => {
-    const { bucket, key, endpoint, expires_s: expiresSeconds } = await jsonBody(c, shareBody);
+    const { bucket, key, endpoint, expires_s: askedSeconds } = await jsonBody(c, shareBody);
     const { credential } = required(await sessions.verify(proofOf(c.env.incoming)));
     const nowMs = clock();
+    const leftSeconds = Math.ceil(((credential.expiresMs ?? Infinity) - nowMs) / 1000);
+    const expiresSeconds = Math.max(1, Math.min(askedSeconds, leftSeconds));
     const object = new URL(`/${bucket}/${keyPath(key)}`, endpoint);
     const url = presignedUrl(object, { credential, region, nowMs, expiresSeconds });
-    const expires = new Date(nowMs + expiresSeconds * 1000).toISOString();
+    const expires = new Date(
+      Math.min(nowMs + expiresSeconds * 1000, credential.expiresMs ?? Infinity),
+    ).toISOString();
     c.set('subject', { bucket, key, endpoint, expires });
-    c.res = c.json({ url, expires } satisfies Link);
-    auditAction(logger, c, { client: clientOf(c.env.incoming), accessKeyId: credential.accessKeyId });
+    c.res = c.json({ url, expires, shortened: expiresSeconds < askedSeconds } satisfies Link);
+    auditAction(logger, c, { client: clientOf(c.env.incoming), ...auditedAs(credential) });
     return c.res;
   });
   return app;
-}
-
-function isOrigin(text: string): boolean {
-  const url = URL.parse(text);
-  return url !== null && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`;
 }
 
 function isDots(segment: string): boolean {

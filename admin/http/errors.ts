@@ -3,6 +3,8 @@ import type { ContentfulStatusCode as Status } from 'hono/utils/http-status';
 import { AuthError } from '../../auth/errors.ts';
 import { BackendError, type BackendErrorCode } from '../../backend/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { OwnAccessDeniedError } from '../../iam/own_access.ts';
+import { ProviderError } from '../../iam/providers/errors.ts';
 import { SealedSecretError } from '../../iam/sealed_secret.ts';
 import { UserRefusedError } from '../../iam/user_refusals.ts';
 import { S3Error } from '../../s3/errors.ts';
@@ -51,6 +53,8 @@ const table: readonly (readonly [
   [BackendError, 400, backendStatuses],
   [AuthError, 400, { NotImplemented: 501 }],
   [S3Error, 400, { NotImplemented: 501 }],
+  [OwnAccessDeniedError, 403, {}],
+  [ProviderError, 403, { NoSuchProvider: 404, Unavailable: 503 }],
   [ControlRefusedError, 409, { InvalidArgument: 400, EntityTooLarge: 400, NoSuchJob: 404 }],
   [UserRefusedError, 409, { InvalidArgument: 400, NoSuchUser: 404, NoSuchKey: 404 }],
 ];

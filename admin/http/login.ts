@@ -1,5 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Context, MiddlewareHandler } from 'hono';
+import type { Credential } from '../../auth/credentials.ts';
+import { principalArn } from '../../auth/policy/access.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
 import { requestClient } from '../../base/request_client.ts';
@@ -14,8 +16,10 @@ const unknownKey = '[unknown]';
 
 /** Fields of the audit log that describe the client of a request. */
 interface Client {
-  readonly accessKeyId: string | undefined;
+  readonly accessKeyId?: string | undefined;
   readonly client: string | undefined;
+  /** ARN of a person without a key of their own. */
+  readonly principal?: string | undefined;
 }
 
 /**
@@ -65,7 +69,7 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
     c.set('payload', administrator.payload);
     c.set('confirmKey', administrator.confirmKey);
     await next();
-    if (isAction(c)) auditAction(logger, c, { client, accessKeyId: administrator.accessKeyId });
+    if (isAction(c)) auditAction(logger, c, { client, ...auditedAs(administrator.credential) });
     return undefined;
   };
 }
@@ -73,6 +77,12 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
 /** Returns the address of the client: the other end of the connection, or what a trusted proxy says. */
 export function clientOf(request: IncomingMessage): string | undefined {
   return requestClient(request).address;
+}
+
+/** Returns the fields that tell who acts. The ID of temporary credentials alone would tell nobody. */
+export function auditedAs(credential: Credential): Omit<Client, 'client'> {
+  const { accessKeyId, temporary } = credential;
+  return temporary === undefined ? { accessKeyId } : { accessKeyId, principal: principalArn(credential) };
 }
 
 /** Writes a request that was carried out, or failed for other reasons than its credentials, to the audit log. */
@@ -94,7 +104,7 @@ export function auditAction(logger: Logger, c: Context<AdminEnv>, client: Client
 export function auditRefusal(
   logger: Logger,
   c: Context<AdminEnv>,
-  login: Client & { readonly reason: string },
+  login: Client & { readonly reason: string; readonly login?: string },
 ): void {
   logger.warn({ audit: 'login', ...login, method: c.req.method, path: loggedPath(c) }, 'admin login failed');
 }
@@ -106,11 +116,12 @@ export function loggedKeyId(claimed: string, { exists }: { readonly exists: bool
 
 /** Returns what the log may show of the path of a request that failed. */
 export function loggedPath({ req: { path } }: Context<AdminEnv>): string {
-  if (!path.startsWith('/keys/')) return path;
+  const start = /^(?:\/console)?\/keys\//.exec(path)?.[0];
+  if (start === undefined) return path;
   // A secret may have slashes, so all that comes before the verb counts as the ID.
   const verb = /\/(?:rotate|disable|enable)$/.exec(path)?.[0] ?? '';
-  const claimed = path.slice('/keys/'.length, path.length - verb.length);
-  return `/keys/${loggedKeyId(claimed, { exists: false })}${verb}`;
+  const claimed = path.slice(start.length, path.length - verb.length);
+  return `${start}${loggedKeyId(claimed, { exists: false })}${verb}`;
 }
 
 function isAction(c: Context<AdminEnv>): boolean {
@@ -121,11 +132,11 @@ function isAction(c: Context<AdminEnv>): boolean {
 }
 
 /** Attempts that come too early aren't written to the audit log, so that a flood of guesses can't fill the disk. */
-export function askToWait(c: Context<AdminEnv>, waitMs: number): Response {
-  const seconds = Math.ceil(waitMs / 1000);
-  c.header('Retry-After', String(seconds));
-  return c.json(
-    { error: 'SlowDown', message: `too many wrong secrets; try again in ${seconds} seconds` },
-    429,
-  );
+function askToWait(c: Context<AdminEnv>, waitMs: number): Response {
+  c.header('Retry-After', String(Math.ceil(waitMs / 1000)));
+  return c.json({ error: 'SlowDown', message: waitMessage(waitMs) }, 429);
+}
+
+export function waitMessage(waitMs: number): string {
+  return `too many wrong secrets; try again in ${Math.ceil(waitMs / 1000)} seconds`;
 }

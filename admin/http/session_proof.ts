@@ -6,6 +6,8 @@ import type { SessionProof, Sessions } from './sessions.ts';
 
 const cookiePrefix = 's3d_session_';
 const maxCookies = 16;
+/** Browsers drop a cookie of more than 4096 bytes without a word. The rest is for its name and the session's claims. */
+export const maxTokenInCookie = 3600;
 export const noSession = 'the session has ended, or its cookie or token is missing; sign in again';
 
 /** Returns a `Set-Cookie` value. The name contains the port, so that consoles on one host keep their own cookies. */

@@ -1,5 +1,6 @@
 import { createHmac, randomUUID } from 'node:crypto';
 import { currentCredentials, type Credential, type CredentialStore } from '../../auth/credentials.ts';
+import { AuthError } from '../../auth/errors.ts';
 import { equalInConstantTime } from '../../auth/signature.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
@@ -16,12 +17,21 @@ interface Claims {
   readonly expiresMs: number;
   /** MAC of the key's secret and epoch. The session ends when either changes. */
   readonly binding: string;
+  readonly keyless?: Keyless | undefined;
+}
+
+/** A login without an access key. Its session has temporary credentials, whose token is the last part of the cookie. */
+export interface Keyless {
+  readonly kind: 'password' | 'oidc' | 'ldap';
+  /** The person's `personId`, under which logouts are stored. */
+  readonly person: string;
 }
 
 export interface Session {
   readonly id: string;
   readonly expiresMs: number;
   readonly credential: Credential;
+  readonly keyless?: Keyless | undefined;
 }
 
 /** What a request presents to prove its session. */
@@ -57,20 +67,28 @@ export class Sessions {
     this.#key = createHmac('sha256', options.clusterSecret).update('s3d console sessions v1').digest();
   }
 
-  /** Begins a session for a key whose secret the caller has verified. */
-  async begin(credential: Credential): Promise<Session & Record<'cookie' | 'csrf' | 'link', string>> {
-    const { accessKeyId, secretAccessKey } = credential;
-    const { epoch } = await this.#ended(accessKeyId, true);
+  /** Begins a session for a key whose secret the caller has verified, or for a person's new temporary credentials. */
+  async begin(
+    credential: Credential,
+    keyless?: Keyless,
+  ): Promise<Session & Record<'cookie' | 'csrf' | 'link', string>> {
+    const { accessKeyId, secretAccessKey, temporary } = credential;
+    const { epoch } = await this.#ended(keyless?.person ?? accessKeyId, true);
     const id = randomUUID();
     const expiresMs = this.#options.clock() + sessionLifetimeMs;
     const binding = this.#mac('binding', id, epoch, secretAccessKey);
-    const claims: Claims = { id, accessKeyId, expiresMs, binding };
+    const claims: Claims = { id, accessKeyId, expiresMs, binding, keyless };
     const text = Buffer.from(JSON.stringify(claims)).toString('base64url');
-    const cookie = `${text}.${this.#mac('cookie', text)}`;
+    const cookie = [
+      text,
+      this.#mac('cookie', text),
+      ...(temporary === undefined ? [] : [temporary.token]),
+    ].join('.');
     return {
       id,
       expiresMs,
       credential,
+      keyless,
       cookie,
       csrf: this.#mac('csrf', text),
       link: this.#mac('link', text),
@@ -82,31 +100,46 @@ export class Sessions {
    * the database has no quorum: that is when operators need the cluster view most.
    */
   async verify(proof: SessionProof, { allowStale = false } = {}): Promise<Session | undefined> {
-    const { credentials, clock } = this.#options;
     const claims = this.#claimsOf(proof);
-    if (claims === undefined || claims.expiresMs <= clock()) return undefined;
-    const { id, accessKeyId, expiresMs, binding } = claims;
+    if (claims === undefined || claims.expiresMs <= this.#options.clock()) return undefined;
+    const { id, accessKeyId, expiresMs, binding, keyless, token } = claims;
     const [credential, { epoch, logouts }] = await Promise.all([
-      currentCredentials(credentials).find(accessKeyId),
-      this.#ended(accessKeyId, allowStale),
+      this.#find(accessKeyId, token),
+      this.#ended(keyless?.person ?? accessKeyId, allowStale),
     ]);
     if (credential === undefined || logouts.some((logout) => logout.id === id)) return undefined;
     const expected = this.#mac('binding', id, epoch, credential.secretAccessKey);
-    return equalInConstantTime(binding, expected) ? { id, expiresMs, credential } : undefined;
+    return equalInConstantTime(binding, expected) ? { id, expiresMs, credential, keyless } : undefined;
   }
 
   /** Ends a session on all gateways. */
-  async end({ id, expiresMs, credential: { accessKeyId } }: Session): Promise<void> {
+  async end({ id, expiresMs, credential, keyless }: Session): Promise<void> {
+    const accessKeyId = keyless?.person ?? credential.accessKeyId;
     const { state, clock } = this.#options;
     await endSession(state, { id, expiresMs, accessKeyId, nowMs: clock() }).catch(rethrowForClient);
   }
 
-  #claimsOf({ cookies, kind, token }: SessionProof): Claims | undefined {
+  async #find(accessKeyId: string, token: string | undefined): Promise<Credential | undefined> {
+    try {
+      return await currentCredentials(this.#options.credentials).find(accessKeyId, token);
+    } catch (error) {
+      // The token has expired or was altered.
+      if (error instanceof AuthError) return undefined;
+      throw error;
+    }
+  }
+
+  #claimsOf({
+    cookies,
+    kind,
+    token,
+  }: SessionProof): (Claims & { readonly token: string | undefined }) | undefined {
     for (const cookie of cookies) {
-      const [text = '', mac = ''] = cookie.split('.');
+      const [text = '', mac = '', sessionToken] = cookie.split('.');
       if (!equalInConstantTime(mac, this.#mac('cookie', text))) continue;
       if (!equalInConstantTime(token, this.#mac(kind, text))) continue;
-      return JSON.parse(Buffer.from(text, 'base64url').toString('utf8')) as Claims;
+      const claims = JSON.parse(Buffer.from(text, 'base64url').toString('utf8')) as Claims;
+      return { ...claims, token: sessionToken };
     }
     return undefined;
   }

@@ -14,8 +14,9 @@ export class Session {
     this.#tokens = tokens;
   }
 
-  static async signIn(accessKeyId: string, secret: string): Promise<Session> {
-    const body = JSON.stringify({ access_key_id: accessKeyId, secret_access_key: secret });
+  /** @param login the fields of one of the ways to sign in */
+  static async signIn(login: Readonly<Record<string, string | undefined>>): Promise<Session> {
+    const body = JSON.stringify(login);
     const answer = await send('/console/session', { method: 'POST', body });
     const { csrf_token, link_token, ...person } = JSON.parse(answer.responseText) as Person & Tokens;
     localStorage.setItem(storageKey, JSON.stringify({ csrf_token, link_token }));
@@ -61,6 +62,12 @@ export class Session {
   /** Returns a URL for elements that can't send headers, such as images and links. */
   link(route: 'content' | 'events', query: Readonly<Record<string, string>> = {}): string {
     return `/console/${route}?${new URLSearchParams({ ...query, token: this.#tokens.link_token }).toString()}`;
+  }
+
+  /** Changes the user's password. A session that began with the old one ends. */
+  async changePassword(passwords: Readonly<Record<'old_password' | 'new_password', string>>): Promise<void> {
+    await this.send('/console/password', { method: 'POST', body: JSON.stringify(passwords) });
+    if (this.person.login === 'password') this.#end.abort();
   }
 
   async signOut(): Promise<void> {

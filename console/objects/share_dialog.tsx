@@ -54,7 +54,7 @@ export function ShareDialog(props: {
   );
 }
 
-function CreatedLink({ url, expires }: Link): VNode {
+function CreatedLink({ url, expires, shortened }: Link): VNode {
   const [isCopied, setCopied] = useState(false);
   return (
     <Form
@@ -66,6 +66,11 @@ function CreatedLink({ url, expires }: Link): VNode {
         <input readOnly value={url} onFocus={(event) => event.currentTarget.select()} />
       </label>
       <small>Anybody with this link can read the object until {readableTime(expires)}.</small>
+      {shortened && (
+        <p class="notice warn">
+          The link expires earlier than you chose, because it can't outlive the session or key that made it.
+        </p>
+      )}
     </Form>
   );
 }

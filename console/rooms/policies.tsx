@@ -2,16 +2,23 @@ import type { VNode } from 'preact';
 import type { Session } from '../api/session.ts';
 import { Heading, Name, Table } from '../ui/parts.tsx';
 
-/** Shows the policy of the person's access key. */
+/** Shows the person's grants, and the names of their IAM policies. */
 export function Policies({ session }: { readonly session: Session }): VNode {
-  const rows = session.person.policy.map(({ bucket, actions }) => [
-    <Name text={bucket} />,
-    actions.join(', '),
-  ]);
+  const { policy, policies } = session.person;
+  const rows = policy.map(({ bucket, actions }) => [<Name text={bucket} />, actions.join(', ')]);
   return (
     <>
       <Heading title="Policies" hint="Bucket policies and ACLs apply as well." />
-      <Table title="Granted to your access key" columns={['Buckets', 'Actions']} rows={rows} />
+      {(rows.length > 0 || policies.length === 0) && (
+        <Table title="Granted to you" columns={['Buckets', 'Actions']} rows={rows} />
+      )}
+      {policies.length > 0 && (
+        <Table
+          title="IAM policies"
+          columns={['Policy']}
+          rows={policies.map((name) => [<Name text={name} />])}
+        />
+      )}
     </>
   );
 }

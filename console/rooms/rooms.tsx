@@ -5,6 +5,7 @@ import { Browser } from '../objects/browser.tsx';
 import { Buckets } from '../objects/buckets.tsx';
 import type { IconName } from '../ui/icon.tsx';
 import type { UploadQueue } from '../uploads/queue.ts';
+import { Keys } from './keys.tsx';
 import { People } from './people.tsx';
 import { Policies } from './policies.tsx';
 import { Settings } from './settings.tsx';
@@ -29,6 +30,7 @@ export const rooms: readonly [Room, ...Room[]] = [
   { id: 'buckets', title: 'Buckets', icon: 'bucket', needsAdmin: false, View: Storage },
   { id: 'cluster', title: 'Cluster', icon: 'cluster', needsAdmin: true, View: Cluster },
   { id: 'people', title: 'People', icon: 'people', needsAdmin: true, View: People },
+  { id: 'keys', title: 'My keys', icon: 'key', needsAdmin: false, View: Keys },
   { id: 'policies', title: 'Policies', icon: 'policy', needsAdmin: false, View: Policies },
   { id: 'settings', title: 'Settings', icon: 'settings', needsAdmin: false, View: Settings },
 ];

@@ -27,7 +27,7 @@ export function Settings({ session: { person } }: { readonly session: Session })
           <Facts
             rows={[
               ['User', person.name],
-              ['Access key', person.access_key_id],
+              person.login === 'key' ? ['Access key', person.access_key_id] : ['ARN', person.arn],
               ['Account', person.account_id],
               ['Region', person.region],
               ['Expires', readableTime(person.expires)],

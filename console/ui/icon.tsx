@@ -4,6 +4,7 @@ const paths = {
   bucket: 'M4 7a8 3 0 0 0 16 0A8 3 0 0 0 4 7l2 11a6 2.5 0 0 0 12 0l2-11',
   cluster: 'M3 12h4l3-7 4 14 3-7h4',
   people: 'M8 8a4 4 0 0 0 8 0 4 4 0 0 0-8 0M4 21a8 6 0 0 1 16 0',
+  key: 'M4 16a4 4 0 0 0 8 0 4 4 0 0 0-8 0M11 13l9-9M16 8l3 3',
   policy: 'M12 3l8 3v6q0 6-8 9-8-3-8-9V6zM9 12l2 2 4-4',
   settings: 'M4 7h16M4 17h16M9 4v6M15 14v6',
   folder: 'M3 5h6l2 3h10v11H3z',

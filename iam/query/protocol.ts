@@ -135,8 +135,9 @@ async function readBody({ body }: QueryRequest): Promise<Buffer> {
   return withTimeout(reading.catch(incomplete), { ms: bodyTimeoutMs, late: incomplete });
 }
 
-function requestValues(
-  { client, isSecure, headers }: QueryRequest,
+/** Returns the values of the condition keys that depend on the request alone. */
+export function requestValues(
+  { client, isSecure, headers }: Pick<QueryRequest, 'client' | 'isSecure' | 'headers'>,
   { nowMs, region }: { readonly nowMs: number; readonly region: string },
 ): ConditionValues {
   const values = new Map([

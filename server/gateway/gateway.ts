@@ -14,6 +14,7 @@ import { healthOf } from '../../admin/cluster/health_routes.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { Sessions } from '../../admin/http/sessions.ts';
+import { Passwords } from '../../iam/passwords.ts';
 import type { S3App } from '../../s3/app.ts';
 import { serveAdmin } from '../../admin/server.ts';
 import { expiryMetric, expiryWarnings } from '../certificates/expiry.ts';
@@ -125,6 +126,17 @@ export async function startGateway(
     console: {
       sessions: new Sessions({ clusterSecret: identity.secret, credentials, state, clock }),
       credentials,
+      directory,
+      passwords: new Passwords(),
+      providers: identities.providers,
+      temporary: identities.sessions,
+      sealer: identities.sealer,
+      ownHosts: [
+        ...config.admin.hosts,
+        ...[host, config.host, 'localhost', '127.0.0.1', '::1'].map((name) =>
+          formatAddress({ host: name, port: port + 1000 }),
+        ),
+      ],
       clock,
       s3App: () => s3App,
       s3Listener: { port, tls: config.tls, url: config.proxy.s3_url },

@@ -2,7 +2,9 @@ import { randomBytes } from 'node:crypto';
 import type { GlobalState } from '../../backend/global_state.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openCredentials } from '../process/credentials.ts';
-import { ldapName } from '../../iam/providers/ldap.ts';
+import { openProviders } from './providers.ts';
+import { refreshLastingKeys } from '../../iam/lasting_keys.ts';
+import type { Providers } from '../../iam/providers/providers.ts';
 import { SecretSealer } from '../../iam/sealed_secret.ts';
 import type { Directory } from '../../iam/store/directory.ts';
 import { StoredDirectory } from '../../iam/store/stored_directory.ts';
@@ -20,6 +22,8 @@ export function openUsers(
   readonly users: UserStore;
   readonly credentials: UserCredentials;
   readonly sessions: Sessions;
+  readonly providers: Providers;
+  readonly sealer: SecretSealer;
 } {
   const { config, identity, clock, threads, logger } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
@@ -45,6 +49,10 @@ export function openUsers(
     randomBytes,
     onChange,
   });
+  const providers = openProviders(context, {
+    directory,
+    onSignIn: (external, accountId) => refreshLastingKeys(directory, { accountId, identity: external }),
+  });
   const tokens = new TokenSealer({ clusterSecret: identity.secret, randomBytes });
   const credentials = new UserCredentials({
     configured,
@@ -52,10 +60,15 @@ export function openUsers(
     clock,
     sealer,
     tokens,
-    hasProvider: (name, accountId) =>
-      (name === ldapName ? config.ldap : config.oidc.find((one) => one.name === name))?.account_id ===
-      accountId,
+    hasProvider: (name, accountId) => providers.has(name, accountId),
     monotonicMs: () => performance.now(),
   });
-  return { directory, users, credentials, sessions: new Sessions({ tokens, clock, logger }) };
+  return {
+    directory,
+    users,
+    credentials,
+    providers,
+    sealer,
+    sessions: new Sessions({ tokens, clock, logger }),
+  };
 }

@@ -33,10 +33,8 @@ export interface ConsoleFixture {
   close(): Promise<void>;
 }
 
-export async function openConsole(): Promise<ConsoleFixture> {
-  const store = await startDistributed();
-  const { cluster } = store;
-  const work = await mkdtemp(join(tmpdir(), 's3d-console-'));
+/** Starts Chromium with its profile in the folder `work`. */
+export async function openBrowser(work: string): Promise<Pick<ConsoleFixture, 'page' | 'problems'>> {
   const context = await chromium.launchPersistentContext(join(work, 'profile'), {
     executablePath: '/usr/bin/chromium',
     args: flags,
@@ -55,6 +53,14 @@ export async function openConsole(): Promise<ConsoleFixture> {
   page.on('console', (message) => {
     if (/Content.Security.Policy|Trusted/.test(message.text())) problems.push(message.text());
   });
+  return { page, problems };
+}
+
+export async function openConsole(): Promise<ConsoleFixture> {
+  const store = await startDistributed();
+  const { cluster } = store;
+  const work = await mkdtemp(join(tmpdir(), 's3d-console-'));
+  const { page, problems } = await openBrowser(work);
   const url = cluster.nodes
     .get(0)!
     .stdout.find((line) => line.startsWith('console '))!
@@ -63,7 +69,7 @@ export async function openConsole(): Promise<ConsoleFixture> {
   await signIn(page, testKeys);
   await button(page, 'Sign out').waitFor();
   const close = async (): Promise<void> => {
-    await context.close();
+    await page.context().close();
     await store.stop();
     await rm(work, { recursive: true, force: true });
   };

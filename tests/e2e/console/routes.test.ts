@@ -45,8 +45,12 @@ function loginOf(keys: typeof testKeys): Caller {
   return { body: { access_key_id: keys.accessKeyId, secret_access_key: keys.secretAccessKey } };
 }
 
-async function signIn(keys: typeof testKeys) {
-  const answer = await call('POST /console/session', loginOf(keys));
+function signIn(keys: typeof testKeys) {
+  return signInBy(loginOf(keys));
+}
+
+async function signInBy(login: Caller) {
+  const answer = await call('POST /console/session', login);
   const tokens = (await answer.json()) as { csrf_token: string; link_token: string };
   const cookie = answer.headers.getSetCookie()[0]!.split(';')[0]!;
   return { link: tokens.link_token, headers: { cookie, 'x-csrf-token': tokens.csrf_token } };
@@ -199,4 +203,48 @@ test('logins are throttled and audited, and no secret is logged', async () => {
   expect(text).toMatch(/"operation":"PutObject".*"client":"127.0.0.1".*"accessKeyId":"AKIATEST/);
   for (const unwanted of ['mistyped', testKeys.secretAccessKey, admin.link, 'ERR_HTTP', 'request failed'])
     expect(text).not.toContain(unwanted);
+});
+
+test('a user with a password and an IAM document, but no key, uses S3, STS and share links', async () => {
+  const query = async (service: string, caller: Caller, fields: Record<string, string>): Promise<string> => {
+    const headers = { ...caller.headers, 'content-type': 'application/x-www-form-urlencoded' };
+    return (
+      await call(`POST /console/${service}`, { headers, body: String(new URLSearchParams(fields)) })
+    ).text();
+  };
+  const Statement = { Effect: 'Allow', Action: 's3:GetObject', Resource: 'arn:aws:s3:::files/key' };
+  const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
+  for (const [Action, fields] of Object.entries({
+    CreateUser: {},
+    PutUserPolicy: { PolicyName: 'read', PolicyDocument },
+    CreateLoginProfile: { Password: 'correct horse' },
+  })) {
+    expect(await query('iam', admin, { Action, UserName: 'pat', ...fields })).toContain(`<${Action}Response`);
+  }
+  const pat = await signInBy({ body: { user_name: 'pat', password: 'correct horse' } });
+  expect(await (await call(s3('GET /files/key'), pat)).text()).toBe('content');
+  expect(await status(s3('DELETE /files/key'), pat)).toBe(403);
+  expect(await status(`GET /console/content?bucket=files&key=key&token=${pat.link}`, pat)).toBe(200);
+  expect(await query('sts', pat, { Action: 'GetCallerIdentity' })).toContain(':user/pat<');
+  expect(await query('iam', pat, { Action: 'ListUsers' })).toContain('AccessDenied');
+  expect(await status('GET /users', pat)).toBe(401);
+  const body = { bucket: 'files', key: 'key', expires_s: 600, endpoint: store.endpoints[0].url };
+  const { url } = (await (await call('POST /console/share', { ...pat, body })).json()) as { url: string };
+  expect(await (await fetch(url, { dispatcher })).text()).toBe('content');
+  await query('iam', admin, { Action: 'DeleteLoginProfile', UserName: 'pat' });
+  expect(await status(s3('GET /files/key'), pat)).toBe(401);
+  expect((await fetch(url, { dispatcher })).status).toBe(403);
+
+  await call('POST /users', { ...admin, body: { name: 'boss', account_id: '111111111111', admin: true } });
+  await query('iam', admin, { Action: 'CreateLoginProfile', UserName: 'boss', Password: 'correct horse' });
+  const boss = await signInBy({ body: { user_name: 'boss', password: 'correct horse' } });
+  for (const route of [
+    'GET /users',
+    'GET /',
+    'GET /browse/files',
+    'HEAD /console/events',
+    'DELETE /users/pat',
+  ]) {
+    expect(await status(route, boss), route).toBe(200);
+  }
 });

@@ -1,0 +1,104 @@
+import { Hono, type Context } from 'hono';
+import { z } from 'zod';
+import type { LoginThrottle } from '../../base/login_throttle.ts';
+import { OwnAccess } from '../../iam/own_access.ts';
+import { requestValues } from '../../iam/query/protocol.ts';
+import { requestClient } from '../../base/request_client.ts';
+import { signedRequest } from '../http/authenticate.ts';
+import { auditAction, auditedAs, clientOf } from '../http/login.ts';
+import { proofOf } from '../http/session_proof.ts';
+import type { AdminEnv } from '../options.ts';
+import type { OwnKeys, OwnNewKey } from './api.ts';
+import { Logins, password } from './logins.ts';
+import { jsonBody, required, smallBody, type RouteOptions } from './requests.ts';
+
+const dayMs = 86_400_000;
+const keyBody = z.strictObject({
+  description: z.string().min(1).max(256).optional(),
+  expires_s: z
+    .int()
+    .min(1)
+    .max(3650 * 86_400)
+    .optional(),
+});
+const passwordBody = z.strictObject({ old_password: password, new_password: password });
+
+/** Routes for a person's own keys and password. */
+export function ownRoutes(options: RouteOptions, throttle: LoginThrottle): Hono<AdminEnv> {
+  const { sessions, directory, clock, region, logger } = options;
+  const app = new Hono<AdminEnv>();
+
+  /** Call it after the body has arrived, so that the rights are those of the present. */
+  async function answer(
+    c: Context<AdminEnv>,
+    work: (own: OwnAccess) => Promise<object | void>,
+  ): Promise<Response> {
+    const { incoming } = c.env;
+    const { credential } = required(await sessions.verify(proofOf(incoming)));
+    const { source } = options.temporary.termsOf(credential);
+    const client = clientOf(incoming);
+    const request = {
+      client,
+      isSecure: requestClient(incoming).scheme === 'https',
+      headers: signedRequest(incoming).headers,
+    };
+    const own = new OwnAccess(directory, {
+      credential,
+      person: source.kind === 'external' ? source : undefined,
+      client,
+      values: requestValues(request, { nowMs: clock(), region }),
+    });
+    c.res = c.json((await work(own)) ?? {});
+    if (c.req.method !== 'GET') auditAction(logger, c, { client, ...auditedAs(credential) });
+    return c.res;
+  }
+
+  app.get('/keys', (c) =>
+    answer(c, async (own): Promise<OwnKeys> => {
+      const { keys, hasPassword, createRefusal, latestExpiryMs } = await own.describe();
+      return {
+        keys: keys.map(({ accessKeyId, disabled, createdMs, terms }) => ({
+          access_key_id: accessKeyId,
+          disabled,
+          created: new Date(createdMs).toISOString(),
+          expires: isoTime(terms?.expiresMs),
+          description: terms?.description,
+        })),
+        has_password: hasPassword,
+        create_refusal: createRefusal,
+        max_days: latestExpiryMs && Math.ceil((latestExpiryMs - clock()) / dayMs),
+      };
+    }),
+  );
+
+  app.post('/keys', smallBody, async (c) => {
+    const { description, expires_s: seconds } = await jsonBody(c, keyBody);
+    return answer(c, async (own): Promise<OwnNewKey> => {
+      const key = await own.createKey({ description, lifetimeMs: seconds && seconds * 1000 });
+      c.set('subject', { createdKey: key.accessKeyId });
+      return {
+        access_key_id: key.accessKeyId,
+        secret_access_key: key.secretAccessKey,
+        expires: isoTime(key.expiresMs),
+      };
+    });
+  });
+
+  app.post('/keys/:id/disable', (c) => answer(c, (own) => own.disableKey(c.req.param('id'))));
+  app.delete('/keys/:id', (c) => answer(c, (own) => own.deleteKey(c.req.param('id'))));
+
+  app.post('/password', smallBody, async (c) => {
+    const { old_password: old, new_password: next } = await jsonBody(c, passwordBody);
+    const logins = new Logins(c, { ...options, throttle });
+    return answer(c, async (own) => {
+      const user = await own.passwordUser();
+      await logins.checkPassword(user, { password: old, name: user.name });
+      await logins.replacePassword(user, { old, next });
+    });
+  });
+  return app;
+}
+
+function isoTime(timeMs: number | undefined): string | undefined {
+  return timeMs === undefined ? undefined : new Date(timeMs).toISOString();
+}

@@ -1,0 +1,69 @@
+/**
+ * Access keys of people who sign in through a provider. A user with `external` holds them, and gives them the rights that
+ * the person had at the latest login.
+ */
+import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { Directory, DirectoryChange, DirectoryView } from './store/directory.ts';
+import type { EntityName, ExternalIdentity, User } from './store/entities.ts';
+import { UserRefusedError } from './user_refusals.ts';
+
+/** Longest life of such a key, counted from the login. s3d doesn't learn when a provider removes a person. */
+export const lastingKeyDays = 30;
+
+export interface ExternalPerson {
+  readonly accountId: string;
+  readonly identity: ExternalIdentity;
+}
+
+/** Returns the name of the person's user. It depends on nothing that the person can choose, such as an email address. */
+export function holderName({ accountId, identity }: ExternalPerson): EntityName<'user'> {
+  const hash = createHash('sha256').update(JSON.stringify([accountId, identity.provider, identity.subject]));
+  return { kind: 'user', accountId, name: `sso+${hash.digest('hex').slice(0, 32)}` };
+}
+
+/** Finds the person's user. A user that merely has its name isn't it. */
+export async function findHolder(view: DirectoryView, person: ExternalPerson): Promise<User | undefined> {
+  const user = await view.find(holderName(person));
+  const { provider, subject } = person.identity;
+  return user?.external?.provider === provider && user.external.subject === subject ? user : undefined;
+}
+
+/**
+ * Returns the person's user, and creates it for the first key. One that exists keeps its rights: they are those of the latest
+ * login, and the caller's session may be older.
+ * @throws UserRefusedError InvalidArgument if the person has lost all rights since
+ */
+export async function openHolder(change: DirectoryChange, person: ExternalPerson): Promise<User> {
+  const { identity: external } = person;
+  const user =
+    (await findHolder(change, person)) ??
+    (await change.create(holderName(person), { external, admin: external.admin }));
+  if (user.disabled || !hasRights(user.external ?? external)) {
+    throw new UserRefusedError('InvalidArgument', 'your lasting keys were revoked; ask an administrator');
+  }
+  return user;
+}
+
+/** Gives the person's keys the rights of this login, or deletes the keys if it has none. Usually it only reads one user. */
+export async function refreshLastingKeys(directory: Directory, person: ExternalPerson): Promise<void> {
+  const { identity: external } = person;
+  const known = await findHolder(directory, person);
+  if (known === undefined || isDeepStrictEqual(known.external, external)) return;
+  await directory.change(
+    { principal: `provider '${external.provider}'`, action: 'sign in' },
+    async (change) => {
+      if ((await findHolder(change, person)) === undefined) return;
+      // The user stays, so that a session from before can't make a key with the old rights.
+      await change.update(holderName(person), ({ keys }) => ({
+        external,
+        admin: external.admin,
+        keys: hasRights(external) ? keys : [],
+      }));
+    },
+  );
+}
+
+function hasRights({ admin, policies, groups }: ExternalIdentity): boolean {
+  return admin || policies.length > 0 || groups.length > 0;
+}

@@ -1,0 +1,197 @@
+import type { Credential } from '../auth/credentials.ts';
+import { evaluateAccess, principalArn } from '../auth/policy/access.ts';
+import type { ConditionValues } from '../auth/policy/conditions.ts';
+import { given } from '../base/given.ts';
+import type { NewKey } from './key_pair.ts';
+import { findHolder, holderName, lastingKeyDays, openHolder, type ExternalPerson } from './lasting_keys.ts';
+import { arnOf } from './store/arns.ts';
+import type { Directory, DirectoryChange, DirectoryView } from './store/directory.ts';
+import type { AccessKey, EntityName, User } from './store/entities.ts';
+import { UserRefusedError } from './user_refusals.ts';
+
+type Action = 'ListAccessKeys' | 'CreateAccessKey' | 'UpdateAccessKey' | 'DeleteAccessKey' | 'ChangePassword';
+
+/** Actions that need no `Allow` even for a key. They give nothing to whoever has found the key. */
+const harmless: ReadonlySet<Action> = new Set(['ListAccessKeys', 'ChangePassword']);
+const allowAll = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: { Effect: 'Allow', Action: 'iam:*', Resource: '*' },
+});
+
+export class OwnAccessDeniedError extends Error {
+  override readonly name = 'OwnAccessDeniedError';
+  readonly code = 'AccessDenied';
+}
+
+interface Caller {
+  /** An access key, or the temporary credentials of a login by password or at a provider. */
+  readonly credential: Credential;
+  /** Present after a login at a provider. */
+  readonly person: ExternalPerson | undefined;
+  readonly client: string | undefined;
+  /** Values of the request's condition keys. */
+  readonly values: ConditionValues;
+}
+
+/**
+ * What people do with their own keys and password.
+ *
+ * After a login by password or at a provider, these actions need no `Allow`. A key needs one to change keys, because
+ * disabling a leaked key must be the end of it. A `Deny` and all limits bind everybody.
+ */
+export class OwnAccess {
+  readonly #directory: Directory;
+  readonly #caller: Caller;
+
+  constructor(directory: Directory, caller: Caller) {
+    this.#directory = directory;
+    this.#caller = caller;
+  }
+
+  /** Returns the caller's keys, and what applies to a new one. */
+  async describe(): Promise<{
+    readonly keys: readonly AccessKey[];
+    readonly hasPassword: boolean;
+    readonly createRefusal: string | undefined;
+    readonly latestExpiryMs: number | undefined;
+  }> {
+    const user = await this.#find(this.#directory);
+    return {
+      keys: this.#refusal('ListAccessKeys', user) === undefined ? (user?.keys ?? []) : [],
+      hasPassword: user?.loginProfile !== undefined,
+      createRefusal: this.#refusal('CreateAccessKey', user),
+      latestExpiryMs: this.#latestExpiryMs(),
+    };
+  }
+
+  /** Makes a key. It expires no later than the key that makes it, or than a provider's person may keep one. */
+  createKey(asked: {
+    readonly description?: string | undefined;
+    readonly lifetimeMs?: number | undefined;
+  }): Promise<NewKey & { readonly expiresMs: number | undefined }> {
+    return this.#change('CreateAccessKey', async (change, found) => {
+      const { person } = this.#caller;
+      const user = person === undefined ? existing(found) : await openHolder(change, person);
+      const endMs = Math.min(
+        change.nowMs + (asked.lifetimeMs ?? Infinity),
+        this.#latestExpiryMs() ?? Infinity,
+      );
+      const expiresMs = endMs === Infinity ? undefined : endMs;
+      const terms = given({ expiresMs, description: asked.description });
+      const { pair, key } = change.makeKey();
+      // All keys of a provider's person expire, so they would fill the user in the end.
+      const kept = user.keys.filter(
+        ({ terms }) => user.external === undefined || (terms?.expiresMs ?? 0) > change.nowMs,
+      );
+      await change.update(nameOf(user), () => ({
+        keys: [...kept, Object.keys(terms).length > 0 ? { ...key, terms } : key],
+      }));
+      return { ...pair, expiresMs };
+    });
+  }
+
+  /** Disables a key. There is no way back here, because the key may be one that an administrator has disabled. */
+  disableKey(accessKeyId: string): Promise<void> {
+    return this.#replaceKey('UpdateAccessKey', { accessKeyId, by: (key) => [{ ...key, disabled: true }] });
+  }
+
+  deleteKey(accessKeyId: string): Promise<void> {
+    return this.#replaceKey('DeleteAccessKey', { accessKeyId, by: () => [] });
+  }
+
+  /** Returns the caller's user, if the caller may change its password. */
+  async passwordUser(): Promise<User> {
+    const user = await this.#permitted('ChangePassword', this.#directory);
+    if (user?.loginProfile === undefined) throw new OwnAccessDeniedError('you have no password in s3d');
+    return user;
+  }
+
+  #replaceKey(
+    action: Action,
+    { accessKeyId, by }: { readonly accessKeyId: string; readonly by: (key: AccessKey) => AccessKey[] },
+  ): Promise<void> {
+    return this.#change(action, async (change, user) => {
+      const named = user?.keys.find((key) => key.accessKeyId === accessKeyId);
+      if (named === undefined) throw new UserRefusedError('NoSuchKey', 'you have no key with this ID');
+      await change.update(nameOf(existing(user)), ({ keys }) => ({
+        keys: keys.flatMap((key) => (key.accessKeyId === accessKeyId ? by(key) : [key])),
+      }));
+    });
+  }
+
+  #change<T>(
+    action: Action,
+    work: (change: DirectoryChange, user: User | undefined) => Promise<T>,
+  ): Promise<T> {
+    const { credential, client } = this.#caller;
+    const actor = {
+      principal: principalArn(credential),
+      accessKeyId: credential.accessKeyId,
+      client,
+      action,
+    };
+    return this.#directory.change(actor, async (change) =>
+      work(change, await this.#permitted(action, change)),
+    );
+  }
+
+  async #permitted(action: Action, view: DirectoryView): Promise<User | undefined> {
+    const user = await this.#find(view);
+    const refusal = this.#refusal(action, user);
+    if (refusal !== undefined) throw new OwnAccessDeniedError(refusal);
+    return user;
+  }
+
+  /** A key of the config has no user, and a provider's person has none before the first key. */
+  #find(view: DirectoryView): Promise<User | undefined> {
+    const { person, credential } = this.#caller;
+    if (person !== undefined) return findHolder(view, person);
+    if (credential.temporary === undefined) return view.userOfKey(credential.accessKeyId);
+    return view.find({ kind: 'user', accountId: credential.accountId, name: credential.displayName });
+  }
+
+  #refusal(action: Action, user: User | undefined): string | undefined {
+    const { credential, person, values } = this.#caller;
+    const isKey = credential.temporary === undefined;
+    const named = user ?? (person && { ...holderName(person), path: '/' });
+    if (named === undefined)
+      return 'this key is in the config file, so it has no user that could hold others';
+    // The key may have been disabled since its session was verified.
+    if (user?.keys.find((key) => key.accessKeyId === credential.accessKeyId)?.disabled === true)
+      return 'this key is disabled';
+    if (action === 'CreateAccessKey' && credential.limits?.some(({ kind }) => kind !== 'boundary') === true) {
+      return 'this key has a policy of its own, and a new key would have more rights';
+    }
+    const implied = !isKey || harmless.has(action) ? [{ source: 'own access', rights: allowAll }] : [];
+    const { decision, by } = evaluateAccess({
+      credential: { ...credential, policies: [...(credential.policies ?? []), ...implied] },
+      action: `iam:${action}`,
+      resource: arnOf('user', named),
+      resourceAccount: credential.accountId,
+      values,
+    });
+    if (decision === 'allowed') return undefined;
+    if (decision === 'explicitDeny') return `a policy denies iam:${action}`;
+    return by === undefined
+      ? `a key needs a policy that allows iam:${action}; sign in with a password, or ask an administrator`
+      : `your permissions boundary or the policy of this key doesn't allow iam:${action}`;
+  }
+
+  #latestExpiryMs(): number | undefined {
+    const {
+      credential: { temporary, expiresMs },
+      person,
+    } = this.#caller;
+    if (temporary === undefined) return expiresMs;
+    return person && temporary.issuedMs + lastingKeyDays * 86_400_000;
+  }
+}
+
+function existing(user: User | undefined): User {
+  if (user === undefined) throw new UserRefusedError('NoSuchUser', 'your user no longer exists');
+  return user;
+}
+
+function nameOf({ accountId, name }: User): EntityName<'user'> {
+  return { kind: 'user', accountId, name };
+}

@@ -1,0 +1,92 @@
+/** People without a key, in Chromium, with a real OIDC provider and a real gateway. */
+import { appendFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import type { Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { awsSdk } from '../../harness/aws_sdk.ts';
+import type { Endpoint } from '../../harness/endpoint.ts';
+import { OidcProvider } from '../../harness/oidc_provider.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { writeTestConfig } from '../../harness/test_config.ts';
+import { button, openBrowser, screenshot } from './browser.ts';
+
+const object = { Bucket: 'reports', Key: 'note.txt' };
+const name = '<img src=x onerror=alert(1)>';
+const cleanup = new AsyncDisposableStack();
+let endpoint: Endpoint;
+let origin: string;
+let page: Page;
+let problems: string[];
+
+beforeAll(async () => {
+  const config = await writeTestConfig({ nodes: 0, databases: 0 });
+  cleanup.defer(() => config.remove());
+  origin = `https://127.0.0.1:${config.port + 1000}`;
+  // Another name than the console's makes the provider another site, as it is in real life.
+  const people = { ann: { preferred_username: name, groups: ['staff'] } };
+  const provider = cleanup.use(
+    await OidcProvider.start({ host: 'localhost', people, redirectUris: [`${origin}/console/callback`] }),
+  );
+  await appendFile(
+    config.file,
+    `
+[[oidc]]
+name = "corp"
+label = "Example Corp"
+issuer = "${provider.issuer}"
+account_id = "111111111111"
+client_id = "${provider.clientId}"
+client_secret = "${provider.clientSecret}"
+rules = [{ value = "staff", policies = ["AmazonS3ReadOnlyAccess"] }]
+`,
+  );
+  const server = await ServerProcess.start({
+    name: 'filesystem',
+    args: ['-config', config.file],
+    logFile: join(config.directory, 'server.log'),
+  });
+  cleanup.defer(async () => void (await server.kill('SIGTERM')));
+  endpoint = { url: server.url, caFile: join(config.basePath, 'certs', 'ca.pem') };
+  await awsSdk(endpoint).send(new CreateBucketCommand({ Bucket: object.Bucket }));
+  await awsSdk(endpoint).send(new PutObjectCommand({ ...object, Body: 'hello' }));
+  ({ page, problems } = await openBrowser(config.directory));
+  cleanup.defer(() => page.context().close());
+});
+afterAll(() => cleanup.disposeAsync());
+afterEach(async ({ task }) => {
+  if (task.result?.state === 'fail') await screenshot(page, `failed${task.id}`);
+  expect(problems).toEqual([]);
+});
+
+test('a person signs in at the provider, sees a bucket, and makes a key that outlasts the session', async () => {
+  await page.goto(`${origin}/console/#/buckets?bucket=reports`);
+  await button(page, 'Continue with Example Corp').waitFor();
+  await screenshot(page, 'providers');
+  await button(page, 'Continue with Example Corp').click();
+  await page.getByLabel('User name').fill('ann');
+  await page.getByLabel('Password').fill('password');
+  await page.keyboard.press('Enter');
+  await page.getByRole('grid').getByText(object.Key).waitFor();
+  expect(page.url()).toBe(`${origin}/console/#/buckets?bucket=reports`);
+  expect(await page.locator('.person bdi').textContent()).toBe(name);
+
+  await page.getByRole('link', { name: 'My keys' }).click();
+  await button(page, 'New key').click();
+  await page.getByLabel('Description').fill('laptop');
+  await button(page, 'Create key').click();
+  await page.getByText('Save the secret now').waitFor();
+  await screenshot(page, 'new_key');
+  const [accessKeyId = '', secretAccessKey = ''] = await page.locator('dialog dd').allTextContents();
+  await button(page, 'Close').click();
+  await page.getByRole('cell', { name: 'laptop' }).waitFor();
+  await screenshot(page, 'keys');
+  await button(page, 'Sign out').click();
+  await button(page, 'Continue with Example Corp').waitFor();
+
+  const s3 = awsSdk({ ...endpoint, keys: { accessKeyId, secretAccessKey } });
+  expect(await (await s3.send(new GetObjectCommand(object))).Body?.transformToString()).toBe('hello');
+  await expect(s3.send(new PutObjectCommand({ ...object, Body: '' }))).rejects.toMatchObject({
+    name: 'AccessDenied',
+  });
+});
