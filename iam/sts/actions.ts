@@ -1,5 +1,6 @@
 /** The signed actions of STS: https://docs.aws.amazon.com/STS/latest/APIReference/API_Operations.html */
 import { evaluateAccess, principalArn, principalId } from '../../auth/policy/access.ts';
+import { isRoot } from '../../auth/policy/identity.ts';
 import { actorOf, type Actions, type SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
@@ -21,7 +22,8 @@ export function stsActions(services: StsServices): Actions {
   return {
     GetCallerIdentity: ({ credential }) => ({
       Arn: principalArn(credential),
-      UserId: principalId(credential),
+      // As in AWS, the ID of the root is that of its account.
+      UserId: isRoot(credential) ? credential.accountId : principalId(credential),
       Account: credential.accountId,
     }),
     GetSessionToken: (call) => getSessionToken(call, services),

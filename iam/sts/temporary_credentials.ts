@@ -88,7 +88,7 @@ function credentialOf(session: Session, standing: Standing): Credential {
     const managed = arns.flatMap((arn) => standing.policies.get(arn) ?? []);
     rights = limited(rights, { kind, policies: [...inline, ...managed] });
   }
-  const temporary = { token, issuedMs, origin: originOf(source) };
+  const temporary = { token, issuedMs, origin: originOf(source), isLogin: source.kind === 'password' };
   return Object.freeze({ ...rights, accessKeyId, secretAccessKey, expiresMs, temporary });
 }
 

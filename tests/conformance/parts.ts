@@ -1,6 +1,7 @@
 /** The parts of Ceph's suite. Each runs against a store of its own, because they need different users. */
 import { s3dOutput } from '../harness/run_s3d.ts';
 import type { TestConfig } from '../harness/test_config.ts';
+import { prepareSts, stsConfig, stsFile } from './sts.ts';
 
 /** The key in a section of the suite's settings, and the `user_id` and name by which the cases know it. */
 export interface SuiteUser {
@@ -26,6 +27,8 @@ export interface Part {
   readonly lonely?: readonly string[];
   /** Whether the cases share users or roles, so that they must run one at a time. */
   readonly isSerial?: boolean;
+  /** Further tables of the store's config. */
+  readonly config?: string;
   /** Runs after the store has started. */
   readonly prepare?: (place: { readonly config: TestConfig; readonly suite: string }) => Promise<Preparation>;
 }
@@ -54,6 +57,15 @@ export const parts: Readonly<Record<string, Part>> = {
         's3 alt': { ...(await addUser(config, ['alt', '-account', '111111111111'])), id: 'alt', name: 'alt' },
       },
     }),
+  },
+  sts: {
+    files: [stsFile],
+    isSerial: true,
+    config: stsConfig,
+    prepare: async (place) => {
+      const alt = await addUser(place.config, ['alt', '-account', '111111111111']);
+      return { ...(await prepareSts(place)), users: { 's3 alt': { ...alt, id: 'alt', name: 'alt' } } };
+    },
   },
 };
 

@@ -71,7 +71,7 @@ async function runPart(
   place: { readonly suite: string; readonly venv: string; readonly stem: string },
 ): Promise<void> {
   const { venv, stem } = place;
-  const store = await startStore(flags.backend);
+  const store = await startStore(flags.backend, part.config);
   let prepared: Preparation = {};
   try {
     prepared = (await part.prepare?.({ config: store.config, suite: place.suite })) ?? {};
@@ -143,6 +143,7 @@ async function runs(
 
 async function startStore(
   backend: string,
+  tables = '',
 ): Promise<{ readonly config: TestConfig; readonly stop: () => Promise<void> }> {
   const distributed = backend !== 'filesystem';
   const config = await writeTestConfig({
@@ -166,7 +167,8 @@ interval = "5s"
 
 [lifecycle]
 debug_day = "${lifecycleDayS}s"
-`,
+
+${tables}`,
   });
   await writeFile(join(config.directory, 'encryption.keys'), keyFile(), { mode: 0o600 });
   if (distributed) {
