@@ -28,6 +28,13 @@ export const policyActions: ReadonlySet<string> = new Set([
   's3:DeleteBucketPolicy',
 ]);
 
+/** Actions that list a bucket. Only they have the condition keys `s3:prefix`, `s3:delimiter` and `s3:max-keys`. */
+export const listingActions: ReadonlySet<string> = new Set([
+  's3:ListBucket',
+  's3:ListBucketVersions',
+  's3:ListBucketMultipartUploads',
+]);
+
 /**
  * Actions on buckets that a bucket policy may name. Their resource is the bucket.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html

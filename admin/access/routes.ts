@@ -1,5 +1,5 @@
 import type { Hono } from 'hono';
-import { knownActions, knownObjectActions } from '../../auth/actions.ts';
+import { knownActions, knownObjectActions, listingActions } from '../../auth/actions.ts';
 import { StepsExceededError } from '../../auth/errors.ts';
 import { describeAnswer, principalArn, type Explanation } from '../../auth/policy/access.ts';
 import { s3Arn, splitS3Arn } from '../../auth/policy/own_rights.ts';
@@ -59,11 +59,7 @@ export function accessRoutes({ access, directory, backend, region }: AdminOption
   return router;
 }
 
-const listings: ReadonlySet<string> = new Set([
-  's3:listbucket',
-  's3:listbucketversions',
-  's3:listbucketmultipartuploads',
-]);
+const listings: ReadonlySet<string> = new Set([...listingActions].map((action) => action.toLowerCase()));
 
 /** Returns the ARN that a real request has, and the prefix of a listing. */
 function resourceOf(text: string, action: string): { readonly resource: string; readonly prefix?: string } {

@@ -1,4 +1,4 @@
-import { knownActions, knownObjectActions } from '../../auth/actions.ts';
+import { knownActions, knownObjectActions, listingActions } from '../../auth/actions.ts';
 import { splitCopySource } from './copy_source_path.ts';
 import { Policies } from '../../auth/policy/policies.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
@@ -42,10 +42,11 @@ const headerOf =
   (actions: ReadonlySet<string>, name: string): Read =>
   (call, { action }) =>
     actions.has(action) ? call.headers.get(name) : undefined;
-const query =
-  (name: string): Read =>
-  (call) =>
-    call.query.get(name);
+/** Reads a parameter of a listing. Other operations ignore it, so it must not meet a condition for them. */
+const ofListing =
+  (read: Read): Read =>
+  (call, subject) =>
+    listingActions.has(subject.action) ? read(call, subject) : undefined;
 
 /** Headers with an ACL. The condition key of a header is `s3:` followed by its name. */
 const aclHeaders = [
@@ -106,9 +107,9 @@ const single: ReadonlyMap<string, Read> = new Map<string, Read>([
   ['aws:requestedregion', (call) => call.services.region],
   ['aws:resourceaccount', (_, { bucket }) => bucket.owner.id],
   ['s3:resourceaccount', (_, { bucket }) => bucket.owner.id],
-  ['s3:prefix', (_, { prefix }) => prefix],
-  ['s3:delimiter', query('delimiter')],
-  ['s3:max-keys', query('max-keys')],
+  ['s3:prefix', ofListing((_, { prefix }) => prefix)],
+  ['s3:delimiter', ofListing(({ query }) => query.get('delimiter'))],
+  ['s3:max-keys', ofListing(({ query }) => query.get('max-keys'))],
   ['s3:versionid', (_, { versionId }) => versionId],
   ['s3:authtype', (call) => signed(call)?.authType],
   ['s3:signatureversion', (call) => signatureVersion(call)],

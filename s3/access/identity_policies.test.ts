@@ -128,6 +128,18 @@ describe('an identity policy', () => {
     expect(textsOf(await listed.text(), 'Key')).toEqual(['ann/k', 'anna/k']);
   });
 
+  it('sees the parameters of a listing only in a listing', async () => {
+    const Condition = { StringLike: { 's3:prefix': 'ann/*' } };
+    const { expectStatuses } = await open(
+      documentOf({ Effect: 'Allow', Action: 's3:*', Resource: '*', Condition }),
+    );
+    await expectStatuses({
+      'GET /b?prefix=ann%2F': 200,
+      'GET /b/anna/k?prefix=ann%2F': 403,
+      'DELETE /b?policy&prefix=ann%2F': 403,
+    });
+  });
+
   it('lists and creates buckets under its conditions', async () => {
     const Condition = { Bool: { 'aws:SecureTransport': true } };
     const { expectStatuses } = await open(
