@@ -1,13 +1,9 @@
-import { isIP } from 'node:net';
-import type { ConnectionOptions } from 'node:tls';
 import type { Client, Entry } from 'ldapts';
 import { causesOf, joinMessages } from '../../base/error_causes.ts';
-import { readPemFile } from '../../base/files/text_file.ts';
 import { LoginThrottle } from '../../base/login_throttle.ts';
-import { withTimeout } from '../../base/waiting.ts';
-import { providerTimeoutMs } from './bounded_fetch.ts';
 import { ProviderError } from './errors.ts';
 import type { Ports } from './issuer.ts';
+import { withLdapClient } from './ldap_connection.ts';
 import { listed, type Mapped } from './mapping.ts';
 import type { LdapOptions } from './options.ts';
 import { unavailable } from './remote_document.ts';
@@ -79,40 +75,17 @@ export class LdapLogins {
   }
 
   async #ask(login: PasswordLogin): Promise<Person | undefined> {
-    const { Client } = await import('ldapts');
-    const { url, caFile, startTls } = this.#options;
-    const { hostname, protocol } = new URL(url);
-    const host = hostname.replace(/^\[|\]$/g, '');
-    const isLdaps = protocol === 'ldaps:';
-    let client: Client | undefined;
+    const { url } = this.#options;
     try {
-      const tlsOptions: ConnectionOptions = {
-        host,
-        ...(isIP(host) === 0 ? { servername: host } : {}),
-        ...(caFile === undefined ? {} : { ca: await readPemFile(caFile) }),
-      };
-      const limits = { timeout: providerTimeoutMs, connectTimeout: providerTimeoutMs };
-      const connected = (client = new Client({ url, ...limits, ...(isLdaps ? { tlsOptions } : {}) }));
-      const exchange = async (): Promise<Person | undefined> => {
-        if (startTls && !isLdaps) await connected.startTLS(tlsOptions);
-        return this.#authenticate(connected, login);
-      };
-      return await withTimeout(exchange(), {
-        ms: providerTimeoutMs,
-        clock: this.#ports.clock,
-        late: () => {
-          throw new Error(`no answer within ${providerTimeoutMs} ms`);
-        },
-      });
+      return await withLdapClient({ ...this.#options, clock: this.#ports.clock }, (client) =>
+        this.#authenticate(client, login),
+      );
     } catch (error) {
       this.#ports.logger.warn(
         { url, reason: joinMessages(causesOf(error)) },
         "the LDAP server can't be used",
       );
       throw unavailable();
-    } finally {
-      // The connection is closed in any case, and the answer doesn't depend on how.
-      client?.unbind().catch(() => undefined);
     }
   }
 
@@ -161,10 +134,7 @@ function wrongPassword(): ProviderError {
 }
 
 /** Replaces the placeholders of a filter by values, escaped as RFC 4515 says. */
-export function fillFilter(
-  filter: string,
-  values: { readonly username: string; readonly dn?: string },
-): string {
+function fillFilter(filter: string, values: { readonly username: string; readonly dn?: string }): string {
   return filter.replace(/\{(username|dn)\}/g, (_, name: 'username' | 'dn') =>
     (values[name] ?? '').replace(
       /[\0()*\\]/g,
@@ -182,7 +152,7 @@ function nameOf(entry: Entry, attribute: string): string {
 }
 
 /** Returns a DN in lower case, without the spaces that people write after commas, and with one form of escapes. */
-export function normalDn(dn: string): string {
+function normalDn(dn: string): string {
   const hex = (one: string): string => `\\${one.charCodeAt(0).toString(16)}`;
   return dn
     .replace(/\\([ "#+,;<=>\\])/g, (_, one: string) => hex(one))

@@ -2,6 +2,7 @@ import { makeRoom } from '../../base/make_room.ts';
 import { arnOf } from '../store/arns.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import type { ExternalIdentity } from '../store/entities.ts';
+import type { RoleOrigin } from '../sts/tokens.ts';
 import { CodeFlow, type PendingLogin } from './code_flow.ts';
 import { ProviderError } from './errors.ts';
 import { invalid, Issuer, peekToken, type Ports, type VerifiedToken } from './issuer.ts';
@@ -21,17 +22,19 @@ export interface ProvidersOptions extends Ports {
 }
 
 /** A way to sign in. `oidc` goes through `beginLogin`, and `ldap` through `verifyPassword`. */
-export interface LoginChoice {
+interface LoginChoice {
   readonly kind: 'oidc' | 'ldap';
   readonly name: string;
   readonly label: string;
 }
 
 /** A verified token, as the trust policy of a role sees it. */
-export interface Federated {
+interface Federated {
   readonly token: VerifiedToken;
   /** The principal `Federated`. */
   readonly providerArn: string;
+  /** The provider that has accepted the token. The session ends with it. */
+  readonly origin: RoleOrigin;
   /** Values of the condition keys `ISSUER:sub`, `ISSUER:aud` and `jwt:*`. */
   readonly context: Readonly<Record<string, readonly string[]>>;
 }
@@ -115,12 +118,18 @@ export class Providers {
       ...(chosen?.options.audiences ?? []),
       ...(registered?.clientIds ?? []),
     ]);
+    const options = chosen?.options.audiences.includes(token.audience) === true ? chosen.options : undefined;
     const prefix = name.toLowerCase();
     return {
       token,
       providerArn: arnOf('provider', registered ?? { accountId, path: '/', name }),
+      origin:
+        options === undefined && registered !== undefined
+          ? { kind: 'provider', provider: { accountId, name: registered.name, id: registered.id } }
+          : { kind: 'configured', provider: options?.name ?? '', accountId },
       context: {
-        ...tokenContext(token, chosen?.options.contextClaims ?? []),
+        // Anybody with an account can register an issuer, so only those of the config may set keys that don't name it.
+        ...(options && tokenContext(token, options.contextClaims)),
         [`${prefix}:sub`]: [token.subject],
         [`${prefix}:aud`]: [token.audience],
       },

@@ -4,6 +4,8 @@ import { iamActions } from '../../iam/api/actions.ts';
 import { Passwords } from '../../iam/passwords.ts';
 import { queryProtocol } from '../../iam/query/protocol.ts';
 import { stsActions } from '../../iam/sts/actions.ts';
+import { assumeRoleWithLdapIdentity } from '../../iam/sts/ldap_identity.ts';
+import { assumeRoleWithWebIdentity } from '../../iam/sts/web_identity.ts';
 import { accessExplainer } from '../../s3/access/explain.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { openUsers } from './runtime_users.ts';
@@ -14,10 +16,15 @@ export function openQueryApi(
   gateway: { readonly identities: ReturnType<typeof openUsers>; readonly backend: Backend },
 ): QueryApi {
   const { config, clock, logger } = context;
-  const { credentials, directory } = gateway.identities;
+  const { identities } = gateway;
+  const { credentials, directory } = identities;
   const explain = accessExplainer({ backend: gateway.backend, region: config.region, clock });
   return queryProtocol({
-    sts: stsActions(gateway.identities),
+    sts: {
+      ...stsActions(identities),
+      AssumeRoleWithWebIdentity: { unsigned: (call) => assumeRoleWithWebIdentity(call, identities) },
+      AssumeRoleWithLDAPIdentity: { unsigned: (call) => assumeRoleWithLdapIdentity(call, identities) },
+    },
     iam: iamActions({ directory, passwords: new Passwords(), explain }),
     credentials,
     region: config.region,

@@ -4,6 +4,7 @@ import { guideRecipes } from './guide.ts';
 import { loki } from './loki.ts';
 import { migrationRecipes } from './migrations.ts';
 import type { Recipe } from './recipe.ts';
+import { signInRecipes } from './sign_in.ts';
 import { temporaryRecipes } from './temporary.ts';
 import { thanos } from './thanos.ts';
 import { velero } from './velero.ts';
@@ -12,6 +13,7 @@ export const allRecipes: readonly Recipe[] = [
   ...clientRecipes,
   ...guideRecipes,
   ...temporaryRecipes,
+  ...signInRecipes,
   ...[pgBackRest, velero, iceberg, terraform, thanos, loki, nextcloud, gitLab],
   ...migrationRecipes,
 ];

@@ -10,6 +10,7 @@ export const pages = [
   'docs/use/access.md',
   'docs/use/buckets.md',
   'docs/use/temporary.md',
+  'docs/use/sign-in.md',
   'docs/operate/disks.md',
   'docs/operate/backup.md',
 ] as const;

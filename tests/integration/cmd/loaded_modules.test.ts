@@ -26,6 +26,9 @@ async function loadedBy(...modules: readonly string[]): Promise<Set<string>> {
 /** Big libraries that only some commands, gateways with optional features, or calls for an operator need. */
 const rarelyUsed = [
   'undici',
+  'jose',
+  'openid-client',
+  'ldapts',
   '@nats-io/transport-node',
   '@nats-io/jetstream',
   '@opentelemetry/sdk-trace',

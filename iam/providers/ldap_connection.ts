@@ -1,0 +1,62 @@
+import { connect, isIP, type Socket } from 'node:net';
+import { connect as connectTls, type ConnectionOptions } from 'node:tls';
+import type { Client } from 'ldapts';
+import type { Clock } from '../../base/clock.ts';
+import { readPemFile } from '../../base/files/text_file.ts';
+import { abortable, withTimeout } from '../../base/waiting.ts';
+import { providerTimeoutMs } from './bounded_fetch.ts';
+import type { LdapOptions } from './options.ts';
+
+/** Runs `work` on a new connection, within one deadline for all of it, and closes the connection. */
+export async function withLdapClient<T>(
+  options: Pick<LdapOptions, 'url' | 'caFile' | 'startTls'> & { readonly clock: Clock },
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  const { Client } = await import('ldapts');
+  const { url, caFile, startTls, clock } = options;
+  const { hostname, protocol, port } = new URL(url);
+  const isLdaps = protocol === 'ldaps:';
+  const host = hostname.replace(/^\[|\]$/g, '');
+  const address = { host, port: Number(port) || (isLdaps ? 636 : 389) };
+  const tls: ConnectionOptions = {
+    host,
+    ...(isIP(host) === 0 ? { servername: host } : {}),
+    ...(caFile === undefined ? {} : { ca: await readPemFile(caFile) }),
+  };
+  let socket: Socket | undefined;
+  const lost = new AbortController();
+  // ldapts replaces a lost connection silently, by one without StartTLS and bind. After StartTLS it may not notice the loss.
+  const once =
+    <S extends Socket>(open: () => S) =>
+    (): S => {
+      if (socket !== undefined) throw closed();
+      const opened = open();
+      socket = opened;
+      // The error that has closed the connection, such as a wrong certificate, arrives first.
+      return opened.once('close', () => setImmediate(() => lost.abort(closed())));
+    };
+  const client = new Client(
+    isLdaps
+      ? { url, createSecureConnection: once(() => connectTls({ ...tls, ...address })) }
+      : { url, createConnection: once(() => connect(address)) },
+  );
+  const exchange = async (): Promise<T> => {
+    if (startTls && !isLdaps) await client.startTLS(tls);
+    return work(client);
+  };
+  try {
+    return await withTimeout(abortable(lost.signal, exchange), {
+      ms: providerTimeoutMs,
+      clock,
+      late: () => {
+        throw new Error(`no answer within ${providerTimeoutMs} ms`);
+      },
+    });
+  } finally {
+    socket?.destroy();
+  }
+}
+
+function closed(): Error {
+  return new Error('the server has closed the connection');
+}

@@ -1,0 +1,62 @@
+/** The parts that AssumeRoleWithWebIdentity and AssumeRoleWithLDAPIdentity share. */
+import { principalArn, principalId } from '../../auth/policy/access.ts';
+import { ProviderError } from '../providers/errors.ts';
+import type { SignedIn } from '../providers/mapping.ts';
+import type { Providers } from '../providers/providers.ts';
+import type { UnsignedCall } from '../query/actions.ts';
+import { QueryError } from '../query/errors.ts';
+import type { Fields } from '../query/xml.ts';
+import { assumedAnswer, durationOf, hourS, sessionLimitsOf, type StsServices } from './requests.ts';
+
+export interface ProviderServices extends StsServices {
+  readonly providers: Providers;
+}
+
+/** A session keeps the groups that its person had at the login, so it must not last long. */
+const maxDurationS = 12 * hourS;
+
+const codes = {
+  NoSuchProvider: 'InvalidParameterValue',
+  InvalidToken: 'InvalidIdentityToken',
+  ExpiredToken: 'ExpiredTokenException',
+  WrongPassword: 'AccessDenied',
+  NoRights: 'AccessDenied',
+  Throttled: 'Throttling',
+  Unavailable: 'IDPCommunicationError',
+} as const satisfies Record<ProviderError['code'], QueryError['code']>;
+
+/** Throws a provider's refusal as an error of STS, and any other error as it is. */
+export function refuseLogin(error: unknown): never {
+  if (!(error instanceof ProviderError)) throw error;
+  throw new QueryError(codes[error.code], `${error.message.replace(/^./, (first) => first.toUpperCase())}.`);
+}
+
+/** Issues a session with the rights that the config gives a person. It reads `DurationSeconds`, `Policy` and `PolicyArns`. */
+export async function personSession(call: UnsignedCall, request: SignedIn & StsServices): Promise<Fields> {
+  const { accountId, identity, directory, sessions } = request;
+  const { provider, subject, displayName } = identity;
+  const principal = { kind: 'external', provider, subject } as const;
+  const named = {
+    accessKeyId: '',
+    secretAccessKey: '',
+    accountId,
+    displayName,
+    admin: false,
+    policy: [],
+    principal,
+  };
+  const who = { arn: principalArn(named), id: principalId(named) };
+  const session = sessions.issue({
+    source: { kind: 'external', accountId, identity },
+    durationS: durationOf(call.parameters, { maxS: maxDurationS }),
+    limits: await sessionLimitsOf(call.parameters, { directory, accountId }),
+    actor: { principal: who.arn, client: call.client, action: call.action },
+    notes: {
+      person: displayName,
+      admin: identity.admin,
+      policies: identity.policies,
+      groups: identity.groups,
+    },
+  });
+  return assumedAnswer(session, who);
+}
