@@ -41,6 +41,7 @@ const floors = {
     'locks',
     'users',
     'access',
+    'apply',
     'maintenance',
     'jobs',
     'diagnostics',

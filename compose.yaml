@@ -12,6 +12,8 @@ services:
       - 127.0.0.1:9443:9443
     volumes:
       - data:/data
+      # Buckets, users and keys that are there from the first start on: see docs/use/declare.md.
+      # - ./store.toml:/etc/s3d/apply.toml:ro
     read_only: true
     cap_drop: [ALL]
     security_opt: [no-new-privileges:true]

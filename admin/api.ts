@@ -1,5 +1,6 @@
 /** All routes of the admin listener. Commands import only the types, so that they load no schema. */
 import { access } from './access/api.ts';
+import { apply } from './apply/api.ts';
 import { objects, usage } from './buckets/api.ts';
 import { cluster, health } from './cluster/api.ts';
 import { diagnostics } from './diagnostics/api.ts';
@@ -21,7 +22,7 @@ export const subjects = {
   users: { ...users, ...access },
   cluster,
   maintenance: { ...maintenance, ...jobs, ...usage },
-  service: { ...health, ...settings, ...document },
+  service: { ...health, ...settings, ...apply, ...document },
   diagnostics,
 };
 

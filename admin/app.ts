@@ -1,5 +1,6 @@
 import { Hono } from 'hono';
 import { accessRoutes } from './access/routes.ts';
+import { applyRoutes } from './apply/routes.ts';
 import { bucketRoutes } from './buckets/bucket_routes.ts';
 import { uploadRoutes } from './buckets/upload_routes.ts';
 import { usageRoutes } from './buckets/usage_routes.ts';
@@ -53,6 +54,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', adminLockRoutes(options));
   app.route('/', userRoutes(options));
   app.route('/', accessRoutes(options));
+  app.route('/', applyRoutes(options));
   app.route('/', bucketRoutes(options));
   app.route('/', usageRoutes(options));
   app.route('/', uploadRoutes(options));

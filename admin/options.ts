@@ -43,6 +43,8 @@ export interface AdminOptions {
   readonly console?: ConsoleOptions | undefined;
   /** Requests and log of this process. If absent, there are no routes under `/diagnostics`. */
   readonly diagnostics?: DiagnosticsSource | undefined;
+  /** The `[[buckets]]` of the config. Default: none. */
+  readonly configuredBuckets?: readonly { readonly name: string; readonly pathname?: string | undefined }[];
   readonly backend: Backend;
   /** The S3 API, which answers all requests for objects and their listings. */
   readonly s3: S3App;

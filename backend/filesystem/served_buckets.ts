@@ -20,7 +20,7 @@ import { refuseEncryption, type TreeBucket } from './served_directory/tree_bucke
  * Settings that buckets with a `pathname` can't have, because they depend on the engine's object rows. Files have no
  * such rows.
  */
-const ofEngineAlone = [
+export const ofEngineAlone = [
   'encryption',
   'lifecycle',
   'notification',

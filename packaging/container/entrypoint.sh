@@ -21,6 +21,9 @@ if is_single_store "$@" && [ ! -e config/server.toml ]; then
     exit 78
   fi
   s3d init -config config/server.toml -host "${S3D_HOST:-0.0.0.0}" -base-path "${S3D_BASE_PATH:-$PWD}" > /dev/null
+  if [ -e /etc/s3d/apply.toml ]; then
+    printf '\n[apply]\nfile = "/etc/s3d/apply.toml"\n' >> config/server.toml
+  fi
   # The keys themselves would stay in the log.
   echo "made $PWD/config/server.toml with new keys"
   echo "to print them: docker exec CONTAINER s3d env"

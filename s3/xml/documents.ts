@@ -1,7 +1,7 @@
 import { malformedXml, readXml, type XmlElement } from './read.ts';
 
 /** Child elements by name. A star marks those that may stand several times; all others may stand once. */
-interface Elements {
+export interface Elements {
   readonly [name: string]: Elements | typeof text;
 }
 
@@ -30,7 +30,7 @@ const notification: Elements = {
  * Elements of all documents that clients send, as in https://docs.aws.amazon.com/AmazonS3/latest/API/. Some of them are
  * features that don't exist here: whoever reads the document refuses these by name.
  */
-const documents = {
+export const documents = {
   AccessControlPolicy: { Owner: { ID: text, DisplayName: text }, AccessControlList: grants },
   BucketLoggingStatus: {
     LoggingEnabled: {

@@ -19,6 +19,7 @@ import type { S3App } from '../../s3/app.ts';
 import { serveAdmin } from '../../admin/server.ts';
 import { expiryMetric, expiryWarnings } from '../certificates/expiry.ts';
 import { readVersion } from '../version.ts';
+import { DeclaredState } from './declared_state.ts';
 import { metricsReaders } from './metrics_token.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
@@ -59,13 +60,16 @@ export async function startGateway(
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
   const { backend, state, registry, control, join, usages, jobs } = served;
   const notice = new StopNotice();
+  const declared = new DeclaredState(context);
   const view = {
     ...served.view,
-    obstacles: () => notice.obstacles(() => served.view.obstacles()),
+    obstacles: () =>
+      notice.obstacles(async () => [...(await served.view.obstacles()), ...declared.obstacles()]),
     warnings: async () => [
       ...((await served.view.warnings?.()) ?? []),
       ...expiryWarnings(identity.used(), clock()),
       ...jobs.warnings(),
+      ...declared.warnings(),
     ],
   };
   expiryMetric(registry, identity.used);
@@ -94,6 +98,7 @@ export async function startGateway(
     users,
     directory,
     access: { configured: config.auth.map(toCredential), clock },
+    configuredBuckets: config.buckets,
     maintenance: {
       version: readVersion,
       inspector: backend.inspector,
@@ -170,6 +175,7 @@ export async function startGateway(
     return { url: adminUrl, lines: [`admin ${adminUrl}`] };
   }
 
+  await declared.start({ s3: app, directory, state, view: served.view });
   const server = await serveClients(context, {
     app,
     port,

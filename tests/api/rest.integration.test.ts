@@ -202,6 +202,9 @@ describe('the OpenAPI document', () => {
     await ok('POST /users/job/service-keys', {
       json: { expires: '9000-01-01T00:00:00Z', description: 'a job', policy },
     });
+    await ok('POST /apply', {
+      json: { declaration: { buckets: { declared: { versioning: 'Enabled' } }, users: {} }, dry_run: true },
+    });
     await ok('POST /users/export', { json: { secrets: true } });
     for (const path of ['/keys', '/users']) await ok(`GET ${path}`);
   });

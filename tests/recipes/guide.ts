@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { appendFile } from 'node:fs/promises';
+import { appendFile, writeFile } from 'node:fs/promises';
 import { configOf } from './page.ts';
 import type { Recipe } from './recipe.ts';
 import type { Terminal } from './terminal.ts';
@@ -85,6 +85,33 @@ const prefix: Recipe = {
 /** Waits until the store of the recipe's folder can write. */
 const serves = (port: number): string =>
   `curl -fs --cacert data/certs/ca.pem https://127.0.0.1:${port + 1000}/health/write`;
+
+const declare: Recipe = {
+  name: 'declare',
+  page: 'docs/use/declare.md',
+  headings: ['Applying a file', 'What the file no longer names'],
+  needs: {},
+  version,
+  async run(terminal) {
+    const [store = '', config = ''] = configOf(declare.page).split('# config/server.toml');
+    await terminal.shell('s3d init -port 8843; mkdir data; eval "$(s3d env)"');
+    await writeFile(terminal.path('store.toml'), store);
+    const stop = await terminal.serve('s3d', serves(8843));
+    assert.match(await terminal.next(), /would create users.shop\n.*created users.shop\n.*nothing changes$/s);
+    await terminal.shell('eval "$(s3d env)"; s3d admin user add former -account 123456789012');
+    assert.match(await terminal.next(), /would delete users.former\n.*deleted users.former\n/s);
+
+    await stop();
+    await terminal.shell('rm -r data; mkdir data');
+    await appendFile(terminal.path('config/server.toml'), `\n${config}\n`);
+    await terminal.serve('s3d', serves(8843));
+    await terminal.shell('AWS_ACCESS_KEY_ID=shop-1 AWS_SECRET_ACCESS_KEY=$(cat shop.secret)');
+    assert.equal(await request(terminal, 'photos/shop/a', put('text')), '200');
+    assert.match(await request(terminal, 'photos/other/a', put('text')), denied);
+    assert.match(await request(terminal, 'reports/a'), /^404/);
+    assert.match(await request(terminal, 'reports/a', put('text')), denied);
+  },
+};
 
 const buckets: Recipe = {
   name: 'buckets',
@@ -206,4 +233,4 @@ const backup: Recipe = {
 };
 
 /** Recipes for the tasks of an operator. They need no downloads, so `make e2e` runs them too. */
-export const guideRecipes: readonly Recipe[] = [users, prefix, buckets, disk, backup];
+export const guideRecipes: readonly Recipe[] = [users, prefix, declare, buckets, disk, backup];

@@ -11,6 +11,7 @@ export const pages = [
   'docs/use/buckets.md',
   'docs/use/temporary.md',
   'docs/use/sign-in.md',
+  'docs/use/declare.md',
   'docs/operate/disks.md',
   'docs/operate/backup.md',
 ] as const;

@@ -652,6 +652,24 @@ class Client(Transport):
         """
         return self._json("PUT", "/config", json=body)
 
+    def apply_declaration(
+        self,
+        declaration: dict[str, Any],
+        *,
+        dry_run: bool | None = None,
+        prune: bool | None = None,
+    ) -> models.Applied:
+        """Makes buckets, users, groups, roles, policies and keys as a declaration says.
+
+        :param declaration: The content of a file of s3d admin apply, with documents and secrets in place of files and variables.
+        :param prune: Removes the leftovers.
+        """
+        return self._json(
+            "POST",
+            "/apply",
+            fields={"declaration": declaration, "dry_run": dry_run, "prune": prune},
+        )
+
     def get_openapi(self) -> dict[str, Any]:
         """Returns the OpenAPI document."""
         return self._json("GET", "/openapi.json")

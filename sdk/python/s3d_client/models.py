@@ -35,6 +35,23 @@ AccessKey = TypedDict("AccessKey", {
     "policy": NotRequired["list[PolicyGrant]"],
 })
 
+Applied = TypedDict("Applied", {
+    "account_id": str,
+    "dry_run": bool,
+    "changes": "list[DeclaredChange]",
+    # Things that stay although the declaration does not name them.
+    "leftovers": "list[Leftover]",
+    "warnings": list[str],
+    # The step that failed after all checks had passed. It may have had its effect.
+    "failure": NotRequired["ApplyFailure"],
+})
+
+ApplyFailure = TypedDict("ApplyFailure", {
+    # Place in the declaration, such as users.ann.groups.
+    "place": str,
+    "message": str,
+})
+
 Audit = TypedDict("Audit", {
     "halted": bool,
     "reason": NotRequired[str],
@@ -82,6 +99,14 @@ BucketUsage = TypedDict("BucketUsage", {
     "versions": int,
 })
 
+ChangedField = TypedDict("ChangedField", {
+    "field": str,
+    # The old value as JSON. Absent if there was none.
+    "from": NotRequired[str],
+    # The new value as JSON. Absent if it is removed. Secrets are never shown.
+    "to": NotRequired[str],
+})
+
 Cluster = TypedDict("Cluster", {
     "cluster_id": str,
     "db": "list[DatabaseReplica]",
@@ -107,6 +132,15 @@ DatabaseReplica = TypedDict("DatabaseReplica", {
     "up": bool,
     "read_replica": NotRequired[bool],
     "write_obstacle": NotRequired[str],
+})
+
+DeclaredChange = TypedDict("DeclaredChange", {
+    "action": Literal["create", "change", "delete"],
+    # Place in the declaration, such as users.ann.groups.
+    "place": str,
+    "fields": "list[ChangedField]",
+    # False in a dry run, and from the step that failed on.
+    "done": bool,
 })
 
 DiagnosticReport = TypedDict("DiagnosticReport", {
@@ -247,6 +281,13 @@ KeyList = TypedDict("KeyList", {
 LeavingNode = TypedDict("LeavingNode", {
     "node": int,
     "why": str,
+})
+
+Leftover = TypedDict("Leftover", {
+    # Place in the declaration, such as users.ann.groups.
+    "place": str,
+    # Why pruning leaves it too. Absent if pruning would remove it.
+    "kept": NotRequired[str],
 })
 
 LockGrant = TypedDict("LockGrant", {

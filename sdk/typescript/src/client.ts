@@ -36,6 +36,23 @@ export interface AccessKey {
   policy?: PolicyGrant[] | undefined;
 }
 
+export interface Applied {
+  account_id: string;
+  dry_run: boolean;
+  changes: DeclaredChange[];
+  /** Things that stay although the declaration does not name them. */
+  leftovers: Leftover[];
+  warnings: string[];
+  /** The step that failed after all checks had passed. It may have had its effect. */
+  failure?: ApplyFailure | undefined;
+}
+
+export interface ApplyFailure {
+  /** Place in the declaration, such as users.ann.groups. */
+  place: string;
+  message: string;
+}
+
 export interface Audit {
   halted: boolean;
   reason?: string | undefined;
@@ -83,6 +100,14 @@ export interface BucketUsage {
   versions: number;
 }
 
+export interface ChangedField {
+  field: string;
+  /** The old value as JSON. Absent if there was none. */
+  from?: string | undefined;
+  /** The new value as JSON. Absent if it is removed. Secrets are never shown. */
+  to?: string | undefined;
+}
+
 export interface Cluster {
   cluster_id: string;
   db: DatabaseReplica[];
@@ -108,6 +133,15 @@ export interface DatabaseReplica {
   up: boolean;
   read_replica?: boolean | undefined;
   write_obstacle?: string | undefined;
+}
+
+export interface DeclaredChange {
+  action: 'create' | 'change' | 'delete';
+  /** Place in the declaration, such as users.ann.groups. */
+  place: string;
+  fields: ChangedField[];
+  /** False in a dry run, and from the step that failed on. */
+  done: boolean;
 }
 
 export interface DiagnosticReport {
@@ -248,6 +282,13 @@ export interface KeyList {
 export interface LeavingNode {
   node: number;
   why: string;
+}
+
+export interface Leftover {
+  /** Place in the declaration, such as users.ann.groups. */
+  place: string;
+  /** Why pruning leaves it too. Absent if pruning would remove it. */
+  kept?: string | undefined;
 }
 
 export interface LockGrant {
@@ -1619,6 +1660,25 @@ export class Client {
     options?: CallOptions,
   ): Promise<Config> {
     return this.#transport.json({ method: 'PUT', route: '/config', json: request.body, options });
+  }
+
+  /** Makes buckets, users, groups, roles, policies and keys as a declaration says. */
+  applyDeclaration(
+    request: {
+      /** The content of a file of s3d admin apply, with documents and secrets in place of files and variables. */
+      declaration: Record<string, unknown>;
+      dry_run?: boolean | undefined;
+      /** Removes the leftovers. */
+      prune?: boolean | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<Applied> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/apply',
+      fields: { declaration: request.declaration, dry_run: request.dry_run, prune: request.prune },
+      options,
+    });
   }
 
   /** Returns the OpenAPI document. */

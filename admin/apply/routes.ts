@@ -1,0 +1,62 @@
+import type { Hono } from 'hono';
+import { principalArn } from '../../auth/policy/access.ts';
+import { requestClient } from '../../base/request_client.ts';
+import { Router } from '../http/router.ts';
+import { HttpError } from '../http/errors.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { apply } from './api.ts';
+import { applyDeclaration } from './apply.ts';
+import { parseDeclaration } from './declaration.ts';
+import { DeclarationError } from './problems.ts';
+
+const statuses: Readonly<Record<string, 403 | 409>> = {
+  AccessDenied: 403,
+  AlreadyExists: 409,
+  BucketAlreadyExists: 409,
+};
+
+export function applyRoutes({
+  s3,
+  directory,
+  accounts,
+  configuredBuckets = [],
+  logger,
+}: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(apply);
+  if (directory === undefined) return router;
+
+  router.serve('POST /apply', async ({ body: { declaration: content, dry_run: isDryRun, prune } }, c) => {
+    const { credential, confirmKey } = c.var;
+    const client = requestClient(c.env.incoming);
+    try {
+      const declaration = parseDeclaration(content);
+      const { account_id: accountId = credential.accountId } = declaration;
+      const isNewAccount =
+        (await accounts?.byId(accountId)) === undefined && accountId !== credential.accountId;
+      const applied = await applyDeclaration(declaration, {
+        caller: { s3, credential, client },
+        actor: {
+          principal: principalArn(credential),
+          accessKeyId: credential.accessKeyId,
+          client: client.address,
+          action: 'apply',
+        },
+        directory,
+        configured: configuredBuckets,
+        prune,
+        isDryRun,
+        logger,
+        beforeStep: confirmKey,
+      });
+      const changed = applied.changes.filter(({ done }) => done).length;
+      c.set('subject', { accountId, isDryRun, prune, changed, failedAt: applied.failure?.place });
+      if (!isNewAccount) return applied;
+      const warning = `account_id: nobody else has the account '${accountId}', so its users share no buckets with others`;
+      return { ...applied, warnings: [warning, ...applied.warnings] };
+    } catch (error) {
+      if (!(error instanceof DeclarationError)) throw error;
+      throw new HttpError(error.message, { code: error.code, status: statuses[error.code] ?? 400 });
+    }
+  });
+  return router;
+}

@@ -1,0 +1,194 @@
+/** Applies the file in `[apply]` of the config when a gateway starts. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { applyDeclaration } from '../../admin/apply/apply.ts';
+import { planBuckets } from '../../admin/apply/buckets.ts';
+import { parseDeclaration, type Declaration } from '../../admin/apply/declaration.ts';
+import { readDeclaration } from '../../admin/apply/file.ts';
+import { DeclarationError, inFile, refuse } from '../../admin/apply/problems.ts';
+import { overriding, type S3Caller } from '../../admin/apply/s3_calls.ts';
+import { UsedKeys } from '../../admin/apply/used_keys.ts';
+import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
+import type { Credential } from '../../auth/credentials.ts';
+import type { Authorize } from '../../backend/backend.ts';
+import { BackendError } from '../../backend/errors.ts';
+import type { GlobalState } from '../../backend/global_state.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import { abortable, withTimeout } from '../../base/waiting.ts';
+import type { Directory } from '../../iam/store/directory.ts';
+import type { S3App } from '../../s3/app.ts';
+import { UsageError } from '../errors.ts';
+import type { ProcessContext } from '../process/context.ts';
+
+/** The start waits this long for the first attempt, so that `s3d ready` usually means that all is there. */
+const firstAttemptMs = 10_000;
+/** After so many failures in a store that works otherwise, the gateway serves without the declaration. */
+const maxFailures = 3;
+/** Refusals of identities that no change of the store's state explains. */
+const mistakes: ReadonlySet<string | undefined> = new Set([
+  'InvalidArgument',
+  'MalformedPolicy',
+  'NoSuchEntity',
+]);
+
+type Context = Pick<ProcessContext, 'config' | 'logger' | 'shutdown' | 'fatal'> & {
+  readonly flags: Pick<ProcessContext['flags'], 'shardsOnly'>;
+  readonly identity: Pick<ProcessContext['identity'], 'secret'>;
+};
+
+interface Parts {
+  readonly s3: S3App;
+  readonly directory: Directory;
+  readonly state: GlobalState;
+  /** Health of the store, without the declaration. */
+  readonly view: Pick<ClusterView, 'obstacles'>;
+}
+
+export class DeclaredState {
+  readonly #context: Context;
+  readonly #stopping = new AbortController();
+  #stage: 'pending' | 'failing' | 'applied';
+
+  constructor(context: Context) {
+    this.#context = context;
+    this.#stage = context.config.apply.file === '' || context.flags.shardsOnly ? 'applied' : 'pending';
+  }
+
+  obstacles(): string[] {
+    return this.#stage === 'pending' ? ['the file in [apply] of the config is not applied yet'] : [];
+  }
+
+  warnings(): string[] {
+    return this.#stage === 'failing'
+      ? ["the file in [apply] of the config can't be applied; the log says why"]
+      : [];
+  }
+
+  /**
+   * Checks the file, and applies it as soon as the store can.
+   * @throws UsageError for a mistake in the file
+   */
+  async start(parts: Parts): Promise<void> {
+    if (this.#stage === 'applied') return;
+    const checked = await this.#check(parts.s3).catch((error: unknown) => {
+      throw error instanceof DeclarationError ? this.#mistake(error) : error;
+    });
+    const tried = Promise.withResolvers<undefined>();
+    const running = this.#keepTrying({ ...parts, ...checked }, () => tried.resolve(undefined));
+    this.#context.shutdown.add('declared state', async () => {
+      this.#stopping.abort();
+      // A mistake is reported below. An attempt that is cut off is repeated by the next start.
+      await abortable(AbortSignal.timeout(1000), () => running).catch(() => undefined);
+    });
+    await withTimeout(Promise.race([tried.promise, running]), { ms: firstAttemptMs, late: () => undefined });
+    running.catch(this.#context.fatal);
+  }
+
+  /** Finds the mistakes that need no metadata. */
+  async #check(s3: S3App): Promise<{ readonly declaration: Declaration; readonly caller: S3Caller }> {
+    const { auth, apply, buckets: configured } = this.#context.config;
+    const declaration = parseDeclaration(await readDeclaration(apply.file, process.env));
+    const accountId =
+      declaration.account_id ??
+      (auth.find(({ admin }) => admin) ?? auth[0])?.account_id ??
+      refuse('account_id', 'the key is missing, and the config has no [[auth]] to take it from');
+    const displayName = auth.find((one) => one.account_id === accountId)?.name ?? accountId;
+    const caller = operator(s3, { accountId, displayName });
+    const offline = { buckets: declaration.buckets, configured, prune: false, isOffline: true };
+    await planBuckets(caller, offline);
+    return { declaration, caller };
+  }
+
+  async #keepTrying(work: Work, onFailure: () => void): Promise<void> {
+    const { config, logger } = this.#context;
+    const { signal } = this.#stopping;
+    for (let attempt = 0, failures = 0; !signal.aborted; attempt++) {
+      try {
+        await this.#apply(work);
+        this.#stage = 'applied';
+        return;
+      } catch (error) {
+        const isRefused = error instanceof DeclarationError;
+        if (
+          isRefused &&
+          error.problems.some(({ place, code }) => !place.startsWith('buckets') && mistakes.has(code))
+        )
+          throw this.#mistake(error);
+        // Users can cause a conflict, such as by taking a bucket's name. That must not keep the store from serving.
+        if (isRefused || ((await work.view.obstacles()).length === 0 && ++failures >= maxFailures))
+          this.#stage = 'failing';
+        const pauseMs = backoffMs(attempt, {
+          firstMs: 250,
+          maxMs: this.#stage === 'pending' ? 5000 : 60_000,
+        });
+        const reason = error instanceof Error ? error.message : String(error);
+        logger.warn(
+          { file: config.apply.file, reason, pauseMs },
+          'the declaration is not applied; trying again',
+        );
+        onFailure();
+        // The pause only fails when the gateway stops, which ends the loop.
+        await sleep(pauseMs * (0.5 + Math.random() / 2), undefined, { signal }).catch(() => undefined);
+      }
+    }
+  }
+
+  async #apply({ declaration, caller, directory, state }: Work): Promise<void> {
+    const { config, logger, identity } = this.#context;
+    const { file } = config.apply;
+    const keys = await UsedKeys.read(declaration, { state, clusterSecret: identity.secret });
+    const { changes, leftovers, warnings, failure } = await applyDeclaration(declaration, {
+      caller,
+      actor: { principal: 'the config', action: 'apply' },
+      directory,
+      configured: config.buckets,
+      usedKeys: keys.used,
+      prune: false,
+      isDryRun: false,
+      logger,
+      beforeStep: () => this.#stopping.signal.throwIfAborted(),
+    });
+    const made = changes.filter(({ done }) => done).map(({ action, place }) => `${action} ${place}`);
+    if (failure !== undefined)
+      throw new Error(`${failure.place}: ${failure.message}; done before: ${made.join(', ') || 'nothing'}`);
+    await keys.noteAll();
+    logger.info({ file, changes: made }, 'the declaration is applied');
+    for (const warning of warnings) logger.warn({ file }, warning);
+    if (leftovers.length === 0) return;
+    logger.warn(
+      { file, count: leftovers.length, leftovers: leftovers.slice(0, 100).map(({ place }) => place) },
+      "the store has things that the declaration doesn't name; 's3d admin apply -prune' removes them",
+    );
+  }
+
+  #mistake({ message, cause }: DeclarationError): UsageError {
+    return new UsageError(inFile(this.#context.config.apply.file, message), { cause });
+  }
+}
+
+type Work = Parts & { readonly declaration: Declaration; readonly caller: S3Caller };
+
+/**
+ * Returns the caller that stands for whoever wrote the config. Bucket policies don't bind it: it has no address and no
+ * key, so a declared policy that admits only some of these would shut it out at the next start.
+ */
+function operator(s3: S3App, account: Pick<Credential, 'accountId' | 'displayName'>): S3Caller {
+  const policy = [{ bucket: '*', actions: ['s3:*'] }];
+  const credential = { ...account, accessKeyId: '(config)', secretAccessKey: '', admin: true, policy };
+  const authorize: Authorize = ({ owner }) => {
+    if (owner.id !== account.accountId)
+      throw new BackendError('AccessDenied', 'the bucket belongs to another account');
+  };
+  return {
+    s3,
+    credential,
+    client: { address: undefined, scheme: 'https', tls: undefined },
+    services: ({ backend, ...usual }) => ({
+      ...usual,
+      credentials: { find: async () => credential },
+      backend: overriding(backend, {
+        headBucket: (request) => backend.headBucket({ ...request, authorize }),
+        updateBucketSettings: (request) => backend.updateBucketSettings({ ...request, authorize }),
+      }),
+    }),
+  };
+}
