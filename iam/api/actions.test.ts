@@ -316,6 +316,23 @@ describe('escalation', () => {
     expect(await outcome(store.iam.createAccessKey(ann))).toBe('ok');
   });
 
+  it("leaves a provider's person only with what the provider gives", async () => {
+    const store = await openIam();
+    const external = {
+      provider: 'corp',
+      subject: 's',
+      displayName: 'Ann',
+      admin: false,
+      policies: [],
+      groups: [],
+      context: {},
+    };
+    const { key } = await annWith(store, { external }, { expiresMs: 2 ** 45 });
+    expect(await outcome(store.iam.attachUserPolicy({ ...ann, PolicyArn: readOnly }))).toBe(denied);
+    expect(await outcome(store.iam.createAccessKey(ann))).toBe(denied);
+    expect(await outcome(store.iam.deleteAccessKey(key))).toBe('ok');
+  });
+
   it.each([
     ['a plain key', undefined, 'ok'],
     ['a key with a policy', { policy: documentOf(allow('iam:*')) }, denied],

@@ -95,6 +95,24 @@ it('takes an unsigned payload, as the console sends it', async () => {
   ).toBe(200);
 });
 
+it('takes a presigned URL, but no parameters beside it', async () => {
+  const { send } = await open();
+  const { path: target = '' } = aws4.sign(
+    {
+      method: 'POST',
+      host: 's3.test',
+      service: 'iam',
+      path: '/?Action=Echo&X-Amz-Expires=60',
+      signQuery: true,
+    },
+    alice,
+  );
+  expect((await send({ method: 'POST', target, as: null })).status).toBe(200);
+  expect(await codeOf(send({ method: 'POST', target, body: 'Text=a', as: null }))).toBe(
+    '403 SignatureDoesNotMatch',
+  );
+});
+
 it('gives up on a body that stalls', async () => {
   const { app } = await open();
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });

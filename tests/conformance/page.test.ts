@@ -33,9 +33,13 @@ These are the cases of \`test_s3.py\` and \`test_headers.py\` in [ceph/s3-tests]
 processes and three databases, and \`postgres\` is the same with its metadata in PostgreSQL. Failed cases are run once more, one at a time,
 because some have time limits.
 
+A row whose name ends in \`-iam\` is \`test_iam.py\`, with users that \`s3d admin user add\` has made. A plugin gives a region to the suite's S3 clients
+that have none, and takes users out of their groups before the clean-up deletes them.
+
 \`\`\`
 make conformance SUITE=../s3-tests BACKEND=distributed   # or filesystem, postgres; SUITE is a checkout of yours
 node tests/conformance/run.ts --suite ../s3-tests --backend distributed --again   # what failed, once more
+node tests/conformance/run.ts --suite ../s3-tests --part iam                      # one part
 node tests/conformance/check.ts                          # compares the run with the figures and reasons of this page
 \`\`\`
 

@@ -244,7 +244,7 @@ async function runSuite(run: {
       '-p',
       'no:cacheprovider',
       '-p',
-      'default_region',
+      'suite_plugin',
       `--timeout=${caseTimeoutS}`,
       `--numprocesses=${run.workers}`,
       `--junitxml=${run.report}`,
