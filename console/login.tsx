@@ -48,7 +48,7 @@ export function Login({ error, onSession }: LoginProps): VNode {
       <Alert message={leaving.error ?? error ?? choices.error} />
       {choices.value?.oidc.map(({ name, label }) => (
         <button key={name} onClick={() => leaving.run(() => beginProviderLogin(name))}>
-          Continue with <Name text={label} />
+          <Name text={`Continue with ${label}`} />
         </button>
       ))}
       <div class="bar">

@@ -10,6 +10,8 @@ import { UserRefusedError } from './user_refusals.ts';
 
 /** Longest life of such a key, counted from the login. s3d doesn't learn when a provider removes a person. */
 export const lastingKeyDays = 30;
+/** Time after a login in which a key can be made. Otherwise a removed person could turn an open session into a key. */
+export const freshLoginMinutes = 15;
 
 export interface ExternalPerson {
   readonly accountId: string;

@@ -3,7 +3,14 @@ import { evaluateAccess, principalArn } from '../auth/policy/access.ts';
 import type { ConditionValues } from '../auth/policy/conditions.ts';
 import { given } from '../base/given.ts';
 import type { NewKey } from './key_pair.ts';
-import { findHolder, holderName, lastingKeyDays, openHolder, type ExternalPerson } from './lasting_keys.ts';
+import {
+  findHolder,
+  freshLoginMinutes,
+  holderName,
+  lastingKeyDays,
+  openHolder,
+  type ExternalPerson,
+} from './lasting_keys.ts';
 import { arnOf } from './store/arns.ts';
 import type { Directory, DirectoryChange, DirectoryView } from './store/directory.ts';
 import type { AccessKey, EntityName, User } from './store/entities.ts';
@@ -29,6 +36,7 @@ interface Caller {
   /** Present after a login at a provider. */
   readonly person: ExternalPerson | undefined;
   readonly client: string | undefined;
+  readonly nowMs: number;
   /** Values of the request's condition keys. */
   readonly values: ConditionValues;
 }
@@ -151,7 +159,7 @@ export class OwnAccess {
   }
 
   #refusal(action: Action, user: User | undefined): string | undefined {
-    const { credential, person, values } = this.#caller;
+    const { credential, person, values, nowMs } = this.#caller;
     const isKey = credential.temporary === undefined;
     const named = user ?? (person && { ...holderName(person), path: '/' });
     if (named === undefined)
@@ -161,6 +169,10 @@ export class OwnAccess {
       return 'this key is disabled';
     if (action === 'CreateAccessKey' && credential.limits?.some(({ kind }) => kind !== 'boundary') === true) {
       return 'this key has a policy of its own, and a new key would have more rights';
+    }
+    const loginMs = person && credential.temporary?.issuedMs;
+    if (action === 'CreateAccessKey' && nowMs - (loginMs ?? nowMs) > freshLoginMinutes * 60_000) {
+      return `your login is more than ${freshLoginMinutes} minutes old; sign out and in again`;
     }
     const implied = !isKey || harmless.has(action) ? [{ source: 'own access', rights: allowAll }] : [];
     const { decision, by } = evaluateAccess({

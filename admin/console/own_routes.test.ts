@@ -100,11 +100,13 @@ describe("a key of a provider's person", () => {
   test('expires 30 days after the login, makes no other, and ends with the provider', async () => {
     const session = await asPerson();
     const latest = inDays(30);
-    gateway.world.nowMs += 3_600_000;
+    gateway.world.nowMs += 15 * 60_000;
     const key = await create(session, { expires_s: 365 * 86_400 });
     expect(key.json['expires']).toBe(latest);
     expect((await create(await asKey(key))).status).toBe(403);
     expect(await find(key)).toMatchObject({ principal: { kind: 'external', subject: 'u1' } });
+    gateway.world.nowMs += 1;
+    expect((await create(session)).json['message']).toContain('sign out and in again');
     gateway.world.providers.clear();
     expect(await find(key)).toBeUndefined();
   });

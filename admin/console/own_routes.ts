@@ -42,11 +42,13 @@ export function ownRoutes(options: RouteOptions, throttle: LoginThrottle): Hono<
       isSecure: requestClient(incoming).scheme === 'https',
       headers: signedRequest(incoming).headers,
     };
+    const nowMs = clock();
     const own = new OwnAccess(directory, {
       credential,
       person: source.kind === 'external' ? source : undefined,
       client,
-      values: requestValues(request, { nowMs: clock(), region }),
+      nowMs,
+      values: requestValues(request, { nowMs, region }),
     });
     c.res = c.json((await work(own)) ?? {});
     if (c.req.method !== 'GET') auditAction(logger, c, { client, ...auditedAs(credential) });

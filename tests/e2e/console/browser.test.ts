@@ -230,6 +230,7 @@ test('every room fits a phone, in the dark theme', async () => {
     'buckets?bucket=projects&prefix=launch/': '4 items',
     cluster: 'Shard nodes',
     people: 'No users yet',
+    keys: 'this key is in the config file',
     policies: 's3:*',
     settings: 'Expires',
   };

@@ -1,6 +1,7 @@
 /** People without a key, in Chromium, with a real OIDC provider and a real gateway. */
 import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { CreateLoginProfileCommand, CreateUserCommand, IAMClient } from '@aws-sdk/client-iam';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -8,7 +9,7 @@ import { awsSdk } from '../../harness/aws_sdk.ts';
 import type { Endpoint } from '../../harness/endpoint.ts';
 import { OidcProvider } from '../../harness/oidc_provider.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
-import { writeTestConfig } from '../../harness/test_config.ts';
+import { testKeys, testRegion, writeTestConfig } from '../../harness/test_config.ts';
 import { button, openBrowser, screenshot } from './browser.ts';
 
 const object = { Bucket: 'reports', Key: 'note.txt' };
@@ -86,7 +87,53 @@ test('a person signs in at the provider, sees a bucket, and makes a key that out
 
   const s3 = awsSdk({ ...endpoint, keys: { accessKeyId, secretAccessKey } });
   expect(await (await s3.send(new GetObjectCommand(object))).Body?.transformToString()).toBe('hello');
-  await expect(s3.send(new PutObjectCommand({ ...object, Body: '' }))).rejects.toMatchObject({
+  await expect(s3.send(new PutObjectCommand({ ...object, Body: 'new' }))).rejects.toMatchObject({
     name: 'AccessDenied',
   });
+});
+
+test('a user replaces a first password, makes and deletes a key, and changes the password', async () => {
+  const { requestHandler } = awsSdk(endpoint).config;
+  const iam = new IAMClient({
+    endpoint: endpoint.url,
+    region: testRegion,
+    credentials: testKeys,
+    maxAttempts: 1,
+    requestHandler,
+  });
+  await iam.send(new CreateUserCommand({ UserName: 'bob' }));
+  await iam.send(
+    new CreateLoginProfileCommand({
+      UserName: 'bob',
+      Password: 'the first one',
+      PasswordResetRequired: true,
+    }),
+  );
+  const submit = async (fields: Record<string, string>): Promise<void> => {
+    for (const [label, value] of Object.entries(fields))
+      await page.getByLabel(label, { exact: true }).fill(value);
+    await page.keyboard.press('Enter');
+  };
+  await page.goto(`${origin}/console/#/keys`);
+  await button(page, 'Password').click();
+  await submit({ 'User name': 'bob', Password: 'the first one' });
+  await page.getByText('choose a new password').waitFor();
+  await screenshot(page, 'password');
+  await submit({ 'New password': 'the second one', 'Repeat it': 'the second one' });
+  await button(page, 'New key').click();
+  await submit({ Description: 'backup' });
+  await page.getByText('Save the secret now').waitFor();
+  await button(page, 'Close').click();
+  await page.getByRole('button', { name: /^Delete S3D/ }).click();
+  await button(page, 'Delete').click();
+  await page.getByText('No keys yet').waitFor();
+  await button(page, 'Change password').click();
+  await submit({
+    'Current password': 'the second one',
+    'New password': 'the third one',
+    'Repeat it': 'the third one',
+  });
+  await submit({ 'User name': 'bob', Password: 'the third one' });
+  await button(page, 'Sign out').waitFor();
+  expect(await page.locator('.person bdi').textContent()).toBe('bob');
 });
