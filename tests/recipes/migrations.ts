@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import type { Needs } from './programs.ts';
 import type { Recipe } from './recipe.ts';
@@ -8,11 +9,7 @@ const page = 'docs/use/migrate.md';
 /** Headings of the steps that not every store needs. The names are those in drivers/old_store.py. */
 const extraHeadings = { tags: 'Tags', lifecycle: 'Lifecycle rules', policy: 'Bucket policy', cors: 'CORS' };
 
-const userHeadings = (store: string): string[] => [
-  'Users and keys',
-  `Rights in ${store}`,
-  'Grant the rights',
-];
+const userHeadings = ['Keys of Garage or SeaweedFS', 'Describe the rights', 'Grant the rights'];
 
 interface OldStore {
   readonly name: string;
@@ -106,7 +103,7 @@ function withRclone(old: OldStore): Recipe {
   return {
     name: `from-${old.name}`,
     page,
-    headings: [old.heading, 'Copy', 'Verify', 'Cut over', ...extras, ...userHeadings('Garage or SeaweedFS')],
+    headings: [old.heading, 'Copy', 'Verify', 'Cut over', ...extras, ...userHeadings],
     needs: { debian: ['rclone'], conda: old.conda },
     version: old.version,
     async run(terminal, store) {
@@ -143,20 +140,23 @@ function withVersions(old: OldStore): Recipe {
   };
 }
 
-/** Moves several keys of MinIO, and asks both stores what each of them may do. */
+/** Imports the users of MinIO, and asks both stores what each of them may do. */
 const rightsFromMinio: Recipe = {
   name: 'rights-from-minio',
   page,
-  headings: [minio.heading, ...userHeadings('MinIO')],
+  headings: [minio.heading, 'Users of MinIO'],
   needs: { conda: { ...minio.conda, mc: 'minio-client' } },
   version: minio.version,
-  async run(terminal) {
+  async run(terminal, store) {
     await start(terminal, minio, 'docs');
     await terminal.shell('python3 "$DRIVERS/minio_rights.py" prepare');
-    const steps: string[] = [];
-    while (terminal.remaining.length > 0) steps.push(await terminal.take());
-    await writeFile(terminal.path('move.sh'), steps.join('\n'));
-    await terminal.shell('python3 "$DRIVERS/minio_rights.py" check');
+    const [exporting, importing] = [await terminal.take(), await terminal.take()];
+    await terminal.shell(`${exporting}\n${importing}`);
+    // MinIO orders its lists differently in each export.
+    const repeated = await terminal.shell(`${exporting}\n${importing}`);
+    assert.match(repeated, /^0 created, 0 replaced, [1-9]\d* unchanged$/m);
+    await store.restart();
+    console.log(await terminal.shell('python3 "$DRIVERS/minio_rights.py" check'));
   },
 };
 

@@ -1,0 +1,176 @@
+/** Imports the users of MinIO in one transaction. */
+import { isDeepStrictEqual } from 'node:util';
+import { given } from '../../base/given.ts';
+import { arnOf } from '../store/arns.ts';
+import type { Actor, Directory, DirectoryChange } from '../store/directory.ts';
+import type { AccessKey, Entities, ManagedPolicy, User } from '../store/entities.ts';
+import { listProblems } from '../user_import.ts';
+import { UserRefusedError } from '../user_refusals.ts';
+import { readExport } from './archive.ts';
+import { planImport, type Difference, type Plan, type PlannedKey, type PlannedUser } from './plan.ts';
+
+export interface MinioImportOptions {
+  readonly directory: Directory;
+  readonly actor: Actor;
+  readonly accountId: string;
+  /** Name of MinIO's root user, whose service accounts are left out without it. */
+  readonly rootUser?: string | undefined;
+  readonly overwrite: boolean;
+  readonly isDryRun: boolean;
+}
+
+type Effects = Record<'created' | 'replaced' | 'unchanged', string[]>;
+type ImportedKind = 'policy' | 'group' | 'user';
+
+export interface MinioOutcome extends Record<ImportedKind, Effects> {
+  /** A line for each change that can give more access to something that exists. */
+  readonly widened: readonly string[];
+  readonly differences: readonly Difference[];
+  /** IDs of the keys that are left out. */
+  readonly skippedKeys: readonly string[];
+}
+
+/**
+ * Imports the zip of `mc admin cluster iam export`: all of it or nothing. It removes no entity and no key.
+ * @throws UserRefusedError AlreadyExists, InvalidArgument, TooLarge, and the errors of `Directory.change`
+ */
+export async function importMinio(zip: Uint8Array, options: MinioImportOptions): Promise<MinioOutcome> {
+  const { directory, actor, rootUser, isDryRun } = options;
+  const source = await readExport(zip);
+  let plan: Plan | undefined;
+  return directory.change(
+    actor,
+    (change) => new Importer(change, options).run((plan ??= planImport(source, { rootUser, nowMs: change.nowMs }))),
+    { isDryRun },
+  );
+}
+
+class Importer {
+  readonly #change: DirectoryChange;
+  readonly #options: MinioImportOptions;
+  readonly #effects = { policy: noEffects(), group: noEffects(), user: noEffects() };
+  readonly #widened: string[] = [];
+  readonly #problems: string[] = [];
+  readonly #arns = new Map<string, string>();
+  readonly #groupNames = new Map<string, string>();
+
+  constructor(change: DirectoryChange, options: MinioImportOptions) {
+    this.#change = change;
+    this.#options = options;
+  }
+
+  async run({ policies, groups, users, ...leftOut }: Plan): Promise<MinioOutcome> {
+    for (const { name, document } of policies) {
+      const policy = await this.#put({ kind: 'policy', name }, (before) => this.#versions(document, before));
+      this.#arns.set(name, arnOf('policy', policy));
+    }
+    for (const { name, policies: attached } of groups) {
+      const group = await this.#put({ kind: 'group', name }, () => ({ attachedPolicies: lookUp(attached, this.#arns), inlinePolicies: [] }));
+      this.#groupNames.set(name, group.name);
+    }
+    for (const user of users)
+      if (await this.#isFree(user)) await this.#put({ kind: 'user', name: user.name }, (before) => this.#userFields(user, before));
+    if (this.#problems.length > 0)
+      throw new UserRefusedError('AlreadyExists', `nothing was imported: ${listProblems(this.#problems)}`);
+    return { ...this.#effects, widened: this.#widened, ...leftOut };
+  }
+
+  async #put<K extends ImportedKind>(
+    { kind, name }: { readonly kind: K; readonly name: string },
+    fieldsOf: (before: Entities[K] | undefined) => Partial<Entities[K]>,
+  ): Promise<Entities[K]> {
+    const place = { kind, name, accountId: this.#options.accountId };
+    const before = await this.#change.find(place);
+    const fields = fieldsOf(before);
+    const effects = this.#effects[kind];
+    if (before === undefined) {
+      effects.created.push(name);
+      return this.#change.create(place, fields);
+    }
+    const changed = Object.entries(fields)
+      .filter(([field, value]) => !isDeepStrictEqual(value, before[field as keyof Entities[K]]))
+      .map(([field]) => field);
+    (changed.length === 0 ? effects.unchanged : effects.replaced).push(name);
+    if (changed.length === 0) return before;
+    if (!this.#options.overwrite) {
+      this.#problems.push(`${kind} '${name}' exists and differs; overwrite it, or rename one of the two`);
+      return before;
+    }
+    if (kind !== 'user') this.#widened.push(`${kind} '${name}' gets other rights, and so do all who have it`);
+    else if (changed.some((field) => field !== 'keys' && field !== 'disabled'))
+      this.#widened.push(`user '${name}' gets the policies and groups that it has in MinIO, in place of its own`);
+    return this.#change.update(place, () => fields);
+  }
+
+  /** The former default version stays, so that an overwritten policy can be restored. */
+  #versions(document: string, before: ManagedPolicy | undefined): Partial<ManagedPolicy> {
+    const current = before?.versions.filter(({ number }) => number === before.defaultVersion) ?? [];
+    if (current[0]?.document === document) return {};
+    const number = (before?.lastVersion ?? 0) + 1;
+    return {
+      versions: [...current, { number, document, createdMs: this.#change.nowMs }],
+      lastVersion: number,
+      defaultVersion: number,
+    };
+  }
+
+  /** Returns false, and records the problem, if the store has something that even `overwrite` must not replace. */
+  async #isFree({ name, keys }: PlannedUser): Promise<boolean> {
+    const { accountId } = this.#options;
+    const count = this.#problems.length;
+    const before = await this.#change.find({ kind: 'user', accountId, name });
+    // An administrator could be the last one. Another spelling would give `${aws:username}` another value.
+    if (before !== undefined && (before.admin || before.external !== undefined || before.name !== name))
+      this.#problems.push(`user '${name}' can't replace the ${before.admin ? 'administrator' : 'user'} '${before.name}'; rename or remove one of the two`);
+    for (const { accessKeyId } of keys) {
+      const holder = await this.#change.userOfKey(accessKeyId);
+      if (holder !== undefined && (holder.accountId !== accountId || holder.name !== name))
+        this.#problems.push(`key '${accessKeyId}' belongs to user '${holder.name}' of account '${holder.accountId}' here`);
+    }
+    return this.#problems.length === count;
+  }
+
+  #userFields(user: PlannedUser, before: User | undefined): Partial<User> {
+    const { name, disabled, inlinePolicies } = user;
+    const keys = new Map(before?.keys.map((key) => [key.accessKeyId, key]));
+    if (before?.disabled === true && !disabled) this.#widened.push(`user '${name}' is enabled`);
+    for (const planned of user.keys) {
+      const stored = keys.get(planned.accessKeyId);
+      const key = this.#key(planned, stored);
+      if (before !== undefined) this.#widened.push(...widenedKey(stored, key).map((line) => `key '${key.accessKeyId}' of user '${name}' ${line}`));
+      keys.set(key.accessKeyId, key);
+    }
+    return {
+      disabled,
+      grants: [],
+      inlinePolicies,
+      attachedPolicies: lookUp(user.policies, this.#arns),
+      groups: lookUp(user.groups, this.#groupNames),
+      keys: [...keys.values()],
+    };
+  }
+
+  #key({ disabled, terms, ...pair }: PlannedKey, stored: AccessKey | undefined): AccessKey {
+    const keepsSecret = stored !== undefined && this.#change.hasSecret(stored, pair.secretAccessKey);
+    const { accessKeyId, sealedSecret, createdMs } = keepsSecret ? stored : this.#change.makeKey(pair).key;
+    return { accessKeyId, sealedSecret, createdMs, disabled, ...given({ terms }) };
+  }
+}
+
+function widenedKey(before: AccessKey | undefined, after: AccessKey): string[] {
+  if (before === undefined) return ['is new'];
+  const { policy, expiresMs = Infinity } = before.terms ?? {};
+  return [
+    ...(before.disabled && !after.disabled ? ['is enabled'] : []),
+    ...((after.terms?.expiresMs ?? Infinity) > expiresMs ? ['expires later, or never'] : []),
+    ...(policy !== undefined && policy !== after.terms?.policy ? ['gets another policy, or none'] : []),
+  ];
+}
+
+function noEffects(): Effects {
+  return { created: [], replaced: [], unchanged: [] };
+}
+
+function lookUp(names: readonly string[], stored: ReadonlyMap<string, string>): string[] {
+  return names.map((name) => stored.get(name) ?? name);
+}

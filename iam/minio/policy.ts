@@ -1,0 +1,234 @@
+/** Translates a policy of MinIO into one that allows the same requests in s3d, or fewer, but never more. */
+import { z } from 'zod';
+import { actionMatcher, ourActions, type Level } from './actions.ts';
+import { holdsWithoutValue, translateCondition, translateVariables, type ConditionLine, type Dialect } from './conditions.ts';
+import { isPlain, ourPatterns } from './resources.ts';
+
+const arnPrefix = 'arn:aws:s3:::';
+/** Larger documents are not read. MinIO accepts 20 KiB. */
+const maxSourceLength = 64 * 1024;
+
+const listOf = <T extends z.ZodType>(item: T): z.ZodType<z.output<T>[]> =>
+  z.preprocess((json) => (Array.isArray(json) ? (json as unknown[]) : json === null ? [] : [json]), z.array(item));
+const texts = listOf(z.string()).default([]);
+
+/** A field that we don't know may take rights away, so it is refused. */
+const sourceStatement = z.strictObject({
+  Sid: z.string().optional(),
+  Effect: z.enum(['Allow', 'Deny']),
+  Action: texts,
+  NotAction: texts,
+  Resource: texts,
+  NotResource: texts,
+  Condition: z
+    .record(z.string(), z.record(z.string(), listOf(z.union([z.string(), z.number(), z.boolean()]))))
+    .default({}),
+});
+const sourceDocument = z.object({ Statement: listOf(sourceStatement) });
+type Source = z.output<typeof sourceStatement>;
+
+interface Statement {
+  readonly Effect: 'Allow' | 'Deny';
+  readonly Action: readonly string[];
+  readonly Resource?: readonly string[];
+  readonly NotResource?: readonly string[];
+  readonly Condition?: ConditionBlock;
+}
+type ConditionBlock = Record<string, Record<string, ConditionLine['values']>>;
+
+export interface Translation {
+  /** Undefined if the policy neither allows nor denies anything in S3. */
+  readonly document: string | undefined;
+  readonly hasDeny: boolean;
+  /** Those of `s3:ListBucket` and `s3:ListBucketVersions` that a statement allows without the other. */
+  readonly loneListings: ReadonlySet<string>;
+  /** Everything that is not carried over, with the reason. */
+  readonly notes: readonly string[];
+}
+
+export interface TranslateOptions extends Dialect {
+  /** Returns why the store would refuse a document, or undefined. */
+  readonly problemOf: (document: string) => string | undefined;
+  /** An action that the translation must not allow. */
+  readonly withheld?: string | undefined;
+}
+
+interface Context extends TranslateOptions {
+  readonly note: (text: string) => void;
+}
+
+export const denyAll = documentOf([{ Effect: 'Deny', Action: ['s3:*'], Resource: ['*'] }]);
+
+export function translatePolicy(json: unknown, options: TranslateOptions): Translation {
+  const parsed = JSON.stringify(json).length > maxSourceLength ? undefined : sourceDocument.safeParse(json).data;
+  if (parsed === undefined) return failed("it can't be read as a policy of MinIO", true);
+  const notes = new Set<string>();
+  const statements = merged(
+    parsed.Statement.flatMap((source, i) =>
+      translateStatement(source, { ...options, note: (text) => notes.add(`statement ${i + 1} ${text}`) }),
+    ),
+  );
+  const hasDeny = statements.some(({ Effect }) => Effect === 'Deny');
+  const document = statements.length === 0 ? undefined : documentOf(statements);
+  const problem = document === undefined ? undefined : options.problemOf(document);
+  if (problem !== undefined) return failed(`s3d refuses its translation (${problem})`, hasDeny);
+  const claims = new Set(document?.match(/\bjwt:(?!(?:sub|iss|aud)\b)\w+/g));
+  if (claims.size > 0) notes.add(`needs the claims of ${[...claims].join(', ')} in context_claims of [[oidc]]`);
+  const loneListings = parsed.Statement.filter(({ Effect }) => Effect === 'Allow')
+    .map((source) => ['s3:ListBucket', 's3:ListBucketVersions'].filter(coverOf(source)))
+    .filter((listings) => listings.length === 1);
+  return { document, hasDeny, loneListings: new Set(loneListings.flat()), notes: [...notes] };
+}
+
+/** A policy that may deny something can't simply be left out, because its holders would gain rights. */
+function failed(reason: string, hasDeny: boolean): Translation {
+  const outcome = hasDeny ? 'denies everything until you rewrite it' : 'allows nothing';
+  return {
+    document: hasDeny ? denyAll : undefined,
+    hasDeny,
+    loneListings: new Set(),
+    notes: [`${outcome}, because ${reason}`],
+  };
+}
+
+/** MinIO replaces variables also in a policy without a version. */
+function documentOf(statements: readonly Statement[]): string {
+  return JSON.stringify({ Version: '2012-10-17', Statement: statements });
+}
+
+function coverOf({ Action, NotAction }: Source): (action: string) => boolean {
+  const [named, excepted] = [actionMatcher(Action), actionMatcher(NotAction)];
+  return (action) => (Action.length === 0 ? NotAction.length > 0 : named(action)) && !excepted(action);
+}
+
+function translateStatement(source: Source, context: Context): Statement[] {
+  const { Effect } = source;
+  const isDeny = Effect === 'Deny';
+  const covers = coverOf(source);
+  const { actions, isAll } = ourActions(covers, isDeny);
+  noteActions(source, { ...context, isAll, isEmpty: actions.length === 0 });
+  const scope = actions.length === 0 ? undefined : scopeOf(source, context);
+  if (scope === undefined) return [];
+
+  const lines = Object.entries(source.Condition).flatMap(([operator, keys]) =>
+    Object.entries(keys).map(([key, values]) => ({ operator, key, values })),
+  );
+  const isOnTags = lines.some(isExistingTag);
+  const canShare = scope.patterns.every(isPlain);
+  if (!canShare && !isDeny && covers('s3:GetBucketPolicy'))
+    context.note("doesn't allow reading the ACLs of objects, because of the wildcards in its bucket names");
+  const groups = Map.groupBy(
+    actions.filter(({ action, level }) => isDeny || (action !== context.withheld && (canShare || level !== 'objectsOfBucket'))),
+    ({ action, level }) => `${level} ${isOnTags && seesTags(action)}`,
+  );
+  const partOf = (Action: readonly string[], levels: readonly Level[]): Statement[] => {
+    const resources = resourcesOf(!canShare && levels.includes('objectsOfBucket') ? everywhere : scope, levels);
+    const condition = conditionOf(lines, { ...context, isDeny, seesTags: Action.every(seesTags) });
+    return resources === undefined || condition === undefined ? [] : [{ Effect, Action, ...resources, ...condition }];
+  };
+  // The wildcard keeps such a Deny in force for rights that the user is given later.
+  const isWhole = isDeny && isAll && canShare && !isOnTags;
+  const parts = [...groups.values()].flatMap((group) => {
+    const [{ level }] = group as [(typeof group)[number]];
+    if (isWhole && (level === 'bucket' || level === 'object')) return [];
+    return partOf(group.map(({ action }) => action), [level]);
+  });
+  return isWhole ? [...partOf(['s3:*'], ['bucket', 'object']), ...parts] : parts;
+}
+
+function noteActions(
+  source: Source,
+  { note, isAll, isEmpty }: Context & { readonly isAll: boolean; readonly isEmpty: boolean },
+): void {
+  const covers = coverOf(source);
+  const services = new Set(source.Action.map((action) => action.split(':', 1)[0] ?? ''));
+  if (source.Effect === 'Allow' && (services.has('admin') || covers('admin:CreateUser')))
+    note("loses MinIO's admin: actions; nobody becomes an administrator by an import");
+  else if (isEmpty) note(`is left out, because these actions have no effect here: ${source.Action.join(', ')}`);
+  if (source.Effect === 'Deny' && !isAll && covers('s3:ListBucket') !== covers('s3:ListBucketVersions'))
+    note('also denies listing versions, which MinIO allows with either s3:ListBucket or s3:ListBucketVersions');
+}
+
+/** The resources of a statement, or with `isNegated` those that it leaves out. */
+interface Scope {
+  readonly patterns: readonly string[];
+  readonly isNegated: boolean;
+}
+
+const everywhere: Scope = { patterns: ['*'], isNegated: false };
+
+function scopeOf({ Effect, Action, Resource, NotResource }: Source, context: Context): Scope | undefined {
+  const isNegated = Resource.length === 0;
+  const patterns = (isNegated ? NotResource : Resource).map((arn) => {
+    if (arn === '*') return arn;
+    return arn.startsWith(arnPrefix) ? translateVariables(arn.slice(arnPrefix.length), context) : undefined;
+  });
+  const isDeny = Effect === 'Deny';
+  if (Action.includes('*') && !(patterns.includes('*') && !isNegated)) {
+    if (patterns.length === 0) return everywhere;
+    const effect = isDeny ? 'denies everything' : 'allows only the resources that it names';
+    context.note(`${effect}; MinIO ignores the resources of a statement whose action is *`);
+    if (isDeny) return everywhere;
+  }
+  const isReadable = patterns.length > 0 && (isNegated || NotResource.length === 0);
+  if (isReadable && patterns.every((pattern) => pattern !== undefined)) return { patterns, isNegated };
+  context.note(`${isDeny ? 'applies to all resources' : 'is left out'}, because s3d can't express its resources`);
+  return isDeny ? everywhere : undefined;
+}
+
+/** Returns undefined if the scope has no resource of these levels. */
+function resourcesOf(
+  { patterns, isNegated }: Scope,
+  levels: readonly Level[],
+): Pick<Statement, 'Resource' | 'NotResource'> | undefined {
+  const ours = new Set(levels.flatMap((level) => patterns.flatMap((pattern) => ourPatterns(pattern, level))));
+  if (ours.has('*')) return isNegated ? undefined : { Resource: ['*'] };
+  if (ours.size === 0) return isNegated ? { Resource: ['*'] } : undefined;
+  // MinIO exports lists in a random order, and a repeated import must find its documents unchanged.
+  const arns = [...ours].sort().map((pattern) => arnPrefix + pattern);
+  return isNegated ? { NotResource: arns } : { Resource: arns };
+}
+
+function isExistingTag({ key }: ConditionLine): boolean {
+  return key.startsWith('s3:ExistingObjectTag/');
+}
+
+/** Returns whether MinIO knows the object's tags when it decides about this action. */
+function seesTags(action: string): boolean {
+  return /^s3:(?:GetObject(?:Version)?|(?:Get|Delete)Object(?:Version)?Tagging)$/.test(action);
+}
+
+/** Returns undefined if the statement is left out. A Deny does without the conditions that s3d can't express. */
+function conditionOf(
+  lines: readonly ConditionLine[],
+  context: Context & { readonly isDeny: boolean; readonly seesTags: boolean },
+): Pick<Statement, 'Condition'> | undefined {
+  const { isDeny, note } = context;
+  const block: ConditionBlock = {};
+  for (const line of lines) {
+    if (isExistingTag(line) && !context.seesTags && holdsWithoutValue(line) === isDeny) {
+      note("treats objects as having no tags, except for reading them and for reading and deleting tags, as MinIO does");
+      if (isDeny) continue;
+      return undefined;
+    }
+    const ours = translateCondition(line, context);
+    if (ours === 'never') return undefined;
+    if (ours !== 'unknown' && ours.every(({ operator, key }) => block[operator]?.[key] === undefined)) {
+      for (const { operator, key, values } of ours) block[operator] = { ...block[operator], [key]: values.toSorted() };
+      continue;
+    }
+    note(`${isDeny ? 'denies in more cases' : 'is left out'}, because s3d can't express its condition on ${line.key}`);
+    if (!isDeny) return undefined;
+  }
+  return Object.keys(block).length === 0 ? {} : { Condition: block };
+}
+
+/** Joins statements that differ only in their resources, because the long lists of actions would exceed the limit of size. */
+function merged(statements: readonly Statement[]): Statement[] {
+  const alike = Map.groupBy(statements, (statement) => JSON.stringify({ ...statement, Resource: undefined }));
+  return [...alike.values()].map((group) =>
+    group.reduce((joined, { Resource = [] }) =>
+      joined.Resource === undefined ? joined : { ...joined, Resource: [...new Set([...joined.Resource, ...Resource])] },
+    ),
+  );
+}
