@@ -10,6 +10,7 @@ import { locks } from './locks/api.ts';
 import { maintenance } from './maintenance/api.ts';
 import { settings } from './settings/api.ts';
 import { users } from './users/api.ts';
+import { minioUsers } from './users/minio_api.ts';
 
 const document = {
   'GET /openapi.json': { id: 'getOpenapi', summary: 'Returns the OpenAPI document.', answer: anyObject() },
@@ -19,7 +20,7 @@ const document = {
 export const subjects = {
   objects,
   locks,
-  users: { ...users, ...access },
+  users: { ...users, ...minioUsers, ...access },
   cluster,
   maintenance: { ...maintenance, ...jobs, ...usage },
   service: { ...health, ...settings, ...apply, ...document },

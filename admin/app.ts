@@ -23,6 +23,7 @@ import { quotaRoutes } from './buckets/quota_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { answerErrors } from './http/errors.ts';
 import { routePath } from './http/route_path.ts';
+import { minioUserRoutes } from './users/minio_routes.ts';
 import { userRoutes } from './users/routes.ts';
 
 /**
@@ -52,6 +53,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', configRoutes(options));
   app.route('/', diagnosticsRoutes(options));
   app.route('/', adminLockRoutes(options));
+  app.route('/', minioUserRoutes(options));
   app.route('/', userRoutes(options));
   app.route('/', accessRoutes(options));
   app.route('/', applyRoutes(options));

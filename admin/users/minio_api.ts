@@ -9,14 +9,20 @@ const namesByEffect = named('ImportedNames', effects);
 export const minioUsers = {
   'POST /users/import/minio': {
     id: 'importMinioUsers',
-    summary: "Creates the users, keys, groups and policies of MinIO's export: all or none. Those that exist and differ need overwrite.",
+    summary:
+      "Creates the users, keys, groups and policies of MinIO's export: all or none. Those that exist and differ need overwrite.",
     body: z.strictObject({
-      zip: text.max(4 * Math.ceil(maxZipBytes / 3)).describe("The file of 'mc admin cluster iam export' in base64, up to 4 MiB."),
+      zip: text
+        .max(4 * Math.ceil(maxZipBytes / 3))
+        .describe("The file of 'mc admin cluster iam export' in base64, up to 4 MiB."),
       account_id: text
         .regex(/^[^:/*?\s]{1,128}$/, 'expected text without blanks and :/*?')
         .optional()
         .describe('Default: the account of the caller.'),
-      root_user: text.max(128).optional().describe("Name of MinIO's root user. Without it, its service accounts are left out."),
+      root_user: text
+        .max(128)
+        .optional()
+        .describe("Name of MinIO's root user. Without it, its service accounts are left out."),
       overwrite: z.boolean().default(false),
       dry_run: z.boolean().default(false),
     }),
@@ -28,7 +34,13 @@ export const minioUsers = {
       policies: namesByEffect,
       skipped_keys: z.array(text).describe('Keys that are left out. The reasons are in differences.'),
       differences: z
-        .array(named('MinioDifference', { kind: z.enum(['policy', 'group', 'user', 'key']), name: text, reason: text }))
+        .array(
+          named('MinioDifference', {
+            kind: z.enum(['policy', 'group', 'user', 'key']),
+            name: text,
+            reason: text,
+          }),
+        )
         .describe("Everything that isn't carried over as it was, by its name in MinIO."),
       dry_run: z.boolean(),
       widened: z.array(text).describe('Each change that can give more access to something that exists.'),

@@ -22,7 +22,9 @@ export function minioUserRoutes({ directory, accounts }: AdminOptions): Hono<Adm
     c.set('subject', { accountId, overwrite, isDryRun });
     const warnings = [...generalWarnings];
     if (accounts !== undefined && (await accounts.byId(accountId)) === undefined)
-      warnings.push(`nobody else has the account '${accountId}', so these users reach none of the buckets that exist`);
+      warnings.push(
+        `nobody else has the account '${accountId}', so these users reach none of the buckets that exist`,
+      );
     const actor = {
       principal: principalArn(credential),
       accessKeyId: credential.accessKeyId,

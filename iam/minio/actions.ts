@@ -44,7 +44,10 @@ const table: readonly Row[] = [
   rows('objectsOfBucket', 'GetObjectAcl GetObjectVersionAcl', { theirs: 'GetBucketPolicy' }),
   rows('object', 'GetObject GetObjectVersion', { theirs: 'GetObject' }),
   rows('object', 'GetObjectAttributes PutObject DeleteObject RestoreObject'),
-  rows('object', 'GetObjectVersionAttributes', { theirs: 'GetObjectVersionAttributes GetObjectVersion', needs: 'all' }),
+  rows('object', 'GetObjectVersionAttributes', {
+    theirs: 'GetObjectVersionAttributes GetObjectVersion',
+    needs: 'all',
+  }),
   rows('object', 'DeleteObjectVersion', { theirs: 'DeleteObject DeleteObjectVersion' }),
   rows('object', 'GetObjectTagging GetObjectVersionTagging', { theirs: 'GetObjectTagging' }),
   rows('object', 'PutObjectTagging PutObjectVersionTagging', { theirs: 'PutObjectTagging' }),
@@ -57,7 +60,8 @@ const table: readonly Row[] = [
 export function actionMatcher(patterns: readonly string[]): (action: string) => boolean {
   const matchers = patterns.map((pattern) => wildcardMatcher(pattern));
   const hasVersions = patterns.includes('s3:GetObjectVersion');
-  return (action) => (hasVersions && action === 's3:GetObject') || matchers.some((matches) => matches(action));
+  return (action) =>
+    (hasVersions && action === 's3:GetObject') || matchers.some((matches) => matches(action));
 }
 
 /** Returns the actions of s3d that a statement must name, if it `covers` these actions in MinIO. */

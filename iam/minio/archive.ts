@@ -13,13 +13,18 @@ const folder = 'iam-assets/';
 /** A map, because a name such as `__proto__` would get lost in an object. */
 function byName<T extends z.ZodType>(value: T): z.ZodType<ReadonlyMap<string, z.output<T>>> {
   return z.preprocess(
-    (json) => (typeof json === 'object' && json !== null && !Array.isArray(json) ? new Map(Object.entries(json)) : json),
+    (json) =>
+      typeof json === 'object' && json !== null && !Array.isArray(json)
+        ? new Map(Object.entries(json))
+        : json,
     z.map(z.string(), value, 'expected an object').max(maxEntries, `more than ${maxEntries} entries`),
   );
 }
 
 const mappings = byName(
-  z.object({ policy: z.string() }).transform(({ policy }) => policy.split(',').filter((name) => name.trim() !== '')),
+  z
+    .object({ policy: z.string() })
+    .transform(({ policy }) => policy.split(',').filter((name) => name.trim() !== '')),
 );
 
 const serviceAccount = z.object({
@@ -83,7 +88,10 @@ async function unpack(zip: Uint8Array): Promise<Map<string, Buffer>> {
       if (error !== null) throw error;
       totalBytes += chunk.length;
       if (totalBytes > maxUnpackedBytes)
-        throw new UserRefusedError('TooLarge', 'nothing was imported: the files of the zip have more than 16 MiB');
+        throw new UserRefusedError(
+          'TooLarge',
+          'nothing was imported: the files of the zip have more than 16 MiB',
+        );
       chunks.push(chunk);
       if (isLast) unpacked.set(name, Buffer.concat(chunks));
     };

@@ -18,7 +18,13 @@ const user = { secretKey, status: 'enabled' };
 const mapped = (names: string): object => ({ version: 0, policy: names, updatedAt: '2026-01-01T00:00:00Z' });
 const group = (status: string, ...members: string[]): object => ({ version: 1, status, members });
 const service = (parent: string, more: object = {}): object => ({
-  ...{ parent, secretKey, groups: null, claims: { parent, 'sa-policy': 'inherited-policy' }, sessionPolicy: null },
+  ...{
+    parent,
+    secretKey,
+    groups: null,
+    claims: { parent, 'sa-policy': 'inherited-policy' },
+    sessionPolicy: null,
+  },
   ...{ status: 'on', name: '', description: '', expiration: '1970-01-01T00:00:00Z', ...more },
 });
 
@@ -30,7 +36,10 @@ const base = {
 
 function setUp() {
   const { directory, credentials, log } = memoryDirectory({ clock: () => nowMs });
-  const run = (files: ExportFiles | Uint8Array, options: Partial<MinioImportOptions> = {}): Promise<MinioOutcome> =>
+  const run = (
+    files: ExportFiles | Uint8Array,
+    options: Partial<MinioImportOptions> = {},
+  ): Promise<MinioOutcome> =>
     importMinio(files instanceof Uint8Array ? files : exportZip({ ...base, ...files }), {
       ...{ directory, actor: testActor, accountId, overwrite: false, isDryRun: false },
       ...options,
@@ -40,8 +49,17 @@ function setUp() {
     const credential = await credentials.findCurrent(key);
     if (credential === undefined) return undefined;
     expect(credential).toMatchObject({ secretAccessKey: secretKey, accountId, admin: false });
-    const request = { credential, action: 's3:GetObject', resourceAccount: accountId, values: () => undefined };
-    return ['app', 'hr'].filter((name) => evaluateAccess({ ...request, resource: `arn:aws:s3:::b/${name}` }).decision === 'allowed').join();
+    const request = {
+      credential,
+      action: 's3:GetObject',
+      resourceAccount: accountId,
+      values: () => undefined,
+    };
+    return ['app', 'hr']
+      .filter(
+        (name) => evaluateAccess({ ...request, resource: `arn:aws:s3:::b/${name}` }).decision === 'allowed',
+      )
+      .join();
   };
   return { directory, log, run, reads };
 }
@@ -70,7 +88,10 @@ describe('importMinio', () => {
     expect(dry).toMatchObject({ user: { created: ['ann'] }, group: { created: ['staff'] }, differences: [] });
     const keys = ['ann', ...Object.keys(files.svcaccts)];
     expect(await Promise.all(keys.map(reads))).toEqual(['app', 'app', '', 'app', '', undefined]);
-    expect((await directory.userOfKey('ann'))?.keys[1]?.terms).toEqual({ description: 'job', expiresMs: Date.parse('2031-01-01') });
+    expect((await directory.userOfKey('ann'))?.keys[1]?.terms).toEqual({
+      description: 'job',
+      expiresMs: Date.parse('2031-01-01'),
+    });
     expect(await run(files)).toMatchObject({
       user: { unchanged: ['ann'] },
       group: { unchanged: ['staff'] },
@@ -115,9 +136,18 @@ describe('importMinio', () => {
 
   it("imports the service accounts of the root user if it is named, but not as an administrator's", async () => {
     const { run, reads } = setUp();
-    const svcaccts = { whole: service('root'), narrow: service('root', { sessionPolicy: policy('Allow', 'app') }), former: service('old') };
+    const svcaccts = {
+      whole: service('root'),
+      narrow: service('root', { sessionPolicy: policy('Allow', 'app') }),
+      former: service('old'),
+    };
     await run({ svcaccts }, { rootUser: 'root' });
-    expect(await Promise.all(['whole', 'narrow', 'former', 'root'].map(reads))).toEqual(['app,hr', 'app', undefined, undefined]);
+    expect(await Promise.all(['whole', 'narrow', 'former', 'root'].map(reads))).toEqual([
+      'app,hr',
+      'app',
+      undefined,
+      undefined,
+    ]);
   });
 
   it('renames groups and policies that IAM refuses, and keeps their effect', async () => {
@@ -136,7 +166,10 @@ describe('importMinio', () => {
     ['Deny', '', 'gets no rights'],
   ])('loses no Deny among too many policies with %s', async (effect, readable, reason) => {
     const { run, reads } = setUp();
-    const more = Array.from({ length: limits.attachedPolicies }, (_, i) => [`m${i}`, policy(effect, 'other')] as const);
+    const more = Array.from(
+      { length: limits.attachedPolicies },
+      (_, i) => [`m${i}`, policy(effect, 'other')] as const,
+    );
     const policies = { ...Object.fromEntries(more), ...base.policies };
     const outcome = await run({ policies, user_mappings: { ann: mapped(Object.keys(policies).join()) } });
     expect(await reads('ann')).toBe(readable);
@@ -147,15 +180,22 @@ describe('importMinio', () => {
     const { run, reads } = setUp();
     const paths = Array.from({ length: 40 }, (_, i) => `${'x'.repeat(500)}${i}`);
     const policies = { ...base.policies, long: policy('Deny', 'hr', ...paths) };
-    expect(reasons(await run({ policies, user_mappings: { ann: mapped('all,long') } }))).toContain('policy long denies everything');
+    expect(reasons(await run({ policies, user_mappings: { ann: mapped('all,long') } }))).toContain(
+      'policy long denies everything',
+    );
     expect(await reads('ann')).toBe('');
   });
 
   it('changes what exists only with overwrite, and otherwise nothing', async () => {
     const { run, reads } = setUp();
-    await run({ policies: { all: policy('Allow', 'app') }, svcaccts: { job: service('ann', { status: 'off' }) } });
+    await run({
+      policies: { all: policy('Allow', 'app') },
+      svcaccts: { job: service('ann', { status: 'off' }) },
+    });
     const files = { users: { ann: user, bob: user }, svcaccts: { job: service('ann') } };
-    await expect(run(files)).rejects.toThrow(/policy 'all' exists and differs.*user 'ann' exists and differs/);
+    await expect(run(files)).rejects.toThrow(
+      /policy 'all' exists and differs.*user 'ann' exists and differs/,
+    );
     expect([await reads('ann'), await reads('bob')]).toEqual(['app', undefined]);
     expect((await run(files, { overwrite: true })).widened).toEqual([
       "policy 'all' gets other rights, and so do all who have it",
@@ -171,7 +211,10 @@ describe('importMinio', () => {
   ])("never takes over the store's user %s", async (name, fields, message) => {
     const { run, directory } = setUp();
     await directory.change(testActor, (change) =>
-      change.create({ kind: 'user', accountId, name }, { ...fields, keys: [change.makeKey({ accessKeyId: 'ann', secretAccessKey: 'another secret' }).key] }),
+      change.create(
+        { kind: 'user', accountId, name },
+        { ...fields, keys: [change.makeKey({ accessKeyId: 'ann', secretAccessKey: 'another secret' }).key] },
+      ),
     );
     await expect(run({}, { overwrite: true })).rejects.toThrow(message);
   });
@@ -182,9 +225,15 @@ describe('importMinio', () => {
     const flipped = Buffer.from(stored.toString('latin1').replace('b/hr', 'b/hx'), 'latin1');
     await expect(run(flipped)).rejects.toThrow('policies.json is damaged');
     await expect(run(stored.subarray(0, stored.length / 2))).rejects.toThrow(/damaged|no complete file/);
-    await expect(run(zipSync({ 'iam-assets/policies.json': Buffer.from('{}') }))).rejects.toThrow('no complete file iam-assets/users.json');
-    await expect(run(zipSync({ 'iam-assets/policies.json': Buffer.from(secretKey) }))).rejects.toThrow(/policies.json is not valid JSON$/);
+    await expect(run(zipSync({ 'iam-assets/policies.json': Buffer.from('{}') }))).rejects.toThrow(
+      'no complete file iam-assets/users.json',
+    );
+    await expect(run(zipSync({ 'iam-assets/policies.json': Buffer.from(secretKey) }))).rejects.toThrow(
+      /policies.json is not valid JSON$/,
+    );
     await expect(run({ users: { ann: { secretKey } } })).rejects.toThrow('users.json ann status');
-    await expect(run(zipSync({ 'iam-assets/users.json': new Uint8Array(17 << 20) }, { level: 1 }))).rejects.toMatchObject({ code: 'TooLarge' });
+    await expect(
+      run(zipSync({ 'iam-assets/users.json': new Uint8Array(17 << 20) }, { level: 1 })),
+    ).rejects.toMatchObject({ code: 'TooLarge' });
   });
 });

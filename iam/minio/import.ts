@@ -40,7 +40,8 @@ export async function importMinio(zip: Uint8Array, options: MinioImportOptions):
   let plan: Plan | undefined;
   return directory.change(
     actor,
-    (change) => new Importer(change, options).run((plan ??= planImport(source, { rootUser, nowMs: change.nowMs }))),
+    (change) =>
+      new Importer(change, options).run((plan ??= planImport(source, { rootUser, nowMs: change.nowMs }))),
     { isDryRun },
   );
 }
@@ -65,11 +66,15 @@ class Importer {
       this.#arns.set(name, arnOf('policy', policy));
     }
     for (const { name, policies: attached } of groups) {
-      const group = await this.#put({ kind: 'group', name }, () => ({ attachedPolicies: lookUp(attached, this.#arns), inlinePolicies: [] }));
+      const group = await this.#put({ kind: 'group', name }, () => ({
+        attachedPolicies: lookUp(attached, this.#arns),
+        inlinePolicies: [],
+      }));
       this.#groupNames.set(name, group.name);
     }
     for (const user of users)
-      if (await this.#isFree(user)) await this.#put({ kind: 'user', name: user.name }, (before) => this.#userFields(user, before));
+      if (await this.#isFree(user))
+        await this.#put({ kind: 'user', name: user.name }, (before) => this.#userFields(user, before));
     if (this.#problems.length > 0)
       throw new UserRefusedError('AlreadyExists', `nothing was imported: ${listProblems(this.#problems)}`);
     return { ...this.#effects, widened: this.#widened, ...leftOut };
@@ -98,7 +103,9 @@ class Importer {
     }
     if (kind !== 'user') this.#widened.push(`${kind} '${name}' gets other rights, and so do all who have it`);
     else if (changed.some((field) => field !== 'keys' && field !== 'disabled'))
-      this.#widened.push(`user '${name}' gets the policies and groups that it has in MinIO, in place of its own`);
+      this.#widened.push(
+        `user '${name}' gets the policies and groups that it has in MinIO, in place of its own`,
+      );
     return this.#change.update(place, () => fields);
   }
 
@@ -121,11 +128,15 @@ class Importer {
     const before = await this.#change.find({ kind: 'user', accountId, name });
     // An administrator could be the last one. Another spelling would give `${aws:username}` another value.
     if (before !== undefined && (before.admin || before.external !== undefined || before.name !== name))
-      this.#problems.push(`user '${name}' can't replace the ${before.admin ? 'administrator' : 'user'} '${before.name}'; rename or remove one of the two`);
+      this.#problems.push(
+        `user '${name}' can't replace the ${before.admin ? 'administrator' : 'user'} '${before.name}'; rename or remove one of the two`,
+      );
     for (const { accessKeyId } of keys) {
       const holder = await this.#change.userOfKey(accessKeyId);
       if (holder !== undefined && (holder.accountId !== accountId || holder.name !== name))
-        this.#problems.push(`key '${accessKeyId}' belongs to user '${holder.name}' of account '${holder.accountId}' here`);
+        this.#problems.push(
+          `key '${accessKeyId}' belongs to user '${holder.name}' of account '${holder.accountId}' here`,
+        );
     }
     return this.#problems.length === count;
   }
@@ -137,7 +148,10 @@ class Importer {
     for (const planned of user.keys) {
       const stored = keys.get(planned.accessKeyId);
       const key = this.#key(planned, stored);
-      if (before !== undefined) this.#widened.push(...widenedKey(stored, key).map((line) => `key '${key.accessKeyId}' of user '${name}' ${line}`));
+      if (before !== undefined)
+        this.#widened.push(
+          ...widenedKey(stored, key).map((line) => `key '${key.accessKeyId}' of user '${name}' ${line}`),
+        );
       keys.set(key.accessKeyId, key);
     }
     return {

@@ -92,7 +92,9 @@ class Planner {
       groups: [...this.#groups.values()].map(({ name, policies }) => ({ name, policies: namesOf(policies) })),
       users,
       differences: this.#differences,
-      skippedKeys: [...this.#source['users.json'].keys(), ...this.#source['svcaccts.json'].keys()].filter((id) => !keyIds.has(id)),
+      skippedKeys: [...this.#source['users.json'].keys(), ...this.#source['svcaccts.json'].keys()].filter(
+        (id) => !keyIds.has(id),
+      ),
     };
   }
 
@@ -112,7 +114,8 @@ class Planner {
       const { document, notes, ...rest } = this.#translate(json);
       const subject = { kind: 'policy', name } as const;
       this.#note(subject, ...notes);
-      if (document === undefined) this.#note(subject, 'is left out, because it allows and denies nothing here');
+      if (document === undefined)
+        this.#note(subject, 'is left out, because it allows and denies nothing here');
       else this.#policies.set(name, { ...rest, name: rename(name), document });
     }
   }
@@ -124,11 +127,19 @@ class Planner {
       const subject = { kind: 'group', name } as const;
       const policies = status === 'enabled' ? this.#attached(subject, mappings.get(name)) : undefined;
       if (policies === undefined) {
-        this.#note(subject, `is left out, because ${status === 'enabled' ? 'too many of its policies have a Deny' : 'it is disabled'}`);
+        this.#note(
+          subject,
+          `is left out, because ${status === 'enabled' ? 'too many of its policies have a Deny' : 'it is disabled'}`,
+        );
         continue;
       }
       const hasDeny = policies.some((policy) => policy.hasDeny);
-      this.#groups.set(name, { name: rename(name), policies, hasDeny, loneListings: loneListingsOf(policies) });
+      this.#groups.set(name, {
+        name: rename(name),
+        policies,
+        hasDeny,
+        loneListings: loneListingsOf(policies),
+      });
     }
     for (const [name, policies] of mappings)
       if (!all.has(name)) this.#note({ kind: 'group', name }, externalMapping(policies));
@@ -137,13 +148,21 @@ class Planner {
   #users(): PlannedUser[] {
     const { 'users.json': all, 'groups.json': groups, 'svcaccts.json': accounts } = this.#source;
     const memberships = Map.groupBy(
-      [...groups].flatMap(([group, { members }]) => [...new Set(members)].map((member) => ({ group, member }))),
+      [...groups].flatMap(([group, { members }]) =>
+        [...new Set(members)].map((member) => ({ group, member })),
+      ),
       ({ member }) => member,
     );
-    const isExternal = ({ claims }: ServiceAccount): boolean => externalClaims.some((claim) => claims?.[claim] !== undefined);
-    const services = Map.groupBy(accounts, ([, account]) => (isExternal(account) ? undefined : account.parent));
+    const isExternal = ({ claims }: ServiceAccount): boolean =>
+      externalClaims.some((claim) => claims?.[claim] !== undefined);
+    const services = Map.groupBy(accounts, ([, account]) =>
+      isExternal(account) ? undefined : account.parent,
+    );
     const { rootUser } = this.#options;
-    const names = new Set([...all.keys(), ...(rootUser !== undefined && services.has(rootUser) ? [rootUser] : [])]);
+    const names = new Set([
+      ...all.keys(),
+      ...(rootUser !== undefined && services.has(rootUser) ? [rootUser] : []),
+    ]);
     const users = new Map<string, PlannedUser>();
     for (const name of names) {
       const twin = users.get(name.toLowerCase())?.name;
@@ -154,13 +173,18 @@ class Planner {
         continue;
       }
       // Under another name, `${aws:username}` would open other folders.
-      const rule = twin === undefined ? 'a name has 1 to 64 letters, digits and _.@+=,-' : `its name differs from '${twin}' only in case`;
+      const rule =
+        twin === undefined
+          ? 'a name has 1 to 64 letters, digits and _.@+=,-'
+          : `its name differs from '${twin}' only in case`;
       this.#note({ kind: 'user', name }, `is left out, because ${rule}`);
     }
     for (const [parent, orphans] of services) {
       let reason = `its user '${parent}' is left out`;
-      if (parent === undefined) reason = 'it belongs to a person of an OIDC provider or a directory, who must make a new key';
-      else if (!names.has(parent)) reason = `the export has no user '${parent}'; if that is MinIO's root user, name it with -minio-root`;
+      if (parent === undefined)
+        reason = 'it belongs to a person of an OIDC provider or a directory, who must make a new key';
+      else if (!names.has(parent))
+        reason = `the export has no user '${parent}'; if that is MinIO's root user, name it with -minio-root`;
       for (const [name] of orphans) this.#note({ kind: 'key', name }, `is left out, because ${reason}`);
     }
     return [...users.values()];
@@ -168,23 +192,38 @@ class Planner {
 
   #user(
     name: string,
-    { inGroups, services }: { readonly inGroups: readonly string[]; readonly services: readonly [string, ServiceAccount][] },
+    {
+      inGroups,
+      services,
+    }: { readonly inGroups: readonly string[]; readonly services: readonly [string, ServiceAccount][] },
   ): PlannedUser {
     const subject = { kind: 'user', name } as const;
     const own = this.#source['users.json'].get(name);
     const policies = this.#attached(subject, this.#source['user_mappings.json'].get(name));
-    const groups = this.#within(subject, { items: inGroups.flatMap((group) => this.#groups.get(group) ?? []), max: limits.groupsPerUser, kind: 'group' });
+    const groups = this.#within(subject, {
+      items: inGroups.flatMap((group) => this.#groups.get(group) ?? []),
+      max: limits.groupsPerUser,
+      kind: 'group',
+    });
     // In MinIO, the members of a disabled group have no rights at all.
     const lostGroup = inGroups.find((group) => !this.#groups.has(group));
     const isIncomplete = policies === undefined || groups === undefined;
-    if (lostGroup !== undefined) this.#note(subject, `is disabled, because its group '${lostGroup}' is left out`);
-    if (isIncomplete) this.#note(subject, 'gets no rights, because too many of its policies or groups have a Deny');
+    if (lostGroup !== undefined)
+      this.#note(subject, `is disabled, because its group '${lostGroup}' is left out`);
+    if (isIncomplete)
+      this.#note(subject, 'gets no rights, because too many of its policies or groups have a Deny');
 
     const loneListings = loneListingsOf([...(policies ?? []), ...(groups ?? [])]);
     const serviceKeys = services.flatMap(([id, account]) => this.#serviceKey(id, { account, loneListings }));
     for (const { accessKeyId } of serviceKeys.splice(maxKeys.service))
-      this.#note({ kind: 'key', name: accessKeyId }, `is left out, because a user has at most ${maxKeys.service} service-account keys`);
-    const plainKeys = own === undefined ? [] : this.#usable({ accessKeyId: name, secretAccessKey: own.secretKey, disabled: false });
+      this.#note(
+        { kind: 'key', name: accessKeyId },
+        `is left out, because a user has at most ${maxKeys.service} service-account keys`,
+      );
+    const plainKeys =
+      own === undefined
+        ? []
+        : this.#usable({ accessKeyId: name, secretAccessKey: own.secretKey, disabled: false });
     const rootDocument = own === undefined ? this.#translate(rootPolicy).document : undefined;
     return {
       name,
@@ -198,7 +237,10 @@ class Planner {
 
   #serviceKey(
     id: string,
-    { account, loneListings }: { readonly account: ServiceAccount; readonly loneListings: ReadonlySet<string> },
+    {
+      account,
+      loneListings,
+    }: { readonly account: ServiceAccount; readonly loneListings: ReadonlySet<string> },
   ): PlannedKey[] {
     const subject = { kind: 'key', name: id } as const;
     // MinIO writes the year 1970, or the year 1, for a key that never expires.
@@ -211,32 +253,59 @@ class Planner {
     if (hasOwnPolicy(account)) {
       let own = this.#translate(account.sessionPolicy ?? null);
       // MinIO lists versions only if the key and its user are allowed the same one of the two actions.
-      if (own.loneListings.size > 0 && loneListings.size > 0 && own.loneListings.union(loneListings).size > 1) {
+      if (
+        own.loneListings.size > 0 &&
+        loneListings.size > 0 &&
+        own.loneListings.union(loneListings).size > 1
+      ) {
         own = this.#translate(account.sessionPolicy, 's3:ListBucketVersions');
-        this.#note(subject, "can't list versions, because its policy and its user's allow that by different actions");
+        this.#note(
+          subject,
+          "can't list versions, because its policy and its user's allow that by different actions",
+        );
       }
-      this.#note(subject, ...own.notes.map((note) => `has a policy${note.startsWith('statement') ? ' whose' : ' that'} ${note}`));
+      this.#note(
+        subject,
+        ...own.notes.map(
+          (note) => `has a policy${note.startsWith('statement') ? ' whose' : ' that'} ${note}`,
+        ),
+      );
       policy = own.document ?? denyAll;
     }
-    const text = [account.name, account.description].filter(Boolean).join(': ') || 'service account from MinIO';
-    const terms = given({ expiresMs, description: text.slice(0, maxDescriptionLength).toWellFormed(), policy });
-    return this.#usable({ accessKeyId: id, secretAccessKey: account.secretKey, disabled: !['on', 'enabled'].includes(account.status), terms });
+    const text =
+      [account.name, account.description].filter(Boolean).join(': ') || 'service account from MinIO';
+    const terms = given({
+      expiresMs,
+      description: text.slice(0, maxDescriptionLength).toWellFormed(),
+      policy,
+    });
+    return this.#usable({
+      accessKeyId: id,
+      secretAccessKey: account.secretKey,
+      disabled: !['on', 'enabled'].includes(account.status),
+      terms,
+    });
   }
 
   #usable(key: PlannedKey): PlannedKey[] {
     let problem: string | undefined;
     if (!importableKeyId.test(key.accessKeyId)) problem = 'an ID has 3 to 128 letters, digits and _.@+-';
-    else if (!/^[^\p{Cc}\p{Cs}]{8,256}$/u.test(key.secretAccessKey)) problem = 'a secret has 8 to 256 characters, and no control characters';
+    else if (!/^[^\p{Cc}\p{Cs}]{8,256}$/u.test(key.secretAccessKey))
+      problem = 'a secret has 8 to 256 characters, and no control characters';
     else if (isExampleKey(key)) problem = 'its secret is easy to guess';
     if (problem === undefined) return [key];
-    this.#note({ kind: 'key', name: key.accessKeyId }, `is left out, because ${problem}; make a new one with 's3d admin key add'`);
+    this.#note(
+      { kind: 'key', name: key.accessKeyId },
+      `is left out, because ${problem}; make a new one with 's3d admin key add'`,
+    );
     return [];
   }
 
   /** Returns the policies of a user or a group, or undefined if a Deny would get lost. */
   #attached(subject: Subject, names: readonly string[] = []): readonly Attachment[] | undefined {
     for (const name of names)
-      if (!this.#source['policies.json'].has(name)) this.#note(subject, `doesn't get the policy '${name}', which MinIO doesn't have either`);
+      if (!this.#source['policies.json'].has(name))
+        this.#note(subject, `doesn't get the policy '${name}', which MinIO doesn't have either`);
     const items = [...new Set(names)].flatMap((name) => this.#policies.get(name) ?? []);
     return this.#within(subject, { items, max: limits.attachedPolicies, kind: 'policy' });
   }
@@ -244,12 +313,21 @@ class Planner {
   /** Leaves out what exceeds a limit, but never something with a Deny: then it returns undefined. */
   #within(
     subject: Subject,
-    { items, max, kind }: { readonly items: readonly Attachment[]; readonly max: number; readonly kind: 'policy' | 'group' },
+    {
+      items,
+      max,
+      kind,
+    }: { readonly items: readonly Attachment[]; readonly max: number; readonly kind: 'policy' | 'group' },
   ): readonly Attachment[] | undefined {
-    const kept = items.toSorted((a, b) => Number(b.hasDeny) - Number(a.hasDeny) || (a.name < b.name ? -1 : 1));
+    const kept = items.toSorted(
+      (a, b) => Number(b.hasDeny) - Number(a.hasDeny) || (a.name < b.name ? -1 : 1),
+    );
     const excess = kept.splice(max);
     if (excess.some(({ hasDeny }) => hasDeny)) return undefined;
-    this.#note(subject, ...excess.map(({ name }) => `doesn't get the ${kind} '${name}', because the limit is ${max}`));
+    this.#note(
+      subject,
+      ...excess.map(({ name }) => `doesn't get the ${kind} '${name}', because the limit is ${max}`),
+    );
     return kept;
   }
 
@@ -270,8 +348,12 @@ class Planner {
 
 /** MinIO ignores a policy without any field. One that has a version and no statements allows nothing. */
 function hasOwnPolicy({ sessionPolicy, claims }: ServiceAccount): boolean {
-  if (sessionPolicy === undefined || sessionPolicy === null) return claims?.['sa-policy'] === 'embedded-policy';
-  return typeof sessionPolicy !== 'object' || Object.values(sessionPolicy).some((value) => value !== '' && value !== null);
+  if (sessionPolicy === undefined || sessionPolicy === null)
+    return claims?.['sa-policy'] === 'embedded-policy';
+  return (
+    typeof sessionPolicy !== 'object' ||
+    Object.values(sessionPolicy).some((value) => value !== '' && value !== null)
+  );
 }
 
 function problemOf(document: string): string | undefined {

@@ -24,7 +24,15 @@ function isAllowed({ document }: Translation, request: string): boolean {
   const [action = '', resource = '', ...pairs] = request.split(' ');
   const values = new Map(pairs.map((pair) => pair.split('=') as [string, string]));
   const policies = document === undefined ? [] : [{ source: 'test', rights: document }];
-  const credential = { accessKeyId: 'KEY', secretAccessKey: '', accountId: '1', displayName: 'ann', admin: false, policy: [], policies };
+  const credential = {
+    accessKeyId: 'KEY',
+    secretAccessKey: '',
+    accountId: '1',
+    displayName: 'ann',
+    admin: false,
+    policy: [],
+    policies,
+  };
   const answer = evaluateAccess({
     credential,
     action: action.includes(':') ? action : `s3:${action}`,
@@ -39,7 +47,13 @@ const cases: Record<string, { policy: object[]; yes: string[]; no: string[]; not
   'gives no new ways to share data': {
     policy: [all],
     yes: ['GetObject b/k', 'CreateBucket b', 'ListAllMyBuckets *', 'PutBucketPolicy b', 'GetObjectAcl b/k'],
-    no: ['PutObjectAcl b/k', 'PutBucketAcl b', 'PutBucketWebsite b', 'PutBucketLogging b', 'PutAccountPublicAccessBlock *'],
+    no: [
+      'PutObjectAcl b/k',
+      'PutBucketAcl b',
+      'PutBucketWebsite b',
+      'PutBucketLogging b',
+      'PutAccountPublicAccessBlock *',
+    ],
   },
   'gives nothing outside S3 for *': {
     policy: [{ Effect: 'Allow', Action: ['*'] }],
@@ -60,13 +74,25 @@ const cases: Record<string, { policy: object[]; yes: string[]; no: string[]; not
     note: /ignores the resources/,
   },
   'allows versions by the plain actions': {
-    policy: [allow('s3:GetObject s3:DeleteObject s3:ListBucket s3:GetObjectTagging', 'b/*'), allow('s3:DeleteObjectVersion', 'c/*')],
-    yes: ['GetObjectVersion b/k', 'DeleteObjectVersion b/k', 'ListBucketVersions b', 'GetObjectVersionTagging b/k'],
+    policy: [
+      allow('s3:GetObject s3:DeleteObject s3:ListBucket s3:GetObjectTagging', 'b/*'),
+      allow('s3:DeleteObjectVersion', 'c/*'),
+    ],
+    yes: [
+      'GetObjectVersion b/k',
+      'DeleteObjectVersion b/k',
+      'ListBucketVersions b',
+      'GetObjectVersionTagging b/k',
+    ],
     no: ['DeleteObjectVersion c/k', 'GetObjectVersionAttributes b/k'],
     note: /statement 2 is left out/,
   },
   'denies versions by the plain actions': {
-    policy: [all, deny('s3:GetObject s3:DeleteObject', 'b/*'), deny('s3:GetObjectVersion s3:DeleteObjectVersion', 'c/*')],
+    policy: [
+      all,
+      deny('s3:GetObject s3:DeleteObject', 'b/*'),
+      deny('s3:GetObjectVersion s3:DeleteObjectVersion', 'c/*'),
+    ],
     yes: ['DeleteObject c/k'],
     no: ['GetObjectVersion b/k', 'DeleteObjectVersion b/k', 'GetObject c/k', 'DeleteObjectVersion c/k'],
   },
@@ -86,8 +112,18 @@ const cases: Record<string, { policy: object[]; yes: string[]; no: string[]; not
     no: ['ListBucket c', 'GetObject c/k', 'ListAllMyBuckets *'],
   },
   'replaces the variables that MinIO has, and no others': {
-    policy: [allow('s3:GetObject', 'a/${aws:userid}/* b/${ldap:username}/* c/${aws:PrincipalAccount}/* d/${jwt:email}/*')],
-    yes: ['GetObject a/ann/k', 'GetObject b/ann/k', 'GetObject c/${aws:PrincipalAccount}/k', 'GetObject d/x/k jwt:email=x'],
+    policy: [
+      allow(
+        's3:GetObject',
+        'a/${aws:userid}/* b/${ldap:username}/* c/${aws:PrincipalAccount}/* d/${jwt:email}/*',
+      ),
+    ],
+    yes: [
+      'GetObject a/ann/k',
+      'GetObject b/ann/k',
+      'GetObject c/${aws:PrincipalAccount}/k',
+      'GetObject d/x/k jwt:email=x',
+    ],
     no: ['GetObject a/KEY/k', 'GetObject c/1/k', 'GetObject d//k'],
     note: /jwt:email in context_claims/,
   },
@@ -150,7 +186,9 @@ describe('translatePolicy', () => {
   });
 
   it('gives one text for each order of the lists, and stays short for many buckets', () => {
-    expect(translate([allow('s3:Get* s3:PutObject', 'a/* b/*')])).toEqual(translate([allow('s3:PutObject s3:Get*', 'b/* a/*')]));
+    expect(translate([allow('s3:Get* s3:PutObject', 'a/* b/*')])).toEqual(
+      translate([allow('s3:PutObject s3:Get*', 'b/* a/*')]),
+    );
     const many = Array.from({ length: 30 }, (_, i) => allow('s3:*', `bucket-${i}/*`));
     expect(translate(many).document?.length).toBeLessThan(6144);
   });

@@ -1,7 +1,13 @@
 /** Translates a policy of MinIO into one that allows the same requests in s3d, or fewer, but never more. */
 import { z } from 'zod';
 import { actionMatcher, ourActions, type Level } from './actions.ts';
-import { holdsWithoutValue, translateCondition, translateVariables, type ConditionLine, type Dialect } from './conditions.ts';
+import {
+  holdsWithoutValue,
+  translateCondition,
+  translateVariables,
+  type ConditionLine,
+  type Dialect,
+} from './conditions.ts';
 import { isPlain, ourPatterns } from './resources.ts';
 
 const arnPrefix = 'arn:aws:s3:::';
@@ -9,7 +15,10 @@ const arnPrefix = 'arn:aws:s3:::';
 const maxSourceLength = 64 * 1024;
 
 const listOf = <T extends z.ZodType>(item: T): z.ZodType<z.output<T>[]> =>
-  z.preprocess((json) => (Array.isArray(json) ? (json as unknown[]) : json === null ? [] : [json]), z.array(item));
+  z.preprocess(
+    (json) => (Array.isArray(json) ? (json as unknown[]) : json === null ? [] : [json]),
+    z.array(item),
+  );
 const texts = listOf(z.string()).default([]);
 
 /** A field that we don't know may take rights away, so it is refused. */
@@ -60,7 +69,8 @@ interface Context extends TranslateOptions {
 export const denyAll = documentOf([{ Effect: 'Deny', Action: ['s3:*'], Resource: ['*'] }]);
 
 export function translatePolicy(json: unknown, options: TranslateOptions): Translation {
-  const parsed = JSON.stringify(json).length > maxSourceLength ? undefined : sourceDocument.safeParse(json).data;
+  const parsed =
+    JSON.stringify(json).length > maxSourceLength ? undefined : sourceDocument.safeParse(json).data;
   if (parsed === undefined) return failed("it can't be read as a policy of MinIO", true);
   const notes = new Set<string>();
   const statements = merged(
@@ -73,7 +83,8 @@ export function translatePolicy(json: unknown, options: TranslateOptions): Trans
   const problem = document === undefined ? undefined : options.problemOf(document);
   if (problem !== undefined) return failed(`s3d refuses its translation (${problem})`, hasDeny);
   const claims = new Set(document?.match(/\bjwt:(?!(?:sub|iss|aud)\b)\w+/g));
-  if (claims.size > 0) notes.add(`needs the claims of ${[...claims].join(', ')} in context_claims of [[oidc]]`);
+  if (claims.size > 0)
+    notes.add(`needs the claims of ${[...claims].join(', ')} in context_claims of [[oidc]]`);
   const loneListings = parsed.Statement.filter(({ Effect }) => Effect === 'Allow')
     .map((source) => ['s3:ListBucket', 's3:ListBucketVersions'].filter(coverOf(source)))
     .filter((listings) => listings.length === 1);
@@ -118,20 +129,31 @@ function translateStatement(source: Source, context: Context): Statement[] {
   if (!canShare && !isDeny && covers('s3:GetBucketPolicy'))
     context.note("doesn't allow reading the ACLs of objects, because of the wildcards in its bucket names");
   const groups = Map.groupBy(
-    actions.filter(({ action, level }) => isDeny || (action !== context.withheld && (canShare || level !== 'objectsOfBucket'))),
+    actions.filter(
+      ({ action, level }) =>
+        isDeny || (action !== context.withheld && (canShare || level !== 'objectsOfBucket')),
+    ),
     ({ action, level }) => `${level} ${isOnTags && seesTags(action)}`,
   );
   const partOf = (Action: readonly string[], levels: readonly Level[]): Statement[] => {
-    const resources = resourcesOf(!canShare && levels.includes('objectsOfBucket') ? everywhere : scope, levels);
+    const resources = resourcesOf(
+      !canShare && levels.includes('objectsOfBucket') ? everywhere : scope,
+      levels,
+    );
     const condition = conditionOf(lines, { ...context, isDeny, seesTags: Action.every(seesTags) });
-    return resources === undefined || condition === undefined ? [] : [{ Effect, Action, ...resources, ...condition }];
+    return resources === undefined || condition === undefined
+      ? []
+      : [{ Effect, Action, ...resources, ...condition }];
   };
   // The wildcard keeps such a Deny in force for rights that the user is given later.
   const isWhole = isDeny && isAll && canShare && !isOnTags;
   const parts = [...groups.values()].flatMap((group) => {
     const [{ level }] = group as [(typeof group)[number]];
     if (isWhole && (level === 'bucket' || level === 'object')) return [];
-    return partOf(group.map(({ action }) => action), [level]);
+    return partOf(
+      group.map(({ action }) => action),
+      [level],
+    );
   });
   return isWhole ? [...partOf(['s3:*'], ['bucket', 'object']), ...parts] : parts;
 }
@@ -144,9 +166,12 @@ function noteActions(
   const services = new Set(source.Action.map((action) => action.split(':', 1)[0] ?? ''));
   if (source.Effect === 'Allow' && (services.has('admin') || covers('admin:CreateUser')))
     note("loses MinIO's admin: actions; nobody becomes an administrator by an import");
-  else if (isEmpty) note(`is left out, because these actions have no effect here: ${source.Action.join(', ')}`);
+  else if (isEmpty)
+    note(`is left out, because these actions have no effect here: ${source.Action.join(', ')}`);
   if (source.Effect === 'Deny' && !isAll && covers('s3:ListBucket') !== covers('s3:ListBucketVersions'))
-    note('also denies listing versions, which MinIO allows with either s3:ListBucket or s3:ListBucketVersions');
+    note(
+      'also denies listing versions, which MinIO allows with either s3:ListBucket or s3:ListBucketVersions',
+    );
 }
 
 /** The resources of a statement, or with `isNegated` those that it leaves out. */
@@ -172,7 +197,9 @@ function scopeOf({ Effect, Action, Resource, NotResource }: Source, context: Con
   }
   const isReadable = patterns.length > 0 && (isNegated || NotResource.length === 0);
   if (isReadable && patterns.every((pattern) => pattern !== undefined)) return { patterns, isNegated };
-  context.note(`${isDeny ? 'applies to all resources' : 'is left out'}, because s3d can't express its resources`);
+  context.note(
+    `${isDeny ? 'applies to all resources' : 'is left out'}, because s3d can't express its resources`,
+  );
   return isDeny ? everywhere : undefined;
 }
 
@@ -207,17 +234,22 @@ function conditionOf(
   const block: ConditionBlock = {};
   for (const line of lines) {
     if (isExistingTag(line) && !context.seesTags && holdsWithoutValue(line) === isDeny) {
-      note("treats objects as having no tags, except for reading them and for reading and deleting tags, as MinIO does");
+      note(
+        'treats objects as having no tags, except for reading them and for reading and deleting tags, as MinIO does',
+      );
       if (isDeny) continue;
       return undefined;
     }
     const ours = translateCondition(line, context);
     if (ours === 'never') return undefined;
     if (ours !== 'unknown' && ours.every(({ operator, key }) => block[operator]?.[key] === undefined)) {
-      for (const { operator, key, values } of ours) block[operator] = { ...block[operator], [key]: values.toSorted() };
+      for (const { operator, key, values } of ours)
+        block[operator] = { ...block[operator], [key]: values.toSorted() };
       continue;
     }
-    note(`${isDeny ? 'denies in more cases' : 'is left out'}, because s3d can't express its condition on ${line.key}`);
+    note(
+      `${isDeny ? 'denies in more cases' : 'is left out'}, because s3d can't express its condition on ${line.key}`,
+    );
     if (!isDeny) return undefined;
   }
   return Object.keys(block).length === 0 ? {} : { Condition: block };
@@ -228,7 +260,9 @@ function merged(statements: readonly Statement[]): Statement[] {
   const alike = Map.groupBy(statements, (statement) => JSON.stringify({ ...statement, Resource: undefined }));
   return [...alike.values()].map((group) =>
     group.reduce((joined, { Resource = [] }) =>
-      joined.Resource === undefined ? joined : { ...joined, Resource: [...new Set([...joined.Resource, ...Resource])] },
+      joined.Resource === undefined
+        ? joined
+        : { ...joined, Resource: [...new Set([...joined.Resource, ...Resource])] },
     ),
   );
 }

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { openApiDocument } from '../../admin/openapi/document.ts';
 import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import { joinCredential, joinService } from '../../server/certificates/join_credential.ts';
+import { exportZip } from '../../iam/minio/testing/export_zip.ts';
 import { otherKeys, testRegion } from '../harness/test_config.ts';
 import { CheckedClient, violations } from './checked_client.ts';
 import { startAdminStore, type AdminStore } from './store.ts';
@@ -205,6 +206,11 @@ describe('the OpenAPI document', () => {
     await ok('POST /apply', {
       json: { declaration: { buckets: { declared: { versioning: 'Enabled' } }, users: {} }, dry_run: true },
     });
+    const zip = exportZip({
+      users: { moved: { secretKey: 'secret-from-minio', status: 'enabled' } },
+      policies: { none: {} },
+    });
+    await ok('POST /users/import/minio', { json: { zip: zip.toString('base64') } });
     await ok('POST /users/export', { json: { secrets: true } });
     for (const path of ['/keys', '/users']) await ok(`GET ${path}`);
   });

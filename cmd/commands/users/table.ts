@@ -62,8 +62,15 @@ export const userCommands: readonly Command[] = [
     name: 'admin user import',
     args: 'FILE',
     summary: 'make the users and keys of a file: all of them, or none',
-    details: 'It can be repeated, and removes no user and no key. Limits of keys that the file omits stay.',
+    details:
+      'It can be repeated, and removes no user and no key. Limits of keys that the file omits stay. ' +
+      "FILE can also be the zip of 'mc admin cluster iam export'.",
     flags: {
+      account: { value: 'ID', help: "for MinIO's zip: the account of the users; default: that of your key" },
+      'minio-root': {
+        value: 'NAME',
+        help: "for MinIO's zip: its root user, to import that user's service accounts",
+      },
       overwrite: { help: 'change users that exist and differ from the file' },
       'dry-run': { help: 'check the file and say what would change' },
     },

@@ -1,13 +1,14 @@
-import { open, rm, stat } from 'node:fs/promises';
+import { open, readFile, rm, stat } from 'node:fs/promises';
 import type { Answer } from '../../../admin/api.ts';
 import { counted } from '../../../base/counted.ts';
 import { hasCode } from '../../../base/files/system_errors.ts';
-import { readTextFile, TextEncodingError } from '../../../base/files/text_file.ts';
+import { decodeText, TextEncodingError } from '../../../base/files/text_file.ts';
 import { pastedInLine } from '../../../base/pasted_characters.ts';
 import { repeatedName } from '../../../base/repeated_name.ts';
 import type { Call } from '../../cli/call.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';
+import { importMinioUsers, isZip } from './minio_file.ts';
 import { printWarnings } from './users.ts';
 
 /** A file has blanks that the request lacks, so it may be larger than the 4 MiB that the store accepts. */
@@ -30,8 +31,14 @@ export async function exportUsers(call: Call): Promise<void> {
 }
 
 export async function importUsers(call: Call): Promise<void> {
+  const bytes = await readBytes(call.arg(0));
+  if (isZip(bytes)) return importMinioUsers(call, bytes);
+  if (call.has('account') || call.has('minio-root'))
+    throw call.mistake(
+      "-account and -minio-root are only for MinIO's zip; this file names each user's account",
+    );
   const isDryRun = call.has('dry-run');
-  const body = { ...(await readUserFile(call.arg(0))), overwrite: call.has('overwrite'), dry_run: isDryRun };
+  const body = { ...parseUserFile(bytes, call.arg(0)), overwrite: call.has('overwrite'), dry_run: isDryRun };
   const answer = await (await AdminClient.open(call)).call('POST /users/import', { body });
   const { created, replaced, unchanged, widened, skipped_keys: skipped } = answer;
   const would = isDryRun ? 'would be ' : '';
@@ -67,15 +74,24 @@ async function writeNewFile(file: string, text: string): Promise<void> {
   }
 }
 
-/** The gateway checks the users. */
-async function readUserFile(file: string): Promise<Answer<'POST /users/export'>> {
-  const refusal = (problem: string): UsageError => new UsageError(`${file}: ${problem}`, { kind: 'refused' });
+async function readBytes(file: string): Promise<Buffer> {
   const failed = (error: unknown): never => {
     throw fileError(file, error);
   };
   if ((await stat(file).catch(failed)).size > maxFileBytes)
-    throw refusal('larger than 16 MiB; split the users');
-  const text = await readTextFile(file).catch(failed);
+    throw new UsageError(`${file}: larger than 16 MiB; split the users`, { kind: 'refused' });
+  return readFile(file).catch(failed);
+}
+
+/** The gateway checks the users. */
+function parseUserFile(bytes: Buffer, file: string): Answer<'POST /users/export'> {
+  const refusal = (problem: string): UsageError => new UsageError(`${file}: ${problem}`, { kind: 'refused' });
+  let text: string;
+  try {
+    text = decodeText(bytes, file);
+  } catch (error) {
+    throw fileError(file, error);
+  }
   let content: unknown;
   try {
     content = JSON.parse(text);

@@ -354,6 +354,33 @@ class Client(Transport):
         """Deletes a key."""
         return self._json("DELETE", "/keys/{id}", path={"id": id})
 
+    def import_minio_users(
+        self,
+        zip: str,
+        *,
+        account_id: str | None = None,
+        root_user: str | None = None,
+        overwrite: bool | None = None,
+        dry_run: bool | None = None,
+    ) -> models.MinioImport:
+        """Creates the users, keys, groups and policies of MinIO's export: all or none. Those that exist and differ need overwrite.
+
+        :param zip: The file of 'mc admin cluster iam export' in base64, up to 4 MiB.
+        :param account_id: Default: the account of the caller.
+        :param root_user: Name of MinIO's root user. Without it, its service accounts are left out.
+        """
+        return self._json(
+            "POST",
+            "/users/import/minio",
+            fields={
+                "zip": zip,
+                "account_id": account_id,
+                "root_user": root_user,
+                "overwrite": overwrite,
+                "dry_run": dry_run,
+            },
+        )
+
     def explain_access(
         self,
         caller: str,

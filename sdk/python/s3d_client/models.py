@@ -235,6 +235,12 @@ Health = TypedDict("Health", {
     "notes": NotRequired[list[str]],
 })
 
+ImportedNames = TypedDict("ImportedNames", {
+    "created": list[str],
+    "replaced": list[str],
+    "unchanged": list[str],
+})
+
 Job = TypedDict("Job", {
     "name": str,
     # store: one gateway at a time runs it. Otherwise each gateway or shard node runs its own.
@@ -350,6 +356,29 @@ MayFail = TypedDict("MayFail", {
     "zones": NotRequired[int],
     # Absent with PostgreSQL.
     "databases": NotRequired[int],
+})
+
+MinioDifference = TypedDict("MinioDifference", {
+    "kind": Literal["policy", "group", "user", "key"],
+    "name": str,
+    "reason": str,
+})
+
+MinioImport = TypedDict("MinioImport", {
+    "created": list[str],
+    "replaced": list[str],
+    "unchanged": list[str],
+    "account_id": str,
+    "groups": "ImportedNames",
+    "policies": "ImportedNames",
+    # Keys that are left out. The reasons are in differences.
+    "skipped_keys": list[str],
+    # Everything that isn't carried over as it was, by its name in MinIO.
+    "differences": "list[MinioDifference]",
+    "dry_run": bool,
+    # Each change that can give more access to something that exists.
+    "widened": list[str],
+    "warnings": list[str],
 })
 
 Moving = TypedDict("Moving", {

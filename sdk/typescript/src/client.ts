@@ -236,6 +236,12 @@ export interface Health {
   notes?: string[] | undefined;
 }
 
+export interface ImportedNames {
+  created: string[];
+  replaced: string[];
+  unchanged: string[];
+}
+
 export interface Job {
   name: string;
   /** store: one gateway at a time runs it. Otherwise each gateway or shard node runs its own. */
@@ -351,6 +357,29 @@ export interface MayFail {
   zones?: number | undefined;
   /** Absent with PostgreSQL. */
   databases?: number | undefined;
+}
+
+export interface MinioDifference {
+  kind: 'policy' | 'group' | 'user' | 'key';
+  name: string;
+  reason: string;
+}
+
+export interface MinioImport {
+  created: string[];
+  replaced: string[];
+  unchanged: string[];
+  account_id: string;
+  groups: ImportedNames;
+  policies: ImportedNames;
+  /** Keys that are left out. The reasons are in differences. */
+  skipped_keys: string[];
+  /** Everything that isn't carried over as it was, by its name in MinIO. */
+  differences: MinioDifference[];
+  dry_run: boolean;
+  /** Each change that can give more access to something that exists. */
+  widened: string[];
+  warnings: string[];
 }
 
 export interface Moving {
@@ -1254,6 +1283,34 @@ export class Client {
   /** Deletes a key. */
   deleteKey(request: { id: string }, options?: CallOptions): Promise<Outcome> {
     return this.#transport.json({ method: 'DELETE', route: '/keys/{id}', path: { id: request.id }, options });
+  }
+
+  /** Creates the users, keys, groups and policies of MinIO's export: all or none. Those that exist and differ need overwrite. */
+  importMinioUsers(
+    request: {
+      /** The file of 'mc admin cluster iam export' in base64, up to 4 MiB. */
+      zip: string;
+      /** Default: the account of the caller. */
+      account_id?: string | undefined;
+      /** Name of MinIO's root user. Without it, its service accounts are left out. */
+      root_user?: string | undefined;
+      overwrite?: boolean | undefined;
+      dry_run?: boolean | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<MinioImport> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/users/import/minio',
+      fields: {
+        zip: request.zip,
+        account_id: request.account_id,
+        root_user: request.root_user,
+        overwrite: request.overwrite,
+        dry_run: request.dry_run,
+      },
+      options,
+    });
   }
 
   /** Decides a request without making it, and tells which statement of which policy decides. */
