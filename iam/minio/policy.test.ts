@@ -164,9 +164,8 @@ const cases: Record<string, { policy: object[]; yes: string[]; no: string[]; not
   },
   "sees an object's tags only where MinIO does": {
     policy: [allow('s3:*', 'b/*', { StringEquals: { 's3:ExistingObjectTag/a': ['b'] } })],
-    yes: ['GetObject b/k s3:existingobjecttag/a=b'],
-    no: ['DeleteObject b/k s3:existingobjecttag/a=b'],
-    note: /tags/,
+    yes: ['GetObject b/k s3:existingobjecttag/a=b', 'PutObjectTagging b/k s3:requestobjecttag/a=b'],
+    no: ['DeleteObject b/k s3:existingobjecttag/a=b', 'PutObjectTagging b/k s3:existingobjecttag/a=b'],
   },
 };
 

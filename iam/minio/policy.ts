@@ -124,7 +124,7 @@ function translateStatement(source: Source, context: Context): Statement[] {
   const lines = Object.entries(source.Condition).flatMap(([operator, keys]) =>
     Object.entries(keys).map(([key, values]) => ({ operator, key, values })),
   );
-  const isOnTags = lines.some(isExistingTag);
+  const isOnTags = lines.some(isOnTag);
   const canShare = scope.patterns.every(isPlain);
   if (!canShare && !isDeny && covers('s3:GetBucketPolicy'))
     context.note("doesn't allow reading the ACLs of objects, because of the wildcards in its bucket names");
@@ -133,14 +133,14 @@ function translateStatement(source: Source, context: Context): Statement[] {
       ({ action, level }) =>
         isDeny || (action !== context.withheld && (canShare || level !== 'objectsOfBucket')),
     ),
-    ({ action, level }) => `${level} ${isOnTags && seesTags(action)}`,
+    ({ action, level }) => `${level} ${isOnTags && tagSource(action)}`,
   );
   const partOf = (Action: readonly string[], levels: readonly Level[]): Statement[] => {
     const resources = resourcesOf(
       !canShare && levels.includes('objectsOfBucket') ? everywhere : scope,
       levels,
     );
-    const condition = conditionOf(lines, { ...context, isDeny, seesTags: Action.every(seesTags) });
+    const condition = conditionOf(lines, { ...context, isDeny, tags: tagSource(Action[0] ?? '') });
     return resources === undefined || condition === undefined
       ? []
       : [{ Effect, Action, ...resources, ...condition }];
@@ -216,31 +216,38 @@ function resourcesOf(
   return isNegated ? { NotResource: arns } : { Resource: arns };
 }
 
-function isExistingTag({ key }: ConditionLine): boolean {
-  return key.startsWith('s3:ExistingObjectTag/');
+function isOnTag({ key }: ConditionLine): boolean {
+  return /^s3:(?:Existing|Request)ObjectTag/.test(key);
 }
 
-/** Returns whether MinIO knows the object's tags when it decides about this action. */
-function seesTags(action: string): boolean {
-  return /^s3:(?:GetObject(?:Version)?|(?:Get|Delete)Object(?:Version)?Tagging)$/.test(action);
+type TagSource = 'object' | 'request' | 'none';
+
+/** Returns where MinIO takes tags from for an action. It doesn't tell existing tags from those of the request. */
+function tagSource(action: string): TagSource {
+  if (/^s3:PutObject(?:Tagging|VersionTagging)?$/.test(action)) return 'request';
+  return /^s3:(?:GetObject(?:Version)?|(?:Get|Delete)Object(?:Version)?Tagging)$/.test(action)
+    ? 'object'
+    : 'none';
 }
 
 /** Returns undefined if the statement is left out. A Deny does without the conditions that s3d can't express. */
 function conditionOf(
   lines: readonly ConditionLine[],
-  context: Context & { readonly isDeny: boolean; readonly seesTags: boolean },
+  context: Context & { readonly isDeny: boolean; readonly tags: TagSource },
 ): Pick<Statement, 'Condition'> | undefined {
   const { isDeny, note } = context;
   const block: ConditionBlock = {};
   for (const line of lines) {
-    if (isExistingTag(line) && !context.seesTags && holdsWithoutValue(line) === isDeny) {
-      note(
-        'treats objects as having no tags, except for reading them and for reading and deleting tags, as MinIO does',
-      );
-      if (isDeny) continue;
+    const tags = isOnTag(line) ? context.tags : undefined;
+    if (tags === 'none') {
+      if (holdsWithoutValue(line)) continue;
       return undefined;
     }
-    const ours = translateCondition(line, context);
+    const seenKey = line.key.replace(
+      /^s3:(?:Existing|Request)/,
+      tags === 'request' ? 's3:Request' : 's3:Existing',
+    );
+    const ours = translateCondition({ ...line, key: seenKey }, context);
     if (ours === 'never') return undefined;
     if (ours !== 'unknown' && ours.every(({ operator, key }) => block[operator]?.[key] === undefined)) {
       for (const { operator, key, values } of ours)

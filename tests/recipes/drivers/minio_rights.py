@@ -68,6 +68,7 @@ policies = {
     "no-referer": [everything, deny("GetObject", "docs/*", StringLike={"aws:Referer": ["*"]})],
     "by-type": [everything, deny("PutObject", "docs/*", StringEquals={"aws:principaltype": ["User"]})],
     "by-tag": [allow("*", "docs/*", StringNotEquals={"s3:ExistingObjectTag/a": ["b"]})],
+    "by-new-tag": [allow("*", "docs/*", StringNotEquals={"s3:RequestObjectTag/a": ["b"]})],
     "claims": [allow("GetObject", "docs/home/${jwt:preferred_username}/* docs/home/${ldap:username}/*")],
     "star": [{"Effect": "Allow", "Action": ["s3:*"], "Resource": ["arn:aws:s3:::docs/*"]},
              {"Effect": "Allow", "Action": ["admin:*"]}, {"Effect": "Allow", "Action": ["kms:*"]}],
@@ -84,8 +85,12 @@ services = {"service": ("grouped", "odd"), "inherits": ("home", None), "narrow":
 
 # Requests that only MinIO allows, by key. The manual names each of these differences.
 lost = {
-    "*": ["buckets all", "put-tagged *"],
-    "no-versions no-hr-list grouped": ["versions*"],
+    "*": ["buckets all"],
+    "home inherits no-version objects writer no-writes": ["put-tagged *"],
+    "no-versions no-hr-list grouped service": ["versions*"],
+    "no-reads no-referer grouped": ["attributes-version *"],
+    "odd service": ["object-acl docs/hr/*"],
+    "keep-versions": ["delete-many-version *"],
     "wildcard": ["*"],
 }
 
@@ -219,7 +224,7 @@ def check():
         problems += [f"{key} may do more than in MinIO: {sorted(here - there)}"] if here - there else []
         problems += [f"{key} has lost: {missing}"] if missing else []
         total, fewer = total + len(list(s3d.requests())), fewer + len(there - here)
-        # MinIO ignores these ACLs, so nobody could share an object in this way.
+        # MinIO has no such ACLs, so nobody could share an object in this way.
         for path in "docs/app1/a?acl", "docs/app1/public", "docs?acl":
             if s3d.send("PUT", path, "", {"x-amz-acl": "public-read"}, key)[0] != 403:
                 problems.append(f"{key} can publish {path}")
