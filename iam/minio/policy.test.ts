@@ -15,7 +15,9 @@ const [allow, deny] = [statement('Allow'), statement('Deny')];
 const all = allow('s3:*', '*');
 
 function translate(Statement: readonly object[]): Translation {
-  const problemOf = (document: string): undefined => void checkDocument(document, 'identity');
+  const problemOf = (document: string): undefined => {
+    checkDocument(document, 'identity');
+  };
   return translatePolicy({ Version: '', Statement }, { hasOwnUsers: true, problemOf });
 }
 

@@ -228,8 +228,9 @@ def check():
         for path in "docs/app1/a?acl", "docs/app1/public", "docs?acl":
             if s3d.send("PUT", path, "", {"x-amz-acl": "public-read"}, key)[0] != 403:
                 problems.append(f"{key} can publish {path}")
-    print("\n".join(problems), f"{total} requests; {fewer} are allowed only by MinIO", sep="\n")
-    assert not problems
+    assert not problems, "\n".join(problems)
+    with open("summary.txt", "w") as file:
+        print(f"{total} requests, of which only MinIO allows {fewer}", file=file)
 
 
 {"prepare": prepare, "check": check, "show": show}[sys.argv[1]]()
