@@ -174,18 +174,18 @@ function decisionIn(world: World): string {
     .decision;
 }
 
-it('decides by grants, identity policies, limits and the bucket policy as the model does', () => {
+it('decides by grants, identity policies, limits and the bucket policy as the model does', async () => {
   const seen = new Map<string, number>();
   const agrees = (world: World): boolean => {
     const decision = decisionIn(world);
     seen.set(decision, (seen.get(decision) ?? 0) + 1);
     return decision === model(world);
   };
-  fc.assert(fc.property(worlds, agrees), { seed, numRuns: 3000 });
+  await fc.assert(fc.property(worlds, agrees), { seed, numRuns: 3000 });
   expect([...seen.values()].filter((count) => count > 300)).toHaveLength(3);
 });
 
-it("decides by grants and a key's grants from the bucket's name alone", () => {
+it("decides by grants and a key's grants from the bucket's name alone", async () => {
   const textOf = (...units: string[]) => fc.string({ unit: fc.constantFrom(...units), maxLength: 3 });
   const anyGrants = fc.array(
     fc.record({
@@ -221,5 +221,5 @@ it("decides by grants and a key's grants from the bucket's name alone", () => {
     );
     expect(decision === 'allowed').toBe(isGranted);
   });
-  fc.assert(check, { seed, numRuns: 2000 });
+  await fc.assert(check, { seed, numRuns: 2000 });
 });

@@ -152,6 +152,18 @@ describe('an identity policy', () => {
   });
 });
 
+it('names the session of a role in the request log', async () => {
+  const session: Credential = {
+    ...alice,
+    principal: { kind: 'role', name: 'reader', path: '/', id: 'AROA1', sessionName: 'night' },
+    temporary: { token: 'the-token', issuedMs: 0 },
+  };
+  const s3 = await openHarness({ credentials: staticCredentials([session]) });
+  await (await s3.send({ target: '/none/k', headers: { 'x-amz-security-token': 'the-token' } })).text();
+  const principal = `arn:aws:sts::${alice.accountId}:assumed-role/reader/night`;
+  await expect.poll(() => s3.log.map(({ fields }) => fields['principal'])).toContain(principal);
+});
+
 it('explains a request with the stored policy, ACL and tags', async () => {
   const { s3, ann } = await open(writing);
   const explain = accessExplainer({ backend: s3.backend, region: 'r', clock: () => 0 });

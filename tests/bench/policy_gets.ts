@@ -52,7 +52,9 @@ async function startServer(command: string) {
     args,
     logFile: join(config.directory, 'server.log'),
   });
-  cleanup.defer(async () => void (await server.kill('SIGTERM')));
+  cleanup.defer(async () => {
+    await server.kill('SIGTERM');
+  });
   const target = { urls: [server.url], ca: await readFile(join(config.basePath, 'certs', 'ca.pem')) };
   const filling = { method: 'PUT', inFlight: 4, durationMs: Infinity } as const;
   await run(target, { ...filling, path: () => '/bench', maxRequests: 1 });
