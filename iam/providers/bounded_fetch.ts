@@ -71,7 +71,8 @@ export async function boundedFetch(url: URL, options: Fetch): Promise<Response> 
   const exchange = async (): Promise<Response> => {
     const settings = {
       method,
-      headers: { accept: 'application/json', ...headers },
+      // Kubernetes serves its keys only to a client that accepts their own type.
+      headers: { accept: 'application/json, application/jwk-set+json', ...headers },
       agent: false,
       signal: ending.signal,
       ...(from.caFile === undefined ? {} : { ca: await readPemFile(from.caFile) }),

@@ -127,6 +127,14 @@ test('throttles wrong passwords for all spellings of a name, from all addresses'
   expect(await outcomeOf(signIn('ann'))).toBe('accepted');
 });
 
+test('limits the guesses that run at once, but not the logins of a program with many instances', async () => {
+  const { signIn } = open();
+  const atOnce = (password: (at: number) => string): Promise<string[]> =>
+    Promise.all(Array.from({ length: 8 }, (_, at) => outcomeOf(signIn('ann', password(at)))));
+  expect(new Set(await atOnce(() => 'password-of-ann'))).toEqual(new Set(['accepted']));
+  expect((await atOnce(String)).slice(4)).toEqual(['WrongPassword', 'Throttled', 'Throttled', 'Throttled']);
+});
+
 test('a hanging server holds a limited number of logins, for a limited time', async () => {
   const sockets: Socket[] = [];
   const { signIn, clock } = open({ url: await listen((socket) => sockets.push(socket.resume())) });

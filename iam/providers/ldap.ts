@@ -12,8 +12,8 @@ import { unavailable } from './remote_document.ts';
 export const ldapName = 'ldap';
 /** Logins that may run at once. Each has a connection of its own. */
 const maxRunning = 32;
-/** Logins of one name that may run at once. The throttle counts a wrong password only when its answer is there. */
-const maxRunningOfName = 5;
+/** Passwords for one name that may be tried at once. The throttle counts a wrong one only when its answer is there. */
+const maxPasswordsOfName = 5;
 const maxGroups = 1000;
 
 export interface PasswordLogin {
@@ -35,7 +35,7 @@ export class LdapLogins {
   readonly #options: LdapOptions;
   readonly #ports: Ports;
   readonly #throttle: LoginThrottle;
-  readonly #running = new Set<{ readonly accessKeyId: string }>();
+  readonly #running = new Set<{ readonly name: string; readonly password: string }>();
 
   constructor(options: LdapOptions, ports: Ports) {
     this.#options = options;
@@ -61,11 +61,15 @@ export class LdapLogins {
         `too many wrong passwords; wait ${Math.ceil(waitMs / 1000)} s`,
         waitMs,
       );
-    const ofName = [...this.#running].filter((other) => other.accessKeyId === name);
-    if (this.#running.size >= maxRunning || ofName.length >= maxRunningOfName)
+    const running = { name, password };
+    const ofName = [running, ...this.#running].filter((one) => one.name === name);
+    if (
+      this.#running.size >= maxRunning ||
+      new Set(ofName.map((one) => one.password)).size > maxPasswordsOfName
+    )
       throw new ProviderError('Throttled', 'too many logins are running; try again', 1000);
-    this.#running.add(attempt);
-    const person = await this.#ask(login).finally(() => this.#running.delete(attempt));
+    this.#running.add(running);
+    const person = await this.#ask(login).finally(() => this.#running.delete(running));
     if (person === undefined) {
       this.#throttle.failed(attempt);
       throw wrongPassword();

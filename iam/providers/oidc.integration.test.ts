@@ -173,7 +173,9 @@ describe('tokens', () => {
     const keys = await keysOf(idp);
     idp.intercept = (request, response) => {
       seen.push(request.headers.authorization);
-      json(keys)(request, response);
+      if (request.headers.accept?.includes('application/jwk-set+json') === true)
+        json(keys)(request, response);
+      else response.writeHead(406).end();
     };
     const options = { issuer, bearerToken: () => Promise.resolve('pod') };
     const token = await idp.token({ iss: issuer });

@@ -27,7 +27,7 @@ async function startProviders(terminal: Terminal): Promise<void> {
   const { command, args } = await prepareSlapd(terminal.path('slapd'));
   await terminal.serve(
     `node "$DRIVERS/sign_in_servers.ts" ${[command, ...args].map((word) => `'${word}'`).join(' ')}`,
-    'test -s token && ss -Hltn | grep -q :6636',
+    'test -s token; ss -Hltn | grep :6636',
   );
   await terminal.shell('export PASSWORD=password-of-ann');
 }
