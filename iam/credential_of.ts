@@ -97,7 +97,7 @@ export async function rightsOfExternal(
 }
 
 /** Returns the default version of a managed policy. */
-export function namedPolicy(policy: ManagedPolicy): NamedPolicy {
+export function namedPolicy(policy: ManagedPolicy): NamedPolicy & { readonly rights: string } {
   const version = policy.versions.find(({ number }) => number === policy.defaultVersion);
   return { source: arnOf('policy', policy), rights: version?.document ?? denyAll };
 }

@@ -1,68 +1,60 @@
+import type { Rights } from '../auth/credentials.ts';
 import { given } from '../base/given.ts';
-import type { GlobalState } from '../backend/global_state.ts';
-import { scanPages, type Row } from '../backend/state_rows.ts';
-import { essential, type Batch, type Operation } from '../s3db/database.ts';
-import { ConditionFailedError } from '../s3db/errors.ts';
-import type { CredentialStore, PolicyGrant } from '../auth/credentials.ts';
-import { endAllSessions } from './ended_sessions.ts';
-import { makeKeyPair, type NewKey } from './key_pair.ts';
-import {
-  decodeServiceKey,
-  dropKey,
-  foreignKeysKey,
-  putKey,
-  serviceKeyKey,
-  serviceKeyPrefix,
-  type KeyRow,
-  type KeyTerms,
-} from './key_rows.ts';
+import { rightsOfUser } from './credential_of.ts';
+import type { NewKey } from './key_pair.ts';
 import type { SecretSealer } from './sealed_secret.ts';
+import type { Actor, ChangeOptions, DirectoryChange, DirectoryView } from './store/directory.ts';
+import type {
+  AccessKey,
+  EntityName,
+  Group,
+  KeyTerms,
+  ManagedPolicy,
+  OidcProvider,
+  Role,
+  User,
+} from './store/entities.ts';
+import { nameInSlot } from './store/reader.ts';
+import type { StoredDirectory } from './store/stored_directory.ts';
 import {
-  planImport,
+  importEntities,
   type ImportedUser,
+  type ImportOptions,
   type ImportOutcome,
-  type PortableUser,
-  type StoredUsers,
+  type OtherEntities,
 } from './user_import.ts';
-import { checkNewName, maxKeys, UserRefusedError } from './user_refusals.ts';
-import { accessKeyKey, decodeUser, encodeUser, userKey, userPrefix, type UserRow } from './user_rows.ts';
+import { UserRefusedError } from './user_refusals.ts';
 import type { AccountMember } from './user_warnings.ts';
 
-const maxAttempts = 8;
-const usersPerScan = 1000;
-const lastImport = { table: 'users', key: Buffer.from('last-import') } as const;
+/** Name of the inline policy that holds the document of `user add` and `user policy`. */
+const ownPolicyName = 's3d-user-policy';
 
 export interface NewUser {
   readonly name: string;
   readonly accountId: string;
   readonly email?: string | undefined;
   readonly admin: boolean;
-  readonly policy: readonly PolicyGrant[];
+  readonly policy: Rights;
 }
 
-export interface KeyHolder {
-  readonly user: UserRow;
-  readonly terms: KeyTerms | undefined;
-}
-
-/** Batch of a change. One that revokes access has the condition `essential`, so that a full disk can't prevent it. */
-type Writes = Pick<Batch, 'operations'> & Partial<Pick<Batch, 'conditions'>>;
-type UserChange = (user: UserRow) => Writes | Promise<Writes>;
+/** A key in a form that doesn't depend on the cluster secret. */
+export type PortableKey = Omit<AccessKey, 'sealedSecret'> & { readonly secretAccessKey?: string | undefined };
+export type PortableUser = Omit<User, 'keys' | 'loginProfile'> & { readonly keys: readonly PortableKey[] };
 
 interface UserStoreOptions {
-  /** Keys of the config file, whose ids can't be imported. Default: none. */
-  readonly configured?: CredentialStore;
+  readonly directory: StoredDirectory;
   /** Users of the config file. Default: none. */
   readonly configuredMembers?: readonly AccountMember[];
-  readonly state: GlobalState;
   readonly sealer: SecretSealer;
   readonly clock: () => number;
-  readonly randomBytes: (length: number) => Uint8Array;
-  /** Called after every change through this store. */
-  readonly onChange: () => void;
+  /** Default: s3d itself. */
+  readonly actor?: Actor;
 }
 
-/** Manages the users and keys that are created at run time, in the table `users`. Every change is one atomic batch. */
+/**
+ * The administrators' operations on users and keys of all accounts. Each is one transaction of the directory. A user is
+ * named exactly, as `NAME` or `ACCOUNT:NAME`.
+ */
 export class UserStore {
   readonly #options: UserStoreOptions;
 
@@ -70,29 +62,20 @@ export class UserStore {
     this.#options = options;
   }
 
-  /** Returns all users, sorted by name. */
-  async *list(): AsyncGenerator<UserRow> {
-    for await (const { value } of this.#rows(userPrefix)) yield decodeUser(value);
+  /** Returns a store whose changes are logged as this actor's. */
+  by(actor: Actor): UserStore {
+    return new UserStore({ ...this.#options, actor });
+  }
+
+  /** Yields all users, sorted by name. */
+  async *list(): AsyncGenerator<PortableUser> {
+    for await (const user of this.#options.directory.allUsers()) yield this.#portable(user, false);
   }
 
   /** Returns account and email address of all users, those of the config file first. */
   async members(): Promise<AccountMember[]> {
-    const members = [...(this.#options.configuredMembers ?? [])];
-    for await (const { accountId, email } of this.list()) members.push({ accountId, email });
-    return members;
-  }
-
-  /** Finds the user that has a key, and the key's terms if it is a service-account key. */
-  async byKey(accessKeyId: string): Promise<KeyHolder | undefined> {
-    const { state } = this.#options;
-    const row = await this.#keyRow(accessKeyId);
-    const bytes = row === undefined ? undefined : await state.get('users', userKey(row.user));
-    return bytes === undefined ? undefined : { user: decodeUser(bytes), terms: row?.terms };
-  }
-
-  /** Returns whether an access key id was ever imported that s3d can't have made. */
-  hasForeignKeys(): Promise<boolean> {
-    return this.#options.state.exists('users', foreignKeysKey);
+    const { configuredMembers = [], directory } = this.#options;
+    return [...configuredMembers, ...(await collect(directory.members()))];
   }
 
   hasExpired(terms: Pick<KeyTerms, 'expiresMs'> | undefined): boolean {
@@ -100,320 +83,225 @@ export class UserStore {
   }
 
   /**
-   * Returns all users with their keys, sorted by name.
+   * Returns all entities as they were at one moment, except passwords and the people of providers.
    * @throws SealedSecretError if a secret was asked for and can't be decrypted
    */
-  async export({ secrets = false } = {}): Promise<PortableUser[]> {
-    const { sealer } = this.#options;
-    const { users, terms } = await this.#readAll();
-    return [...users.values()].map(({ row }) => ({
-      ...row,
-      keys: row.keys.map(({ sealedSecret, ...key }) => ({
-        ...key,
-        terms: terms.get(key.accessKeyId),
-        secretAccessKey: secrets
-          ? sealer.open(Buffer.from(sealedSecret, 'base64'), key.accessKeyId)
-          : undefined,
-      })),
-    }));
+  export({ secrets = false } = {}): Promise<{ readonly users: PortableUser[] } & StoredOthers> {
+    return this.#change(
+      async (view) => ({
+        users: (await collect(view.allUsers()))
+          .filter(({ external }) => external === undefined)
+          .map((user) => this.#portable(user, secrets)),
+        groups: await collect(view.all('group')),
+        roles: await collect(view.all('role')),
+        policies: await collect(view.all('policy')),
+        providers: await collect(view.all('provider')),
+      }),
+      { isDryRun: true, isLarge: true },
+    );
   }
 
   /**
-   * Creates the users and keys that are missing: all or none. Users that exist and differ need `overwrite`.
-   * @throws UserRefusedError AlreadyExists, InvalidArgument, TooManyKeys, TooLarge, Busy
+   * Creates the entities and keys that are missing: all or none. Those that exist and differ need `overwrite`.
+   * @throws UserRefusedError
    */
   async import(
     users: readonly ImportedUser[],
-    { overwrite, isDryRun }: { readonly overwrite: boolean; readonly isDryRun: boolean },
+    { isDryRun, ...options }: ImportOptions & OtherEntities & { readonly isDryRun: boolean },
   ): Promise<ImportOutcome> {
-    const { state, sealer, clock, configured, onChange } = this.#options;
-    for (const { accessKeyId } of users.flatMap(({ keys }) => keys)) {
-      if ((await configured?.find(accessKeyId)) === undefined) continue;
-      throw new UserRefusedError(
-        'AlreadyExists',
-        `nothing was imported: key '${accessKeyId}' is in the config file`,
-      );
+    try {
+      return await this.#change((change) => importEntities(change, { ...options, users }), {
+        isDryRun,
+        isLarge: true,
+      });
+    } catch (error) {
+      if (!(error instanceof UserRefusedError) || error.code === 'Busy') throw error;
+      const tooLarge = 'these are too many changes for one import; split the users';
+      const reason = error.code === 'TooLarge' ? tooLarge : error.message;
+      throw new UserRefusedError(error.code, `nothing was imported: ${reason}`);
     }
-    for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
-      // Only imports choose the IDs of keys. Each changes this row, so two of them can't give one ID to two users.
-      const mark = await state.get('users', lastImport.key);
-      const stored = await this.#readAll();
-      const { batch, outcome } = planImport(users, { stored, overwrite, sealer, nowMs: Math.floor(clock()) });
-      if (isDryRun || batch.operations.length === 0) return outcome;
-      try {
-        await state.batch({
-          conditions: [
-            mark === undefined ? { ...lastImport, exists: false } : { ...lastImport, equals: mark },
-            ...batch.conditions,
-          ],
-          operations: [
-            { type: 'put', ...lastImport, value: this.#options.randomBytes(16) },
-            ...batch.operations,
-          ],
-        });
-        onChange();
-        return outcome;
-      } catch (error) {
-        if (!(error instanceof ConditionFailedError)) throw error;
-      }
-    }
-    throw new UserRefusedError('Busy', 'users are being changed by other requests; try again');
   }
 
   /**
-   * Creates a user with one key.
-   * @throws UserRefusedError AlreadyExists, InvalidArgument
+   * Creates a user with one key. Only a user of CreateUser in another account may have the same name.
+   * @throws UserRefusedError AlreadyExists, InvalidArgument, MalformedPolicy
    */
-  async add(user: NewUser): Promise<NewKey> {
-    checkNewName(user.name);
-    const { pair, stored } = this.#mint();
-    const { name, accountId, email, admin } = user;
-    const row: UserRow = {
-      name,
-      accountId,
-      ...given({ email }),
-      admin,
-      policy: user.policy.map(({ bucket, actions }) => ({ bucket, actions: [...actions] })),
-      keys: [stored],
-    };
-    try {
-      await this.#options.state.batch({
-        conditions: [
-          { table: 'users', key: userKey(name), exists: false },
-          { table: 'users', key: accessKeyKey(pair.accessKeyId), exists: false },
-        ],
-        operations: [putUser(row), ...putKey(pair.accessKeyId, { user: name })],
-      });
-    } catch (error) {
-      if (!(error instanceof ConditionFailedError)) throw error;
-      throw new UserRefusedError('AlreadyExists', `user '${name}' already exists`);
-    }
-    this.#options.onChange();
-    return pair;
+  add({ name, accountId, email, admin, policy }: NewUser): Promise<NewKey> {
+    return this.#change(async (change) => {
+      if ((await change.usersNamed(name)).some(({ hasAwsId }) => !hasAwsId))
+        throw new UserRefusedError('AlreadyExists', `user '${name}' already exists`);
+      const { pair, key } = change.makeKey();
+      const fields = { email, admin, keys: [key], ...withPolicy([], policy) };
+      await change.create({ kind: 'user', accountId, name }, fields, { hasOlderRules: true });
+      return pair;
+    });
   }
 
   /**
    * Deletes a user and all its keys.
    * @throws UserRefusedError NoSuchUser
    */
-  async remove(name: string): Promise<void> {
-    await this.#change(name, (user) => ({
-      conditions: [essential],
-      operations: [
-        { type: 'delete', table: 'users', key: userKey(name) },
-        ...user.keys.flatMap(({ accessKeyId }) => [...dropKey(accessKeyId), endAllSessions(accessKeyId)]),
-      ],
-    }));
+  remove(name: string): Promise<void> {
+    return this.#change(async (change) => change.delete(await userNamed(change, name)));
   }
 
   /**
-   * Replaces the policy of a user.
+   * Replaces the grants and the document that `add` or this method gave a user.
+   * @returns the other policies that apply to the user
+   * @throws UserRefusedError NoSuchUser, MalformedPolicy
+   */
+  setPolicy(name: string, policy: Rights): Promise<string[]> {
+    return this.#change(async (change) => {
+      const user = await change.update(await userNamed(change, name), ({ inlinePolicies }) =>
+        withPolicy(inlinePolicies, policy),
+      );
+      const rights = await rightsOfUser(change, {
+        ...user,
+        ...withPolicy(user.inlinePolicies, []),
+        disabled: false,
+      });
+      const boundary = user.boundary === undefined ? [] : [`the permissions boundary ${user.boundary}`];
+      return [...(rights?.policies ?? []).map(({ source }) => source), ...boundary];
+    });
+  }
+
+  /**
+   * Disables or enables a user. Its keys keep their own state.
    * @throws UserRefusedError NoSuchUser
    */
-  async setPolicy(name: string, policy: readonly PolicyGrant[]): Promise<void> {
-    await this.#change(name, (user) => ({
-      operations: [
-        putUser({
-          ...user,
-          policy: policy.map(({ bucket, actions }) => ({ bucket, actions: [...actions] })),
-        }),
-      ],
-    }));
+  async setUserDisabled(name: string, disabled: boolean): Promise<void> {
+    await this.#change(async (change) => change.update(await userNamed(change, name), () => ({ disabled })));
   }
 
   /**
    * Creates another key for a user. With terms, it is a service-account key.
-   * @throws UserRefusedError NoSuchUser, TooManyKeys, Expired
+   * @throws UserRefusedError NoSuchUser, TooManyKeys, Expired, MalformedPolicy
    */
   async addKey(name: string, terms?: KeyTerms): Promise<NewKey> {
     if (this.hasExpired(terms))
       throw new UserRefusedError('Expired', 'the time of expiry has passed already');
-    const { pair, stored } = this.#mint();
-    await this.#change(name, async (user) => {
-      await this.#requireRoom(user, terms);
-      return {
-        operations: [
-          putUser({ ...user, keys: [...user.keys, stored] }),
-          ...putKey(pair.accessKeyId, { user: name, terms }),
-        ],
-      };
+    return this.#change(async (change) => {
+      const { pair, key } = change.makeKey();
+      await change.update(await userNamed(change, name), ({ keys }) => ({
+        keys: [...keys, { ...key, terms }],
+      }));
+      return pair;
     });
-    return pair;
   }
 
   /**
    * Creates a new key for the same user, with the same terms, and disables the old one.
    * @throws UserRefusedError NoSuchKey, TooManyKeys, Expired
    */
-  async rotateKey(accessKeyId: string): Promise<NewKey> {
-    const { pair, stored } = this.#mint();
-    await this.#changeOfKey(accessKeyId, async (user) => {
-      const terms = (await this.#keyRow(accessKeyId))?.terms;
-      if (this.hasExpired(terms)) {
+  rotateKey(accessKeyId: string): Promise<NewKey> {
+    return this.#change(async (change) => {
+      const { pair, key } = change.makeKey();
+      await replaceKey(change, accessKeyId, (old) => {
+        if (!this.hasExpired(old.terms))
+          return [
+            { ...old, disabled: true },
+            { ...key, terms: old.terms },
+          ];
         throw new UserRefusedError(
           'Expired',
           `key '${accessKeyId}' has expired, and so would its successor; add a new key`,
         );
-      }
-      await this.#requireRoom(user, terms);
-      return {
-        operations: [
-          putUser({ ...user, keys: disabling([...user.keys, stored], { accessKeyId, disabled: true }) }),
-          ...putKey(pair.accessKeyId, { user: user.name, terms }),
-          endAllSessions(accessKeyId),
-        ],
-      };
+      });
+      return pair;
     });
-    return pair;
   }
 
   /**
    * Disables or enables a key.
    * @throws UserRefusedError NoSuchKey
    */
-  async setDisabled(accessKeyId: string, disabled: boolean): Promise<void> {
-    await this.#changeOfKey(accessKeyId, (user) => ({
-      conditions: disabled ? [essential] : [],
-      operations: [
-        putUser({ ...user, keys: disabling(user.keys, { accessKeyId, disabled }) }),
-        ...(disabled ? [endAllSessions(accessKeyId)] : []),
-      ],
-    }));
+  setDisabled(accessKeyId: string, disabled: boolean): Promise<void> {
+    return this.#change((change) => replaceKey(change, accessKeyId, (key) => [{ ...key, disabled }]));
   }
 
   /**
    * Deletes a key.
    * @throws UserRefusedError NoSuchKey
    */
-  async removeKey(accessKeyId: string): Promise<void> {
-    await this.#changeOfKey(accessKeyId, (user) => ({
-      conditions: [essential],
-      operations: [
-        putUser({ ...user, keys: user.keys.filter((key) => key.accessKeyId !== accessKeyId) }),
-        ...dropKey(accessKeyId),
-        endAllSessions(accessKeyId),
-      ],
-    }));
+  removeKey(accessKeyId: string): Promise<void> {
+    return this.#change((change) => replaceKey(change, accessKeyId, () => []));
   }
 
-  async #keyRow(accessKeyId: string): Promise<KeyRow | undefined> {
-    const { state } = this.#options;
-    const name = await state.get('users', accessKeyKey(accessKeyId));
-    if (name !== undefined) return { user: Buffer.from(name).toString('utf8') };
-    const bytes = await state.get('users', serviceKeyKey(accessKeyId));
-    return bytes === undefined ? undefined : decodeServiceKey(bytes);
+  #change<T>(work: (change: DirectoryChange) => Promise<T>, options?: ChangeOptions): Promise<T> {
+    const { directory, actor = { principal: 's3d', action: 'change' } } = this.#options;
+    return directory.change(actor, work, options);
   }
 
-  /** Reads all users, and the terms of their keys. No key is without its terms, even while keys are being changed. */
-  async #readAll(): Promise<StoredUsers> {
-    for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
-      const users = new Map<string, { row: UserRow; bytes: Uint8Array }>();
-      for await (const { value } of this.#rows(userPrefix)) {
-        const row = decodeUser(value);
-        users.set(row.name, { row, bytes: value });
-      }
-      const terms = new Map<string, KeyTerms>();
-      for await (const { key, value } of this.#rows(serviceKeyPrefix)) {
-        terms.set(textAfter(key, serviceKeyPrefix), decodeServiceKey(value).terms ?? {});
-      }
-      const plain = new Set<string>();
-      for await (const { key } of this.#rows(accessKeyKey(''))) plain.add(textAfter(key, accessKeyKey('')));
-      // A key that has neither row was removed between the reads. It must not be taken for a plain key.
-      const keys = [...users.values()].flatMap(({ row }) => row.keys);
-      if (keys.every(({ accessKeyId }) => terms.has(accessKeyId) || plain.has(accessKeyId)))
-        return { users, terms };
-    }
-    throw new UserRefusedError('Busy', 'keys are being changed by other requests; try again');
+  #portable({ loginProfile: _, keys, ...user }: User, secrets: boolean): PortableUser {
+    const open = ({ sealedSecret, ...key }: AccessKey): PortableKey => ({
+      ...key,
+      ...given({
+        secretAccessKey: secrets
+          ? this.#options.sealer.open(Buffer.from(sealedSecret, 'base64'), key.accessKeyId)
+          : undefined,
+      }),
+    });
+    return { ...user, keys: keys.map(open) };
   }
+}
 
-  async *#rows(prefix: Uint8Array): AsyncGenerator<Row> {
-    for await (const page of scanPages(this.#options.state, {
-      table: 'users',
-      prefix,
-      limit: usersPerScan,
-    })) {
-      yield* page.items;
-    }
-  }
+export interface StoredOthers {
+  readonly groups: Group[];
+  readonly roles: Role[];
+  readonly policies: ManagedPolicy[];
+  readonly providers: OidcProvider[];
+}
 
-  /** Checks that a user may have one more key of this kind. */
-  async #requireRoom(user: UserRow, terms: KeyTerms | undefined): Promise<void> {
-    const kind = terms === undefined ? 'plain' : 'service';
-    if (user.keys.length < maxKeys[kind]) return;
-    const isService = await Promise.all(
-      user.keys.map(({ accessKeyId }) => this.#options.state.exists('users', serviceKeyKey(accessKeyId))),
-    );
-    if (isService.filter((is) => is === (kind === 'service')).length < maxKeys[kind]) return;
-    const keys = kind === 'plain' ? 'keys' : 'service-account keys';
+/**
+ * Finds the user that an administrator means by `NAME` or `ACCOUNT:NAME`.
+ * @throws UserRefusedError NoSuchUser, or InvalidArgument if several accounts have the name
+ */
+async function userNamed(view: DirectoryView, text: string): Promise<EntityName<'user'>> {
+  const name = nameInSlot(text);
+  const users = (await view.usersNamed(name)).filter(({ accountId }) =>
+    [name, `${accountId}:${name}`].includes(text),
+  );
+  const [user, other] = users;
+  if (user === undefined) {
     throw new UserRefusedError(
-      'TooManyKeys',
-      `user '${user.name}' already has ${maxKeys[kind]} ${keys}; remove one first`,
+      'NoSuchUser',
+      `no user '${text}' was created at run time; users in the config file must be changed there`,
     );
   }
+  if (other === undefined) return { kind: 'user', accountId: user.accountId, name };
+  throw new UserRefusedError(
+    'InvalidArgument',
+    `several accounts have a user '${name}'; add the account, as in '${user.accountId}:${name}' or '${other.accountId}:${name}'`,
+  );
+}
 
-  async #changeOfKey(accessKeyId: string, change: UserChange): Promise<void> {
-    const user = (await this.byKey(accessKeyId))?.user;
-    const refuse = (): never => {
-      throw new UserRefusedError(
-        'NoSuchKey',
-        `no key '${accessKeyId}' was created at run time; keys in the config file must be changed there`,
-      );
-    };
-    if (user === undefined) return refuse();
-    await this.#change(user.name, (now) =>
-      now.keys.some((key) => key.accessKeyId === accessKeyId) ? change(now) : refuse(),
+/** Puts the first key that `edit` returns in the place of a key, and any other at the end. */
+async function replaceKey(
+  change: DirectoryChange,
+  accessKeyId: string,
+  edit: (key: AccessKey) => AccessKey[],
+): Promise<void> {
+  const holder = await change.keyHolder(accessKeyId);
+  if (holder === undefined) {
+    throw new UserRefusedError(
+      'NoSuchKey',
+      `no key '${accessKeyId}' was created at run time; keys in the config file must be changed there`,
     );
   }
-
-  async #change(name: string, change: UserChange): Promise<void> {
-    const { state, onChange } = this.#options;
-    const key = userKey(name);
-    for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
-      const bytes = await state.get('users', key);
-      if (bytes === undefined) {
-        throw new UserRefusedError(
-          'NoSuchUser',
-          `no user '${name}' was created at run time; users in the config file must be changed there`,
-        );
-      }
-      const { conditions = [], operations } = await change(decodeUser(bytes));
-      try {
-        await state.batch({
-          conditions: [...conditions, { table: 'users', key, equals: bytes }],
-          operations,
-        });
-        onChange();
-        return;
-      } catch (error) {
-        if (!(error instanceof ConditionFailedError)) throw error;
-      }
-    }
-    throw new UserRefusedError('Busy', `user '${name}' is being changed by other requests; try again`);
-  }
-
-  #mint(): { readonly pair: NewKey; readonly stored: UserRow['keys'][number] } {
-    const { randomBytes, sealer, clock } = this.#options;
-    const pair = makeKeyPair(randomBytes);
-    const { accessKeyId, secretAccessKey } = pair;
-    const sealedSecret = Buffer.from(sealer.seal(secretAccessKey, accessKeyId)).toString('base64');
-    return {
-      pair,
-      stored: { accessKeyId, sealedSecret, disabled: false, createdMs: Math.floor(clock()) },
-    };
-  }
+  const [first, ...more] = edit(holder.key);
+  await change.update({ kind: 'user', ...holder.user }, ({ keys }) => ({
+    keys: [...keys.flatMap((key) => (key.accessKeyId === accessKeyId ? (first ?? []) : key)), ...more],
+  }));
 }
 
-function textAfter(key: Uint8Array, prefix: Uint8Array): string {
-  return Buffer.from(key.subarray(prefix.length)).toString('utf8');
+function withPolicy(inline: User['inlinePolicies'], policy: Rights): Pick<User, 'grants' | 'inlinePolicies'> {
+  const others = inline.filter(({ name }) => name.toLowerCase() !== ownPolicyName);
+  if (typeof policy !== 'string') return { grants: policy, inlinePolicies: others };
+  return { grants: [], inlinePolicies: [...others, { name: ownPolicyName, document: policy }] };
 }
 
-function disabling(
-  keys: UserRow['keys'],
-  of: { readonly accessKeyId: string; readonly disabled: boolean },
-): UserRow['keys'] {
-  return keys.map((key) => (key.accessKeyId === of.accessKeyId ? { ...key, disabled: of.disabled } : key));
-}
-
-function putUser(user: UserRow): Operation {
-  return { type: 'put', table: 'users', key: userKey(user.name), value: encodeUser(user) };
+export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all: T[] = [];
+  for await (const item of items) all.push(item);
+  return all;
 }

@@ -14,8 +14,11 @@ import type { AdminOptions } from '../admin/options.ts';
 import { SealedSecretError, SecretSealer } from './sealed_secret.ts';
 import { memoryDirectory } from './testing/memory_directory.ts';
 import type { UserCredentials } from './user_credentials.ts';
-import { accessKeyKey, decodeUser, userKey } from './user_rows.ts';
-import { UserStore } from './user_store.ts';
+import { decodeUser } from './store/entity_rows.ts';
+import type { UserStore } from './user_store.ts';
+
+const accessKeyKey = (id: string) => Buffer.from(`key:${id}`);
+const userKey = (name: string) => Buffer.from(`user:${name}`);
 
 const configured: Credential = {
   accessKeyId: 'AKCONFIG',
@@ -61,12 +64,7 @@ describe('users made at run time', () => {
         };
       },
     });
-    const sealer = new SecretSealer({ clusterSecret, randomBytes });
-    const users = new UserStore({
-      ...{ state: shared, sealer, clock: () => wallMs, randomBytes },
-      onChange: () => credentials.forget(),
-    });
-    const { credentials } = memoryDirectory({
+    const { users, credentials } = memoryDirectory({
       state: shared,
       configured: [configured],
       clusterSecret,
@@ -305,6 +303,7 @@ describe('users made at run time', () => {
         Promise.resolve({
           owner: { id: '1', displayName: 'main' },
           accessKeyId: 'AKCONFIG',
+          credential: configured,
           confirmKey: async () => undefined,
           payload: { kind: 'unsigned' },
         }),

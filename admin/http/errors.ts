@@ -56,7 +56,11 @@ const table: readonly (readonly [
   [OwnAccessDeniedError, 403, {}],
   [ProviderError, 403, { NoSuchProvider: 404, Unavailable: 503 }],
   [ControlRefusedError, 409, { InvalidArgument: 400, EntityTooLarge: 400, NoSuchJob: 404 }],
-  [UserRefusedError, 409, { InvalidArgument: 400, NoSuchUser: 404, NoSuchKey: 404 }],
+  [
+    UserRefusedError,
+    409,
+    { InvalidArgument: 400, MalformedPolicy: 400, NoSuchEntity: 404, NoSuchUser: 404, NoSuchKey: 404 },
+  ],
 ];
 
 /** Returns the handler that answers the errors of all routes. The reason for an unexpected one is only in the log. */

@@ -17,8 +17,25 @@ const grant = z
     actions: z.array(action).min(1).max(100),
   })
   .meta({ id: 'PolicyGrant' });
-const policy = z.array(grant).max(100);
+const policy = z
+  .array(grant, {
+    error: ({ input }) =>
+      isDocument(input)
+        ? "expected a list of grants; an IAM document goes into 'document', as text"
+        : undefined,
+  })
+  .max(100);
+const document = text.min(1).describe('An IAM policy document, as text.');
 export type Policy = Json<typeof policy>;
+
+function isDocument(input: unknown): boolean {
+  return typeof input === 'object' && input !== null && 'Statement' in input;
+}
+
+const oneForm = [
+  (body: { policy?: unknown; document?: unknown }) => !body.policy || !body.document,
+  'expected policy or document, not both',
+] as const;
 
 /** A handler gets it in milliseconds since 1970. */
 const time = z.iso
@@ -29,16 +46,40 @@ const terms = {
   expires: time.optional(),
   description: description.optional(),
   policy: policy.optional().describe("Narrows the user's rights. A key that has it is no administrator."),
+  document: document.optional().describe('An IAM policy document in place of policy.'),
 };
 const identity = {
   name: text.regex(/^[\w.@+=,-]{1,64}$/, 'expected 1 to 64 letters, digits and _.@+=,-'),
   account_id: text.regex(/^[^:/*?\s]{1,128}$/, 'expected text without blanks and :/*?'),
 };
 
+const tags = z.array(named('IdentityTag', { key: text, value: text })).optional();
+const entity = { name: text, account_id: identity.account_id, path: text.optional() };
+const policyHolder = {
+  path: entity.path,
+  inline_policies: z.array(named('InlinePolicy', { name: text, document })).optional(),
+  attached_policies: z.array(text).optional().describe('ARNs of managed policies.'),
+};
+const boundary = text.nullish().describe('ARN of the permissions boundary.');
+/** A user has these fields only if they aren't empty. */
+const iamFields = {
+  ...policyHolder,
+  disabled: z.boolean().optional(),
+  groups: z.array(text).optional(),
+  boundary,
+  tags,
+  iam_user: z.boolean().optional().describe('Whether CreateUser made it, so that aws:userid is its own ID.'),
+};
+
 const accessKey = named('AccessKey', { access_key_id: text, disabled: z.boolean(), created: time, ...terms });
 export type AccessKey = Json<typeof accessKey>;
 
-const userKey = named('UserKey', { ...accessKey.shape, user: text, expired: z.boolean() });
+const userKey = named('UserKey', {
+  ...accessKey.shape,
+  user: text,
+  account_id: text.optional(),
+  expired: z.boolean(),
+});
 export type UserKey = Json<typeof userKey>;
 
 const user = named('User', {
@@ -47,6 +88,9 @@ const user = named('User', {
   admin: z.boolean(),
   policy,
   keys: z.array(accessKey),
+  ...iamFields,
+  provider: text.optional().describe('Provider through which the person signs in.'),
+  display_name: text.optional(),
 });
 export type User = Json<typeof user>;
 
@@ -64,7 +108,9 @@ const portableKey = z
     expires: time.nullish(),
     description: description.nullish(),
     policy: policy.nullish(),
+    document: document.nullish(),
   })
+  .refine(...oneForm)
   .refine(
     ({ access_key_id: accessKeyId, secret_access_key: secretAccessKey }) =>
       secretAccessKey === undefined || !isExampleKey({ accessKeyId, secretAccessKey }),
@@ -81,14 +127,44 @@ const portableUser = z
     // It has no default here: a line that is missing in a file must not give a user all rights.
     policy,
     keys: z.array(portableKey).default([]),
+    ...iamFields,
   })
   .meta({ id: 'PortableUser' });
 export type ParsedUser = z.output<typeof portableUser>;
 
 const userExport = named('UserExport', {
-  version: z.literal(1).meta({ type: 'integer', minimum: 1, maximum: 1 }),
+  version: z
+    .int()
+    .min(1)
+    .max(2)
+    .describe('2 if there is more than grants and keys. Its user names are unique only in their account.'),
   users: z.array(portableUser).max(2000),
+  groups: others('PortableGroup', policyHolder),
+  roles: others('PortableRole', {
+    ...policyHolder,
+    trust_policy: document,
+    description: text.nullish(),
+    max_session_seconds: z.int().optional(),
+    boundary,
+    tags,
+  }),
+  policies: others('PortablePolicy', { document, description: text.nullish(), tags }),
+  providers: others('PortableProvider', {
+    url: text,
+    client_ids: z.array(text),
+    thumbprints: z.array(text).optional(),
+    tags,
+  }),
 });
+export type UserExport = Json<typeof userExport>;
+export type ParsedExport = z.output<typeof userExport>;
+
+function others<Shape extends z.ZodRawShape>(id: string, shape: Shape) {
+  return z
+    .array(z.strictObject({ ...entity, ...shape }).meta({ id }))
+    .max(5000)
+    .optional();
+}
 
 const warnings = z
   .array(text)
@@ -98,6 +174,10 @@ const userImport = named('UserImport', {
   created: z.array(text),
   replaced: z.array(text),
   unchanged: z.array(text),
+  others: z
+    .array(named('ImportedEntity', { kind: text, name: text, effect: z.enum(['created', 'replaced']) }))
+    .optional()
+    .describe('Groups, roles, policies and providers that change.'),
   skipped_keys: z.array(text).describe('Keys whose secret is neither in the request nor in the store.'),
   dry_run: z.boolean(),
   widened: z.array(text).optional().describe('Each way in which a user or key that exists gets more access.'),
@@ -109,7 +189,11 @@ const newKey = named('NewKey', { access_key_id: text, secret_access_key: text, w
 export type NewKeyAnswer = Json<typeof newKey>;
 
 const segment = text.transform(fromPathParameter);
-const ofUser = z.object({ name: segment.describe('The names . and .. are written ~. and ~.. here.') });
+const ofUser = z.object({
+  name: segment.describe(
+    'NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here.',
+  ),
+});
 const ofKey = z.object({ id: segment });
 const makesKey = {
   status: 201,
@@ -127,12 +211,15 @@ export const users = {
   'POST /users': {
     id: 'createUser',
     summary: 'Creates a user with one access key.',
-    body: z.strictObject({
-      ...identity,
-      email: z.email().optional(),
-      admin: z.boolean().default(false),
-      policy: policy.optional().describe('Default: all actions on the buckets of the account.'),
-    }),
+    body: z
+      .strictObject({
+        ...identity,
+        email: z.email().optional(),
+        admin: z.boolean().default(false),
+        policy: policy.optional().describe('Default: all actions on the buckets of the account.'),
+        document: terms.document,
+      })
+      .refine(...oneForm),
     ...makesKey,
   },
   // This isn't a GET, so that the caller's key is read afresh and the audit log has the request.
@@ -164,8 +251,30 @@ export const users = {
     id: 'setUserPolicy',
     summary: 'Replaces the policy of a user.',
     path: ofUser,
-    body: z.strictObject({ policy }),
-    answer: named('PolicyOutcome', { status: z.enum(['done']), warnings }),
+    body: z
+      .strictObject({ policy: policy.optional(), document: terms.document })
+      .refine(...oneForm)
+      .refine((body) => (body.policy ?? body.document) !== undefined, {
+        path: ['policy'],
+        error: 'the field is missing; expected policy or document',
+      }),
+    answer: named('PolicyOutcome', {
+      status: z.enum(['done']),
+      warnings,
+      other_policies: z.array(text).optional().describe('Policies that still apply beside this one.'),
+    }),
+  },
+  'POST /users/{name}/disable': {
+    id: 'disableUser',
+    summary: 'Refuses all keys, tokens and logins of a user.',
+    path: ofUser,
+    answer: outcome,
+  },
+  'POST /users/{name}/enable': {
+    id: 'enableUser',
+    summary: 'Enables a disabled user.',
+    path: ofUser,
+    answer: outcome,
   },
   'POST /users/{name}/keys': {
     id: 'createKey',
@@ -180,6 +289,7 @@ export const users = {
     path: ofUser,
     body: z
       .strictObject(terms)
+      .refine(...oneForm)
       .refine((body) => Object.keys(body).length > 0, 'expected expires, description or policy'),
     ...makesKey,
   },

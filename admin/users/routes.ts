@@ -2,14 +2,15 @@ import type { Context, Hono } from 'hono';
 import { given } from '../../base/given.ts';
 import { pastedCharacter } from '../../base/pasted_characters.ts';
 import type { NewKey } from '../../iam/key_pair.ts';
-import { listProblems, type ImportedUser } from '../../iam/user_import.ts';
+import { listProblems, type ImportedUser, type OtherEntities } from '../../iam/user_import.ts';
 import { UserRefusedError } from '../../iam/user_refusals.ts';
-import type { UserStore } from '../../iam/user_store.ts';
+import { collect, type UserStore } from '../../iam/user_store.ts';
 import { grantWarnings, userWarnings, type AccountMember } from '../../iam/user_warnings.ts';
+import { actorOf } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { users as api, type NewKeyAnswer, type UserImport } from './api.ts';
-import { describeKey, describeUser, importedUser } from './user_json.ts';
+import { describeExport, describeKey, describeUser, importedOthers, importedUser } from './user_json.ts';
 
 /** Limit for the warnings of an answer, and for the lines in an entry of the audit log. */
 const maxLines = 100;
@@ -18,65 +19,104 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(api);
   if (users === undefined) return router;
 
-  router.serve('GET /users', async () => ({ users: (await users.export()).map(describeUser) }));
-  router.serve('POST /users', async ({ body: { account_id: accountId, policy, ...rest } }, c) => {
-    const user = { ...rest, accountId, policy: policy ?? [{ bucket: '*', actions: ['s3:*'] }] };
+  const by = (c: Context<AdminEnv>, action: string): UserStore => users.by(actorOf(c, action));
+
+  router.serve('GET /users', async () => ({ users: (await collect(users.list())).map(describeUser) }));
+  router.serve('POST /users', async ({ body: { account_id: accountId, policy, document, ...rest } }, c) => {
+    const user = {
+      ...rest,
+      accountId,
+      policy: policy ?? (document === undefined ? [{ bucket: '*', actions: ['s3:*'] }] : []),
+    };
     c.set('subject', { user: user.name, accountId, admin: user.admin });
     const warnings = [...userWarnings([user], await users.members())];
-    if (policy === undefined) {
+    if (policy === undefined && document === undefined) {
       warnings.push(
         `user '${user.name}' was given no policy, so it may do everything in account '${accountId}'; ` +
           "to limit it, give it one with 's3d admin user policy'",
       );
     }
-    return answerKey(c, await users.add(user), warnings);
+    return answerKey(c, await by(c, 'user add').add({ ...user, policy: document ?? user.policy }), warnings);
   });
   router.serve('POST /users/export', async ({ body: { secrets } }, c) => {
     c.set('subject', { secrets });
     c.header('Cache-Control', 'no-store');
-    return { version: 1, users: (await users.export({ secrets })).map(describeUser) } as const;
+    return describeExport(await users.export({ secrets }));
   });
   router.serve('POST /users/import', async ({ body }, c): Promise<UserImport> => {
     const { overwrite, dry_run: isDryRun } = body;
     const wanted = body.users.map(importedUser);
-    refuseRepetitions(wanted);
-    const warnings = limited(importWarnings(wanted, { members: await users.members(), store: users }));
-    const { created, replaced, widened, unchanged, skippedKeys } = await users.import(wanted, {
-      overwrite,
-      isDryRun,
-    });
+    const rest = { ...importedOthers(body), hasNamesPerAccount: body.version > 1 };
+    refuseRepetitions(wanted, rest);
+    const warnings = limited(importWarnings(wanted, { members: await users.members(), store: users, body }));
+    const { created, replaced, widened, unchanged, skippedKeys, others } = await by(c, 'user import').import(
+      wanted,
+      {
+        ...rest,
+        overwrite,
+        isDryRun,
+      },
+    );
     c.set('subject', { created, replaced, widened: limited(widened), isDryRun });
-    return { created, replaced, widened, unchanged, skipped_keys: skippedKeys, dry_run: isDryRun, warnings };
+    return {
+      created,
+      replaced,
+      widened,
+      unchanged,
+      skipped_keys: skippedKeys,
+      dry_run: isDryRun,
+      warnings,
+      ...(others.length > 0 && { others }),
+    };
   });
-  router.serve('DELETE /users/{name}', ({ path }) => done(users.remove(path.name)));
-  router.serve('POST /users/{name}/policy', async ({ path, body: { policy } }) => ({
-    ...(await done(users.setPolicy(path.name, policy))),
-    ...warningsField(grantWarnings(policy)),
-  }));
+  router.serve('DELETE /users/{name}', ({ path }, c) => done(by(c, 'user remove').remove(path.name)));
+  router.serve('POST /users/{name}/policy', async ({ path, body: { policy = [], document } }, c) => {
+    const others = await by(c, 'user policy').setPolicy(path.name, document ?? policy);
+    return {
+      status: 'done' as const,
+      ...warningsField(grantWarnings(policy)),
+      ...(others.length > 0 && { other_policies: others }),
+    };
+  });
+  router.serve('POST /users/{name}/disable', ({ path }, c) =>
+    done(by(c, 'user disable').setUserDisabled(path.name, true)),
+  );
+  router.serve('POST /users/{name}/enable', ({ path }, c) =>
+    done(by(c, 'user enable').setUserDisabled(path.name, false)),
+  );
   router.serve('POST /users/{name}/keys', async ({ path, body }, c) => {
     refuseLimits(body);
-    return answerKey(c, await users.addKey(path.name));
+    return answerKey(c, await by(c, 'key add').addKey(path.name));
   });
   router.serve(
     'POST /users/{name}/service-keys',
-    async ({ path, body: { expires, description, policy } }, c) => {
-      const terms = given({ expiresMs: expires, description, policy });
+    async ({ path, body: { expires, description, policy, document } }, c) => {
+      const terms = given({ expiresMs: expires, description, policy: document ?? policy });
       c.set('subject', { terms });
-      return answerKey(c, await users.addKey(path.name, terms), grantWarnings(policy ?? []));
+      return answerKey(c, await by(c, 'key add').addKey(path.name, terms), grantWarnings(policy ?? []));
     },
   );
   router.serve('GET /keys', async () => ({
-    keys: (await users.export()).flatMap(({ name, keys }) =>
-      keys.map((key) => ({ ...describeKey(key), user: name, expired: users.hasExpired(key.terms) })),
+    keys: (await collect(users.list())).flatMap(({ name, accountId, keys }) =>
+      keys.map((key) => ({
+        ...describeKey(key),
+        user: name,
+        account_id: accountId,
+        expired: users.hasExpired(key.terms),
+      })),
     ),
   }));
   router.serve('POST /keys/{id}/rotate', async ({ path, body }, c) => {
     refuseLimits(body);
-    return answerKey(c, await users.rotateKey(path.id));
+    return answerKey(c, await by(c, 'key rotate').rotateKey(path.id));
   });
-  router.serve('POST /keys/{id}/disable', ({ path }) => done(users.setDisabled(path.id, true)));
-  router.serve('POST /keys/{id}/enable', ({ path }) => done(users.setDisabled(path.id, false)));
-  router.serve('DELETE /keys/{id}', ({ path }) => done(users.removeKey(path.id)));
+  router.serve('POST /keys/{id}/disable', ({ path }, c) =>
+    done(by(c, 'key disable').setDisabled(path.id, true)),
+  );
+  router.serve('POST /keys/{id}/enable', ({ path }, c) =>
+    done(by(c, 'key enable').setDisabled(path.id, false)),
+  );
+  router.serve('DELETE /keys/{id}', ({ path }, c) => done(by(c, 'key remove').removeKey(path.id)));
   return router;
 }
 
@@ -94,11 +134,22 @@ function answerKey(c: Context<AdminEnv>, key: NewKey, warnings: readonly string[
   };
 }
 
-/** Refuses an import that has a user name or an access key ID more than once. */
-function refuseRepetitions(users: readonly ImportedUser[]): void {
+/** Refuses an import that has a name or an access key ID more than once. */
+function refuseRepetitions(
+  users: readonly ImportedUser[],
+  { hasNamesPerAccount, ...others }: OtherEntities & { readonly hasNamesPerAccount: boolean },
+): void {
   const seen = new Set<string>();
   const repeated = users
-    .flatMap(({ name, keys }) => [`user '${name}'`, ...keys.map((key) => `key '${key.accessKeyId}'`)])
+    .flatMap(({ name, accountId, keys }) => [
+      `user '${hasNamesPerAccount ? `${accountId}:` : ''}${name}'`,
+      ...keys.map((key) => `key '${key.accessKeyId}'`),
+    ])
+    .concat(
+      Object.entries(others).flatMap(([list, all]) =>
+        all.map(({ accountId, name }) => `'${accountId}:${name.toLowerCase()}' of the ${list}`),
+      ),
+    )
     .filter((name) => seen.size === seen.add(name).size)
     .map((name) => `${name} is there twice`);
   if (repeated.length > 0) throw new UserRefusedError('InvalidArgument', listProblems(repeated));
@@ -106,7 +157,12 @@ function refuseRepetitions(users: readonly ImportedUser[]): void {
 
 /** Refuses limits where they would be ignored, because the caller would take the new key for a limited one. */
 function refuseLimits(body: unknown): void {
-  if (typeof body !== 'object' || body === null || !('policy' in body || 'expires' in body)) return;
+  if (
+    typeof body !== 'object' ||
+    body === null ||
+    !['policy', 'document', 'expires'].some((field) => field in body)
+  )
+    return;
   throw new UserRefusedError(
     'InvalidArgument',
     'this route takes no policy and no expiry; POST /users/NAME/service-keys makes a key that has them',
@@ -115,13 +171,19 @@ function refuseLimits(body: unknown): void {
 
 function* importWarnings(
   users: readonly ImportedUser[],
-  { members, store }: { readonly members: readonly AccountMember[]; readonly store: UserStore },
+  {
+    members,
+    store,
+    body,
+  }: { readonly members: readonly AccountMember[]; readonly store: UserStore; readonly body: object },
 ): Generator<string> {
+  for (const id of new Set(JSON.stringify(body).match(/\b(?:AIDA|AROA)[A-Z2-7]{17}\b/g)))
+    yield `a policy names the ID ${id}, but imported users and roles get new IDs; put the new one into the policy`;
   yield* userWarnings(users, members);
   for (const { accessKeyId, secretAccessKey = '', terms } of users.flatMap(({ keys }) => keys)) {
     const pasted = pastedCharacter(secretAccessKey);
     if (pasted !== undefined) yield `the secret of key '${accessKeyId}' has ${pasted}`;
-    for (const warning of grantWarnings(terms?.policy ?? []))
+    for (const warning of grantWarnings(typeof terms?.policy === 'string' ? [] : (terms?.policy ?? [])))
       yield `policy of key '${accessKeyId}': ${warning}`;
     if (store.hasExpired({ expiresMs: terms?.expiresMs ?? undefined }))
       yield `key '${accessKeyId}' has expired; to use it, give it a later time in expires`;

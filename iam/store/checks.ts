@@ -133,11 +133,7 @@ function checkVersions({ name, versions, defaultVersion, lastVersion }: ManagedP
 
 /** A user with `external` holds the keys of a person whom a provider may remove unnoticed, so nothing of it may last. */
 function checkExternal({ name, external, loginProfile, keys }: User, before: AnyEntity): void {
-  if (external === undefined) {
-    if (name !== before.name && /^sso\+/i.test(name))
-      invalid('names that begin with sso+ are kept for single sign-on');
-    return;
-  }
+  if (external === undefined) return;
   const isRenamed = before.name !== undefined && before.name !== name;
   if (isRenamed || loginProfile !== undefined || keys.some(({ terms }) => terms?.expiresMs === undefined))
     invalid(

@@ -28,6 +28,8 @@ export interface DirectoryView {
   ): AsyncIterable<Entities[K]>;
   /** Yields the users of all accounts. */
   allUsers(): AsyncIterable<User>;
+  /** Yields the entities of all accounts, without AWS's policies. */
+  all<K extends Exclude<Kind, 'user'>>(kind: K): AsyncIterable<Entities[K]>;
   /** Returns the users of all accounts that have exactly this name. */
   usersNamed(name: string): Promise<User[]>;
   userOfKey(accessKeyId: string): Promise<User | undefined>;
@@ -83,6 +85,13 @@ export interface Actor {
   readonly action: string;
 }
 
+export interface ChangeOptions {
+  /** Makes every check, and commits nothing. */
+  readonly isDryRun?: boolean;
+  /** Reads all entities at once instead of one by one, which is faster for work on most of them. */
+  readonly isLarge?: boolean;
+}
+
 export interface KeyUse {
   readonly atMs: number;
   readonly service: string;
@@ -93,14 +102,9 @@ export interface Directory extends DirectoryView {
   /**
    * Runs a transaction, commits all of it or nothing, and logs each changed entity with the actor. Transactions are
    * serializable. `work` runs again after a conflict, so it must have no other effect.
-   * @param options.isDryRun makes every check, and commits nothing.
    * @throws UserRefusedError Busy, TooLarge, and what `work` throws
    */
-  change<T>(
-    actor: Actor,
-    work: (change: DirectoryChange) => Promise<T>,
-    options?: { readonly isDryRun?: boolean },
-  ): Promise<T>;
+  change<T>(actor: Actor, work: (change: DirectoryChange) => Promise<T>, options?: ChangeOptions): Promise<T>;
   /**
    * Runs a few reads that must fit together, such as those of a user, its groups and their policies. `work` runs again if
    * one of the entities has changed meanwhile.

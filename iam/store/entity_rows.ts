@@ -10,6 +10,7 @@ import {
   entitySchemas,
   grants,
   keyTerms,
+  type AccessKey,
   type Entities,
   type EntityName,
   type KeyTerms,
@@ -19,7 +20,7 @@ import {
 
 const version = 1;
 
-/** Users and accounts may have any character that isn't a colon, but the accounts of the config may have that too. */
+/** Encodes a part of a key, because the ID of an account may have any character. */
 const part = encodeURIComponent;
 
 export const rowKeys = {
@@ -30,6 +31,7 @@ export const rowKeys = {
   serviceKey: (accessKeyId: string) => `service-key:${accessKeyId}`,
   extendedKey: (accessKeyId: string) => `user-key:${accessKeyId}`,
   keyUse: (accessKeyId: string) => `key-use:${accessKeyId}`,
+  entities: (kind: Kind) => `iam-${kind}:`,
   /** Older users may differ only in case, so the names of users keep it. */
   entity: ({ kind, accountId, name }: EntityName) =>
     `iam-${kind}:${part(accountId)}:${kind === 'user' ? name : name.toLowerCase()}`,
@@ -149,7 +151,7 @@ const fieldsOfPlainRows = new Set([
 ]);
 
 /** Returns whether earlier versions understand all of a user. A field that isn't known here makes it extended. */
-export function isPlain(user: User): boolean {
+export function isPlain(user: { readonly keys: readonly Pick<AccessKey, 'terms'>[] }): boolean {
   const plain: Readonly<Record<string, unknown>> = plainFields;
   return (
     Object.entries(user).every(

@@ -62,6 +62,11 @@ export class Reader implements DirectoryView {
     }
   }
 
+  async *all<K extends Exclude<Kind, 'user'>>(kind: K): AsyncGenerator<Entities[K]> {
+    for await (const { value } of this.rows.scan(rowKeys.entities(kind)))
+      yield decodeEntity(kind, value).entity;
+  }
+
   async usersNamed(name: string): Promise<User[]> {
     if (!possibleName.test(name) || name.includes(':')) return [];
     const row = await this.userRow(name);

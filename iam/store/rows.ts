@@ -16,6 +16,7 @@ export type RowValue = Uint8Array | undefined;
  */
 export class Rows {
   readonly #state: GlobalState;
+  readonly #maxRequests: number;
   readonly #read = new Map<string, RowValue>();
   readonly #written = new Map<string, RowValue>();
   /** Keys of the rows that were found or written, by their lower case. */
@@ -23,7 +24,9 @@ export class Rows {
   readonly #requests = new Map<string, number>();
   readonly #wholeFamilies = new Map<string, Promise<void>>();
 
-  constructor(state: GlobalState) {
+  /** @param isLarge reads whole families from the start */
+  constructor(state: GlobalState, { isLarge = false } = {}) {
+    this.#maxRequests = isLarge ? 0 : maxRequestsPerFamily;
     this.#state = state;
   }
 
@@ -137,7 +140,7 @@ export class Rows {
     const family = key.slice(0, key.indexOf(':') + 1);
     const requests = (this.#requests.get(family) ?? 0) + 1;
     this.#requests.set(family, requests);
-    if (family === '' || requests <= maxRequestsPerFamily) return false;
+    if (family === '' || requests <= this.#maxRequests) return false;
     const reading = this.#wholeFamilies.get(family) ?? this.#readFamily(family);
     this.#wholeFamilies.set(family, reading);
     await reading;

@@ -6,6 +6,7 @@ import { UserRefusedError } from '../user_refusals.ts';
 import { describeChange } from './audit.ts';
 import type {
   Actor,
+  ChangeOptions,
   Directory,
   DirectoryChange,
   DirectoryView,
@@ -56,7 +57,11 @@ export class StoredDirectory implements Directory {
   }
 
   allUsers(): AsyncIterable<User> {
-    return this.#reader().allUsers();
+    return new Reader(new Rows(this.#options.state, { isLarge: true })).allUsers();
+  }
+
+  all<K extends Exclude<Kind, 'user'>>(kind: K): AsyncIterable<Entities[K]> {
+    return this.#reader().all(kind);
   }
 
   usersNamed(name: string): Promise<User[]> {
@@ -115,11 +120,11 @@ export class StoredDirectory implements Directory {
   async change<T>(
     actor: Actor,
     work: (change: DirectoryChange) => Promise<T>,
-    { isDryRun = false }: { readonly isDryRun?: boolean } = {},
+    options: ChangeOptions = {},
   ): Promise<T> {
     const deadlineMs = performance.now() + retryMs;
     for (let attempt = 1; performance.now() < deadlineMs; attempt += 1) {
-      const result = await this.#attempt(work, { actor, isDryRun });
+      const result = await this.#attempt(work, { ...options, actor });
       if (result !== conflict) return result;
       await sleep(Math.random() * Math.min(maxBackoffMs, 4 * 2 ** attempt));
     }
@@ -128,10 +133,10 @@ export class StoredDirectory implements Directory {
 
   async #attempt<T>(
     work: (change: DirectoryChange) => Promise<T>,
-    { actor, isDryRun }: { readonly actor: Actor; readonly isDryRun: boolean },
+    { actor, isDryRun = false, isLarge }: ChangeOptions & { readonly actor: Actor },
   ): Promise<T | typeof conflict> {
     const { state } = this.#options;
-    const rows = new Rows(state);
+    const rows = new Rows(state, { isLarge });
     const mark = await rows.get(rowKeys.lastChange);
     const isOutdated = async (): Promise<boolean> =>
       !isSame(mark, await new Rows(state).get(rowKeys.lastChange));

@@ -61,6 +61,8 @@ export class Transaction extends Reader implements DirectoryChange {
   readonly #randomKeys = new Set<string>();
   /** Operations on the console's sessions, by access key ID. */
   readonly #sessions = new Map<string, Operation>();
+  /** The rows `user:` of the changed users, also placeholders that stay as they are. */
+  readonly #guardedRows = new Set<string>();
   #hasAdded = false;
 
   constructor(rows: Rows, options: TransactionOptions) {
@@ -159,9 +161,6 @@ export class Transaction extends Reader implements DirectoryChange {
     return { conditions, operations };
   }
 
-  /** The rows `user:` of the changed users, also placeholders that stay as they are. */
-  readonly #guardedRows = new Set<string>();
-
   async #changeable<K extends Kind>(name: EntityName<K>): Promise<Stored<K>> {
     refuseAwsPolicy(name);
     return (await this.stored(name)) ?? noSuchEntity(name);
@@ -179,7 +178,7 @@ export class Transaction extends Reader implements DirectoryChange {
     const { accountId, name } = entity;
     const isInPlace = before?.accountId === accountId;
     if (!isInPlace || before.name !== name)
-      await this.#requireFreeName({ kind, accountId, name }, entity.id, rules);
+      await this.#requireFreeName({ kind, accountId, name }, { ...rules, candidate: entity });
     if (kind === 'user') await this.#requireFreeKeys(entity as User, before as User | undefined);
     const after = { ...entity, ...(await this.#references(entity, isInPlace ? before : {})) };
     const size = JSON.stringify(after).length;
@@ -190,22 +189,25 @@ export class Transaction extends Reader implements DirectoryChange {
 
   async #requireFreeName(
     wanted: EntityName,
-    id: string,
-    { hasOlderRules = false }: NameRules,
+
+    { candidate, hasOlderRules = false }: NameRules & { readonly candidate: Entities[Kind] },
   ): Promise<void> {
     refuseAwsPolicy(wanted);
     const { kind, accountId, name } = wanted;
     const others = kind === 'user' ? await this.usersSpelt(wanted) : [await this.stored(wanted)];
     for (const { entity } of others.filter((other) => other !== undefined)) {
       const isTolerated = hasOlderRules && entity.name !== name && 'keys' in entity && !entity.hasAwsId;
-      if (entity.id !== id && !isTolerated)
+      if (entity.id !== candidate.id && !isTolerated)
         throw new UserRefusedError('AlreadyExists', `${kind} '${entity.name}' already exists`);
     }
+    if (kind !== 'user' || hasOlderRules) return;
+    if (/^sso\+/i.test(name) && !('external' in candidate))
+      invalid('names that begin with sso+ are kept for single sign-on');
     // The new user would get what bucket policies grant to the other one.
     const isConfigured = this.#options.configured.some(
       (key) => key.accountId === accountId && key.displayName.toLowerCase() === name.toLowerCase(),
     );
-    if (kind === 'user' && isConfigured && !hasOlderRules)
+    if (isConfigured)
       throw new UserRefusedError('AlreadyExists', `user '${name}' already exists in the config file`);
   }
 

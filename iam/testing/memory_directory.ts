@@ -9,6 +9,7 @@ import { StoredDirectory } from '../store/stored_directory.ts';
 import { Sessions } from '../sts/sessions.ts';
 import { TokenSealer } from '../sts/tokens.ts';
 import { UserCredentials } from '../user_credentials.ts';
+import { UserStore } from '../user_store.ts';
 
 export const testActor: Actor = { principal: 'a test', action: 'Test' };
 
@@ -43,5 +44,6 @@ export function memoryDirectory(options: MemoryDirectoryOptions = {}) {
     ...{ directory, sealer, clock, monotonicMs, tokens, hasProvider },
   });
   const sessions = new Sessions({ tokens, clock, logger });
-  return { directory, credentials, sessions, state, sealer, log };
+  const users = new UserStore({ directory, sealer, clock });
+  return { directory, users, credentials, sessions, state, sealer, log };
 }

@@ -41,13 +41,8 @@ export function openUsers(
     ...{ state, sealer, clock, randomBytes, logger, onChange },
   });
   const users = new UserStore({
-    configured: configured.credentials,
     configuredMembers: config.auth.map(({ account_id: accountId, email }) => ({ accountId, email })),
-    state,
-    sealer,
-    clock,
-    randomBytes,
-    onChange,
+    ...{ directory, sealer, clock },
   });
   const providers = openProviders(context, {
     directory,

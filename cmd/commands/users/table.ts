@@ -4,7 +4,12 @@ import { accessFlags, olderAdminCommand } from '../shared_flags.ts';
 
 const policy: Flag = {
   value: 'JSON',
-  help: 'what the user may do, such as [{"bucket":"logs-*","actions":["s3:GetObject"]}]',
+  help: 'what the user may do: grants such as [{"bucket":"logs-*","actions":["s3:GetObject"]}], an IAM document, or file://PATH',
+};
+const prefixFlags: Readonly<Record<string, Flag>> = {
+  bucket: { value: 'NAME', help: 'instead of -policy: allow only this bucket' },
+  prefix: { value: 'FOLDER', help: 'with -bucket: allow only this folder' },
+  access: { value: 'read|write', help: 'with -bucket: write includes reading and deleting' },
 };
 
 /** Commands for users and their access keys. */
@@ -20,7 +25,7 @@ export const userCommands: readonly Command[] = [
     name: 'admin user add',
     args: 'NAME',
     summary: 'make a user and print its first key; the secret is shown once',
-    details: 'Without -policy, the user may do everything in its account.',
+    details: 'Without -policy or -bucket, the user may do everything in its account.',
     flags: {
       account: {
         value: 'ID',
@@ -30,6 +35,7 @@ export const userCommands: readonly Command[] = [
       email: { value: 'E', help: 'the address by which ACLs can name the account' },
       admin: { help: 'let the user use the admin listener' },
       policy,
+      ...prefixFlags,
     },
     load: () => import('./users.ts').then(({ addUser }) => addUser),
   },
@@ -45,14 +51,30 @@ export const userCommands: readonly Command[] = [
     name: 'admin user policy',
     args: 'NAME',
     summary: "replace a user's policy",
-    flags: { policy: { ...policy, required: true } },
+    details:
+      'It replaces what user add or user policy set before, and names the other policies that still apply.',
+    flags: { policy, ...prefixFlags },
     load: () => import('./users.ts').then(({ setPolicy }) => setPolicy),
+  },
+  {
+    shared: accessFlags,
+    name: 'admin user disable',
+    args: 'NAME',
+    summary: 'refuse all keys, tokens and logins of a user',
+    load: () => import('./users.ts').then(({ switchUser }) => switchUser),
+  },
+  {
+    shared: accessFlags,
+    name: 'admin user enable',
+    args: 'NAME',
+    summary: 'accept a disabled user again',
+    load: () => import('./users.ts').then(({ switchUser }) => switchUser),
   },
   {
     shared: accessFlags,
     name: 'admin user export',
     args: 'FILE',
-    summary: 'write the users, their policies and their keys to a new file',
+    summary: 'write the users with their keys, groups, roles and policies to a new file',
     details: 'Only its owner can read the file. Keys of the config file are not in it.',
     flags: { secrets: { help: 'include the secrets, so that clients keep working after an import' } },
     load: () => import('./user_file.ts').then(({ exportUsers }) => exportUsers),
@@ -96,6 +118,7 @@ export const userCommands: readonly Command[] = [
         value: 'JSON',
         help: "allow only these of the user's rights; the key is then no administrator",
       },
+      ...prefixFlags,
     },
     load: () => import('./users.ts').then(({ addKey }) => addKey),
   },

@@ -1,18 +1,20 @@
-import { open, readFile, rm, stat } from 'node:fs/promises';
+import { open, rm } from 'node:fs/promises';
 import type { Answer } from '../../../admin/api.ts';
 import { counted } from '../../../base/counted.ts';
-import { hasCode } from '../../../base/files/system_errors.ts';
-import { decodeText, TextEncodingError } from '../../../base/files/text_file.ts';
 import { pastedInLine } from '../../../base/pasted_characters.ts';
 import { repeatedName } from '../../../base/repeated_name.ts';
 import type { Call } from '../../cli/call.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';
+import { fileError, readLimitedFile, textOfFile } from './files.ts';
 import { importMinioUsers, isZip } from './minio_file.ts';
 import { printWarnings } from './users.ts';
 
 /** A file has blanks that the request lacks, so it may be larger than the 4 MiB that the store accepts. */
-const maxFileBytes = 16 * 1024 * 1024;
+const maxFileMiB = 16;
+
+/** The request has further fields, such as `overwrite`, which a file must not set. */
+const fileFields = ['version', 'users', 'groups', 'roles', 'policies', 'providers'];
 
 export async function exportUsers(call: Call): Promise<void> {
   const file = call.arg(0);
@@ -31,7 +33,7 @@ export async function exportUsers(call: Call): Promise<void> {
 }
 
 export async function importUsers(call: Call): Promise<void> {
-  const bytes = await readBytes(call.arg(0));
+  const bytes = await readLimitedFile(call.arg(0), { maxMiB: maxFileMiB, advice: 'split the users' });
   if (isZip(bytes)) return importMinioUsers(call, bytes);
   if (call.has('account') || call.has('minio-root'))
     throw call.mistake(
@@ -43,6 +45,7 @@ export async function importUsers(call: Call): Promise<void> {
   const { created, replaced, unchanged, widened, skipped_keys: skipped } = answer;
   const would = isDryRun ? 'would be ' : '';
   call.output.result(answer, [
+    ...(answer.others ?? []).map(({ kind, name, effect }) => `${kind} ${name} ${would}${effect}`),
     ...created.map((name) => `user ${name} ${would}created`),
     ...replaced.map((name) => `user ${name} ${would}replaced`),
     `${created.length} ${would}created, ${replaced.length} ${would}replaced, ${unchanged.length} unchanged`,
@@ -74,24 +77,10 @@ async function writeNewFile(file: string, text: string): Promise<void> {
   }
 }
 
-async function readBytes(file: string): Promise<Buffer> {
-  const failed = (error: unknown): never => {
-    throw fileError(file, error);
-  };
-  if ((await stat(file).catch(failed)).size > maxFileBytes)
-    throw new UsageError(`${file}: larger than 16 MiB; split the users`, { kind: 'refused' });
-  return readFile(file).catch(failed);
-}
-
 /** The gateway checks the users. */
 function parseUserFile(bytes: Buffer, file: string): Answer<'POST /users/export'> {
   const refusal = (problem: string): UsageError => new UsageError(`${file}: ${problem}`, { kind: 'refused' });
-  let text: string;
-  try {
-    text = decodeText(bytes, file);
-  } catch (error) {
-    throw fileError(file, error);
-  }
+  const text = textOfFile(bytes, file);
   let content: unknown;
   try {
     content = JSON.parse(text);
@@ -105,21 +94,12 @@ function parseUserFile(bytes: Buffer, file: string): Answer<'POST /users/export'
   if (
     typeof content !== 'object' ||
     content === null ||
-    Object.keys(content).sort().join() !== 'users,version'
+    !('version' in content && 'users' in content) ||
+    !Object.keys(content).every((field) => fileFields.includes(field))
   ) {
     throw refusal('expected {"version": 1, "users": [...]}');
   }
   const repeated = repeatedName(text);
   if (repeated !== undefined) throw refusal(`the field '${repeated}' is there twice in one object`);
   return content as Answer<'POST /users/export'>;
-}
-
-function fileError(file: string, error: unknown): UsageError {
-  if (error instanceof TextEncodingError) return new UsageError(error.message, { kind: 'refused' });
-  if (hasCode(error, 'EEXIST')) return new UsageError(`${file} exists; name a new file`, { kind: 'refused' });
-  const { code = String(error) } = error as NodeJS.ErrnoException;
-  return new UsageError(`${file} can't be used (${code})`, {
-    kind: code === 'ENOENT' ? 'not_found' : 'failure',
-    cause: error,
-  });
 }

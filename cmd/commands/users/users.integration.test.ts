@@ -6,8 +6,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { administrators } from '../../../admin/http/authenticate.ts';
 import { Sessions } from '../../../admin/http/sessions.ts';
 import { serveAdmin } from '../../../admin/server.ts';
-import { dropKey } from '../../../iam/key_rows.ts';
-import { encodeUser, userKey } from '../../../iam/user_rows.ts';
+import { encodeUser } from '../../../iam/store/entity_rows.ts';
 import { LocalState } from '../../../backend/filesystem/local_state.ts';
 import { nearest } from '../../../base/nearest.ts';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
@@ -17,6 +16,7 @@ import type { ProcessContext } from '../../../server/process/context.ts';
 
 vi.mock('../../../base/nearest.ts', { spy: true });
 
+const userKey = (name: string) => Buffer.from(`user:${name}`);
 const account = '123456789012';
 const grant = (bucket: string, ...actions: string[]) => ({ bucket, actions });
 const everything = [grant('*', 's3:*')];
@@ -171,7 +171,7 @@ test.each(['/users/ann/keys', '/keys/job/rotate'])(
     const headers = basic(main.access_key_id, main.secret_access_key);
     const answer = await fetch(store.url + path, { method: 'POST', headers, body: '{"policy":[]}' });
     expect([answer.status, await answer.text()]).toEqual([400, expect.stringContaining('service-keys')]);
-    expect(await store.users.export()).toMatchObject([{ keys: [{ disabled: false }] }]);
+    expect((await store.users.export()).users).toMatchObject([{ keys: [{ disabled: false }] }]);
   },
 );
 
@@ -182,7 +182,10 @@ test.each<[string, () => Promise<unknown>]>([
     'an earlier version removed it',
     () => {
       const user = { type: 'delete', table: 'users', key: userKey('ann') } as const;
-      return store.state.batch({ conditions: [], operations: [user, ...dropKey('job')] });
+      return store.state.batch({
+        conditions: [],
+        operations: [user, { ...user, key: Buffer.from('service-key:job') }],
+      });
     },
   ],
   [
@@ -231,7 +234,14 @@ test('a secret in place of the key ID is not logged, but an ID that exists is', 
     { audit: 'action', path: '/keys/[unknown]/disable' },
     { audit: 'login', accessKeyId: '[unknown]', path: '/keys/[unknown]' },
     { audit: 'login', accessKeyId: 'AKMAIN' },
+    { action: 'user import', change: 'created' },
     { path: '/users/import' },
+    {
+      action: 'key disable',
+      principal: `arn:aws:iam::${account}:user/main`,
+      accessKeyId: 'AKMAIN',
+      keys: [{ id: 'job', change: 'disabled' }],
+    },
     { path: '/keys/job/disable' },
   ]);
 });
@@ -251,7 +261,7 @@ test.each(['.', '..'])("no user is named '%s' anew, and one that exists can be m
   expect((await admin('key', 'add', name, '-expires', '1h')).code).toBe(0);
   expect((await admin('key', 'remove', name)).stderr).toContain(`no key '${name}'`);
   expect((await admin('user', 'remove', name)).code).toBe(0);
-  expect(await store.users.export()).toEqual([]);
+  expect((await store.users.export()).users).toEqual([]);
 });
 
 test('an import looks for similar actions only for the problems that it shows', async () => {
@@ -280,6 +290,6 @@ describe('a user file', () => {
 
   test('in Windows-1252 is refused with the cause', async () => {
     expect((await importBytes(Buffer.from(text, 'latin1'))).stderr).toContain('line 1 is not UTF-8');
-    expect(await store.users.export()).toEqual([]);
+    expect((await store.users.export()).users).toEqual([]);
   });
 });

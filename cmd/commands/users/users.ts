@@ -1,13 +1,12 @@
 import { z } from 'zod';
-import type { NewKeyAnswer, Policy, User, UserKey } from '../../../admin/users/api.ts';
+import type { NewKeyAnswer, User, UserKey } from '../../../admin/users/api.ts';
 import { given } from '../../../base/given.ts';
-import { pastedInLine } from '../../../base/pasted_characters.ts';
-import { repeatedName } from '../../../base/repeated_name.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { duration } from '../../../server/config/units.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient, change } from '../client/admin_client.ts';
+import { policyFields } from './policy_flags.ts';
 
 export async function listUsers(call: Call): Promise<void> {
   const answer = await (await AdminClient.open(call)).call('GET /users');
@@ -20,7 +19,7 @@ export async function addUser(call: Call): Promise<void> {
     account_id: call.text('account') ?? '',
     email: call.text('email'),
     admin: call.has('admin') || undefined,
-    policy: policyOf(call),
+    ...(await policyFields(call)),
   };
   printKey(call, await (await AdminClient.open(call)).call('POST /users', { body }));
 }
@@ -31,15 +30,24 @@ export function removeUser(call: Call): Promise<void> {
 }
 
 export async function setPolicy(call: Call): Promise<void> {
-  const policy = policyOf(call);
-  if (policy === undefined) throw call.mistake('-policy expected');
+  const body = await policyFields(call);
+  if (Object.keys(body).length === 0) throw call.mistake('-policy expected, or -bucket and -access');
   const client = await AdminClient.open(call);
   const answer = await client.call('POST /users/{name}/policy', {
     path: { name: call.arg(0) },
-    body: { policy },
+    body,
   });
   call.output.result(answer, `user ${call.arg(0)} has another policy`);
+  for (const other of answer.other_policies ?? []) call.output.warn(`${other} still applies to this user`);
   printWarnings(call, answer);
+}
+
+/** Runs `s3d admin user disable|enable`. */
+export function switchUser(call: Call): Promise<void> {
+  const name = call.arg(0);
+  const verb = call.verb === 'enable' ? 'enable' : 'disable';
+  const done = `user ${name} is ${verb}d; other gateways follow within 5 seconds`;
+  return change(call, `POST /users/{name}/${verb}`, { path: { name }, done });
 }
 
 /** Prints the warnings of an answer to standard error, also with `-json`. */
@@ -51,7 +59,7 @@ export async function addKey(call: Call): Promise<void> {
   const terms = given({
     expires: expiryOf(call),
     description: call.text('description'),
-    policy: policyOf(call),
+    ...(await policyFields(call)),
   });
   const client = await AdminClient.open(call);
   const path = { name: call.arg(0) };
@@ -65,10 +73,12 @@ export async function listKeys(call: Call): Promise<void> {
   const client = await AdminClient.open(call);
   const [name] = call.args;
   const answer = await client.call('GET /keys');
-  const keys = answer.keys.filter(({ user }) => name === undefined || user === name);
+  const keys = answer.keys.filter(
+    (key) => name === undefined || [key.user, `${key.account_id}:${key.user}`].includes(name),
+  );
   if (name !== undefined && keys.length === 0) {
     const { users } = await client.call('GET /users');
-    if (!users.some((user) => user.name === name)) {
+    if (!users.some((user) => [user.name, `${user.account_id}:${user.name}`].includes(name))) {
       throw new UsageError(`no user '${name}' was created at run time`, { kind: 'not_found' });
     }
   }
@@ -78,7 +88,7 @@ export async function listKeys(call: Call): Promise<void> {
     stateOf(key),
     key.created,
     key.expires ?? 'never',
-    key.policy === undefined ? "the user's" : JSON.stringify(key.policy),
+    limitOf(key) ?? "the user's",
     key.description ?? '',
   ]);
   call.output.listing(
@@ -131,31 +141,31 @@ function printKey(call: Call, key: NewKeyAnswer): void {
   printWarnings(call, key);
 }
 
-/** Reads `-policy`. The gateway checks its fields. */
-function policyOf(call: Call): Policy | undefined {
-  const text = call.text('policy');
-  if (text === undefined) return undefined;
-  let policy: unknown;
-  try {
-    policy = JSON.parse(text);
-  } catch {
-    throw call.mistake(
-      `-policy expects JSON, such as [{"bucket":"*","actions":["s3:*"]}]${pastedInLine(text, 1)}`,
-    );
-  }
-  const repeated = repeatedName(text);
-  if (repeated !== undefined) throw call.mistake(`-policy has the field '${repeated}' twice in one object`);
-  return policy as Policy;
-}
-
 function userLines(user: User): string[] {
+  const details = {
+    'signs in through': user.provider && `${user.provider} as ${user.display_name}`,
+    groups: user.groups?.join(', '),
+    'inline policies': user.inline_policies?.map(({ name }) => name).join(', '),
+    'attached policies': user.attached_policies?.join(', '),
+    boundary: user.boundary,
+  };
   return [
-    `${user.name}  account ${user.account_id}${user.admin ? '  admin' : ''}  ${JSON.stringify(user.policy)}`,
+    `${user.name}  account ${user.account_id}${user.admin ? '  admin' : ''}  ${JSON.stringify(user.policy)}` +
+      (user.disabled === true ? '  disabled' : ''),
+    ...Object.entries(details).flatMap(([label, text]) =>
+      typeof text === 'string' ? [`  ${label}  ${text}`] : [],
+    ),
     ...user.keys.map(
       (key) =>
         `  ${key.access_key_id}  made ${key.created}${key.disabled ? '  disabled' : ''}` +
         (key.expires === undefined ? '' : `  expires ${key.expires}`) +
-        (key.policy === undefined ? '' : `  only ${JSON.stringify(key.policy)}`),
+        (limitOf(key) === undefined ? '' : `  only ${limitOf(key)}`),
     ),
   ];
+}
+
+/** Returns a key's own policy on one line. */
+function limitOf({ policy, document }: User['keys'][number]): string | undefined {
+  const limit: unknown = document === undefined ? policy : JSON.parse(document);
+  return limit === undefined ? undefined : JSON.stringify(limit);
 }

@@ -263,15 +263,24 @@ class Client(Transport):
         email: str | None = None,
         admin: bool | None = None,
         policy: list[models.PolicyGrant] | None = None,
+        document: str | None = None,
     ) -> models.NewKey:
         """Creates a user with one access key.
 
         :param policy: Default: all actions on the buckets of the account.
+        :param document: An IAM policy document in place of policy.
         """
         return self._json(
             "POST",
             "/users",
-            fields={"name": name, "account_id": account_id, "email": email, "admin": admin, "policy": policy},
+            fields={
+                "name": name,
+                "account_id": account_id,
+                "email": email,
+                "admin": admin,
+                "policy": policy,
+                "document": document,
+            },
         )
 
     def export_users(self, *, secrets: bool | None = None) -> models.UserExport:
@@ -283,34 +292,76 @@ class Client(Transport):
         version: int,
         users: list[models.PortableUser],
         *,
+        groups: list[models.PortableGroup] | None = None,
+        roles: list[models.PortableRole] | None = None,
+        policies: list[models.PortablePolicy] | None = None,
+        providers: list[models.PortableProvider] | None = None,
         overwrite: bool | None = None,
         dry_run: bool | None = None,
     ) -> models.UserImport:
-        """Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them."""
+        """Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them.
+
+        :param version: 2 if there is more than grants and keys. Its user names are unique only in their account.
+        """
         return self._json(
             "POST",
             "/users/import",
-            fields={"version": version, "users": users, "overwrite": overwrite, "dry_run": dry_run},
+            fields={
+                "version": version,
+                "users": users,
+                "groups": groups,
+                "roles": roles,
+                "policies": policies,
+                "providers": providers,
+                "overwrite": overwrite,
+                "dry_run": dry_run,
+            },
         )
 
     def delete_user(self, name: str) -> models.Outcome:
         """Deletes a user and their keys.
 
-        :param name: The names . and .. are written ~. and ~.. here.
+        :param name: NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here.
         """
         return self._json("DELETE", "/users/{name}", path={"name": name})
 
-    def set_user_policy(self, name: str, policy: list[models.PolicyGrant]) -> models.PolicyOutcome:
+    def set_user_policy(
+        self,
+        name: str,
+        *,
+        policy: list[models.PolicyGrant] | None = None,
+        document: str | None = None,
+    ) -> models.PolicyOutcome:
         """Replaces the policy of a user.
 
-        :param name: The names . and .. are written ~. and ~.. here.
+        :param name: NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here.
+        :param document: An IAM policy document in place of policy.
         """
-        return self._json("POST", "/users/{name}/policy", path={"name": name}, fields={"policy": policy})
+        return self._json(
+            "POST",
+            "/users/{name}/policy",
+            path={"name": name},
+            fields={"policy": policy, "document": document},
+        )
+
+    def disable_user(self, name: str) -> models.Outcome:
+        """Refuses all keys, tokens and logins of a user.
+
+        :param name: NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here.
+        """
+        return self._json("POST", "/users/{name}/disable", path={"name": name})
+
+    def enable_user(self, name: str) -> models.Outcome:
+        """Enables a disabled user.
+
+        :param name: NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here.
+        """
+        return self._json("POST", "/users/{name}/enable", path={"name": name})
 
     def create_key(self, name: str) -> models.NewKey:
         """Gives a user another key.
 
-        :param name: The names . and .. are written ~. and ~.. here.
+        :param name: NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here.
         """
         return self._json("POST", "/users/{name}/keys", path={"name": name})
 
@@ -321,17 +372,19 @@ class Client(Transport):
         expires: str | None = None,
         description: str | None = None,
         policy: list[models.PolicyGrant] | None = None,
+        document: str | None = None,
     ) -> models.NewKey:
         """Gives a user a service-account key. At least one field is needed.
 
-        :param name: The names . and .. are written ~. and ~.. here.
+        :param name: NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here.
         :param policy: Narrows the user's rights. A key that has it is no administrator.
+        :param document: An IAM policy document in place of policy.
         """
         return self._json(
             "POST",
             "/users/{name}/service-keys",
             path={"name": name},
-            fields={"expires": expires, "description": description, "policy": policy},
+            fields={"expires": expires, "description": description, "policy": policy, "document": document},
         )
 
     def list_keys(self) -> models.KeyList:

@@ -33,6 +33,8 @@ AccessKey = TypedDict("AccessKey", {
     "description": NotRequired[str],
     # Narrows the user's rights. A key that has it is no administrator.
     "policy": NotRequired["list[PolicyGrant]"],
+    # An IAM policy document in place of policy.
+    "document": NotRequired[str],
 })
 
 Applied = TypedDict("Applied", {
@@ -235,10 +237,27 @@ Health = TypedDict("Health", {
     "notes": NotRequired[list[str]],
 })
 
+IdentityTag = TypedDict("IdentityTag", {
+    "key": str,
+    "value": str,
+})
+
+ImportedEntity = TypedDict("ImportedEntity", {
+    "kind": str,
+    "name": str,
+    "effect": Literal["created", "replaced"],
+})
+
 ImportedNames = TypedDict("ImportedNames", {
     "created": list[str],
     "replaced": list[str],
     "unchanged": list[str],
+})
+
+InlinePolicy = TypedDict("InlinePolicy", {
+    "name": str,
+    # An IAM policy document, as text.
+    "document": str,
 })
 
 Job = TypedDict("Job", {
@@ -491,6 +510,17 @@ PolicyOutcome = TypedDict("PolicyOutcome", {
     "status": Literal["done"],
     # Warnings about input that was accepted, but is probably a mistake.
     "warnings": NotRequired[list[str]],
+    # Policies that still apply beside this one.
+    "other_policies": NotRequired[list[str]],
+})
+
+PortableGroup = TypedDict("PortableGroup", {
+    "name": str,
+    "account_id": str,
+    "path": NotRequired[str],
+    "inline_policies": NotRequired["list[InlinePolicy]"],
+    # ARNs of managed policies.
+    "attached_policies": NotRequired[list[str]],
 })
 
 PortableKey = TypedDict("PortableKey", {
@@ -501,6 +531,43 @@ PortableKey = TypedDict("PortableKey", {
     "expires": NotRequired[str | None],
     "description": NotRequired[str | None],
     "policy": NotRequired["list[PolicyGrant] | None"],
+    "document": NotRequired[str | None],
+})
+
+PortablePolicy = TypedDict("PortablePolicy", {
+    "name": str,
+    "account_id": str,
+    "path": NotRequired[str],
+    # An IAM policy document, as text.
+    "document": str,
+    "description": NotRequired[str | None],
+    "tags": NotRequired["list[IdentityTag]"],
+})
+
+PortableProvider = TypedDict("PortableProvider", {
+    "name": str,
+    "account_id": str,
+    "path": NotRequired[str],
+    "url": str,
+    "client_ids": list[str],
+    "thumbprints": NotRequired[list[str]],
+    "tags": NotRequired["list[IdentityTag]"],
+})
+
+PortableRole = TypedDict("PortableRole", {
+    "name": str,
+    "account_id": str,
+    "path": NotRequired[str],
+    "inline_policies": NotRequired["list[InlinePolicy]"],
+    # ARNs of managed policies.
+    "attached_policies": NotRequired[list[str]],
+    # An IAM policy document, as text.
+    "trust_policy": str,
+    "description": NotRequired[str | None],
+    "max_session_seconds": NotRequired[int],
+    # ARN of the permissions boundary.
+    "boundary": NotRequired[str | None],
+    "tags": NotRequired["list[IdentityTag]"],
 })
 
 PortableUser = TypedDict("PortableUser", {
@@ -510,6 +577,17 @@ PortableUser = TypedDict("PortableUser", {
     "admin": NotRequired[bool],
     "policy": "list[PolicyGrant]",
     "keys": NotRequired["list[PortableKey]"],
+    "path": NotRequired[str],
+    "inline_policies": NotRequired["list[InlinePolicy]"],
+    # ARNs of managed policies.
+    "attached_policies": NotRequired[list[str]],
+    "disabled": NotRequired[bool],
+    "groups": NotRequired[list[str]],
+    # ARN of the permissions boundary.
+    "boundary": NotRequired[str | None],
+    "tags": NotRequired["list[IdentityTag]"],
+    # Whether CreateUser made it, so that aws:userid is its own ID.
+    "iam_user": NotRequired[bool],
 })
 
 Protection = TypedDict("Protection", {
@@ -748,17 +826,38 @@ User = TypedDict("User", {
     "admin": bool,
     "policy": "list[PolicyGrant]",
     "keys": "list[AccessKey]",
+    "path": NotRequired[str],
+    "inline_policies": NotRequired["list[InlinePolicy]"],
+    # ARNs of managed policies.
+    "attached_policies": NotRequired[list[str]],
+    "disabled": NotRequired[bool],
+    "groups": NotRequired[list[str]],
+    # ARN of the permissions boundary.
+    "boundary": NotRequired[str | None],
+    "tags": NotRequired["list[IdentityTag]"],
+    # Whether CreateUser made it, so that aws:userid is its own ID.
+    "iam_user": NotRequired[bool],
+    # Provider through which the person signs in.
+    "provider": NotRequired[str],
+    "display_name": NotRequired[str],
 })
 
 UserExport = TypedDict("UserExport", {
+    # 2 if there is more than grants and keys. Its user names are unique only in their account.
     "version": int,
     "users": "list[PortableUser]",
+    "groups": NotRequired["list[PortableGroup]"],
+    "roles": NotRequired["list[PortableRole]"],
+    "policies": NotRequired["list[PortablePolicy]"],
+    "providers": NotRequired["list[PortableProvider]"],
 })
 
 UserImport = TypedDict("UserImport", {
     "created": list[str],
     "replaced": list[str],
     "unchanged": list[str],
+    # Groups, roles, policies and providers that change.
+    "others": NotRequired["list[ImportedEntity]"],
     # Keys whose secret is neither in the request nor in the store.
     "skipped_keys": list[str],
     "dry_run": bool,
@@ -776,7 +875,10 @@ UserKey = TypedDict("UserKey", {
     "description": NotRequired[str],
     # Narrows the user's rights. A key that has it is no administrator.
     "policy": NotRequired["list[PolicyGrant]"],
+    # An IAM policy document in place of policy.
+    "document": NotRequired[str],
     "user": str,
+    "account_id": NotRequired[str],
     "expired": bool,
 })
 

@@ -34,6 +34,8 @@ export interface AccessKey {
   description?: string | undefined;
   /** Narrows the user's rights. A key that has it is no administrator. */
   policy?: PolicyGrant[] | undefined;
+  /** An IAM policy document in place of policy. */
+  document?: string | undefined;
 }
 
 export interface Applied {
@@ -236,10 +238,27 @@ export interface Health {
   notes?: string[] | undefined;
 }
 
+export interface IdentityTag {
+  key: string;
+  value: string;
+}
+
+export interface ImportedEntity {
+  kind: string;
+  name: string;
+  effect: 'created' | 'replaced';
+}
+
 export interface ImportedNames {
   created: string[];
   replaced: string[];
   unchanged: string[];
+}
+
+export interface InlinePolicy {
+  name: string;
+  /** An IAM policy document, as text. */
+  document: string;
 }
 
 export interface Job {
@@ -492,6 +511,17 @@ export interface PolicyOutcome {
   status: 'done';
   /** Warnings about input that was accepted, but is probably a mistake. */
   warnings?: string[] | undefined;
+  /** Policies that still apply beside this one. */
+  other_policies?: string[] | undefined;
+}
+
+export interface PortableGroup {
+  name: string;
+  account_id: string;
+  path?: string | undefined;
+  inline_policies?: InlinePolicy[] | undefined;
+  /** ARNs of managed policies. */
+  attached_policies?: string[] | undefined;
 }
 
 export interface PortableKey {
@@ -502,6 +532,43 @@ export interface PortableKey {
   expires?: string | null | undefined;
   description?: string | null | undefined;
   policy?: PolicyGrant[] | null | undefined;
+  document?: string | null | undefined;
+}
+
+export interface PortablePolicy {
+  name: string;
+  account_id: string;
+  path?: string | undefined;
+  /** An IAM policy document, as text. */
+  document: string;
+  description?: string | null | undefined;
+  tags?: IdentityTag[] | undefined;
+}
+
+export interface PortableProvider {
+  name: string;
+  account_id: string;
+  path?: string | undefined;
+  url: string;
+  client_ids: string[];
+  thumbprints?: string[] | undefined;
+  tags?: IdentityTag[] | undefined;
+}
+
+export interface PortableRole {
+  name: string;
+  account_id: string;
+  path?: string | undefined;
+  inline_policies?: InlinePolicy[] | undefined;
+  /** ARNs of managed policies. */
+  attached_policies?: string[] | undefined;
+  /** An IAM policy document, as text. */
+  trust_policy: string;
+  description?: string | null | undefined;
+  max_session_seconds?: number | undefined;
+  /** ARN of the permissions boundary. */
+  boundary?: string | null | undefined;
+  tags?: IdentityTag[] | undefined;
 }
 
 export interface PortableUser {
@@ -511,6 +578,17 @@ export interface PortableUser {
   admin?: boolean | undefined;
   policy: PolicyGrant[];
   keys?: PortableKey[] | undefined;
+  path?: string | undefined;
+  inline_policies?: InlinePolicy[] | undefined;
+  /** ARNs of managed policies. */
+  attached_policies?: string[] | undefined;
+  disabled?: boolean | undefined;
+  groups?: string[] | undefined;
+  /** ARN of the permissions boundary. */
+  boundary?: string | null | undefined;
+  tags?: IdentityTag[] | undefined;
+  /** Whether CreateUser made it, so that aws:userid is its own ID. */
+  iam_user?: boolean | undefined;
 }
 
 export interface Protection {
@@ -749,17 +827,38 @@ export interface User {
   admin: boolean;
   policy: PolicyGrant[];
   keys: AccessKey[];
+  path?: string | undefined;
+  inline_policies?: InlinePolicy[] | undefined;
+  /** ARNs of managed policies. */
+  attached_policies?: string[] | undefined;
+  disabled?: boolean | undefined;
+  groups?: string[] | undefined;
+  /** ARN of the permissions boundary. */
+  boundary?: string | null | undefined;
+  tags?: IdentityTag[] | undefined;
+  /** Whether CreateUser made it, so that aws:userid is its own ID. */
+  iam_user?: boolean | undefined;
+  /** Provider through which the person signs in. */
+  provider?: string | undefined;
+  display_name?: string | undefined;
 }
 
 export interface UserExport {
+  /** 2 if there is more than grants and keys. Its user names are unique only in their account. */
   version: number;
   users: PortableUser[];
+  groups?: PortableGroup[] | undefined;
+  roles?: PortableRole[] | undefined;
+  policies?: PortablePolicy[] | undefined;
+  providers?: PortableProvider[] | undefined;
 }
 
 export interface UserImport {
   created: string[];
   replaced: string[];
   unchanged: string[];
+  /** Groups, roles, policies and providers that change. */
+  others?: ImportedEntity[] | undefined;
   /** Keys whose secret is neither in the request nor in the store. */
   skipped_keys: string[];
   dry_run: boolean;
@@ -777,7 +876,10 @@ export interface UserKey {
   description?: string | undefined;
   /** Narrows the user's rights. A key that has it is no administrator. */
   policy?: PolicyGrant[] | undefined;
+  /** An IAM policy document in place of policy. */
+  document?: string | undefined;
   user: string;
+  account_id?: string | undefined;
   expired: boolean;
 }
 
@@ -1124,6 +1226,8 @@ export class Client {
       admin?: boolean | undefined;
       /** Default: all actions on the buckets of the account. */
       policy?: PolicyGrant[] | undefined;
+      /** An IAM policy document in place of policy. */
+      document?: string | undefined;
     },
     options?: CallOptions,
   ): Promise<NewKey> {
@@ -1136,6 +1240,7 @@ export class Client {
         email: request.email,
         admin: request.admin,
         policy: request.policy,
+        document: request.document,
       },
       options,
     });
@@ -1154,8 +1259,13 @@ export class Client {
   /** Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them. */
   importUsers(
     request: {
+      /** 2 if there is more than grants and keys. Its user names are unique only in their account. */
       version: number;
       users: PortableUser[];
+      groups?: PortableGroup[] | undefined;
+      roles?: PortableRole[] | undefined;
+      policies?: PortablePolicy[] | undefined;
+      providers?: PortableProvider[] | undefined;
       overwrite?: boolean | undefined;
       dry_run?: boolean | undefined;
     },
@@ -1167,6 +1277,10 @@ export class Client {
       fields: {
         version: request.version,
         users: request.users,
+        groups: request.groups,
+        roles: request.roles,
+        policies: request.policies,
+        providers: request.providers,
         overwrite: request.overwrite,
         dry_run: request.dry_run,
       },
@@ -1177,7 +1291,7 @@ export class Client {
   /** Deletes a user and their keys. */
   deleteUser(
     request: {
-      /** The names . and .. are written ~. and ~.. here. */
+      /** NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here. */
       name: string;
     },
     options?: CallOptions,
@@ -1193,9 +1307,11 @@ export class Client {
   /** Replaces the policy of a user. */
   setUserPolicy(
     request: {
-      /** The names . and .. are written ~. and ~.. here. */
+      /** NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here. */
       name: string;
-      policy: PolicyGrant[];
+      policy?: PolicyGrant[] | undefined;
+      /** An IAM policy document in place of policy. */
+      document?: string | undefined;
     },
     options?: CallOptions,
   ): Promise<PolicyOutcome> {
@@ -1203,7 +1319,39 @@ export class Client {
       method: 'POST',
       route: '/users/{name}/policy',
       path: { name: request.name },
-      fields: { policy: request.policy },
+      fields: { policy: request.policy, document: request.document },
+      options,
+    });
+  }
+
+  /** Refuses all keys, tokens and logins of a user. */
+  disableUser(
+    request: {
+      /** NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here. */
+      name: string;
+    },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/users/{name}/disable',
+      path: { name: request.name },
+      options,
+    });
+  }
+
+  /** Enables a disabled user. */
+  enableUser(
+    request: {
+      /** NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here. */
+      name: string;
+    },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/users/{name}/enable',
+      path: { name: request.name },
       options,
     });
   }
@@ -1211,7 +1359,7 @@ export class Client {
   /** Gives a user another key. */
   createKey(
     request: {
-      /** The names . and .. are written ~. and ~.. here. */
+      /** NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here. */
       name: string;
     },
     options?: CallOptions,
@@ -1227,12 +1375,14 @@ export class Client {
   /** Gives a user a service-account key. At least one field is needed. */
   createServiceKey(
     request: {
-      /** The names . and .. are written ~. and ~.. here. */
+      /** NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here. */
       name: string;
       expires?: string | undefined;
       description?: string | undefined;
       /** Narrows the user's rights. A key that has it is no administrator. */
       policy?: PolicyGrant[] | undefined;
+      /** An IAM policy document in place of policy. */
+      document?: string | undefined;
     },
     options?: CallOptions,
   ): Promise<NewKey> {
@@ -1240,7 +1390,12 @@ export class Client {
       method: 'POST',
       route: '/users/{name}/service-keys',
       path: { name: request.name },
-      fields: { expires: request.expires, description: request.description, policy: request.policy },
+      fields: {
+        expires: request.expires,
+        description: request.description,
+        policy: request.policy,
+        document: request.document,
+      },
       options,
     });
   }

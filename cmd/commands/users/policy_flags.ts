@@ -1,0 +1,51 @@
+import type { Policy } from '../../../admin/users/api.ts';
+import { PolicyError } from '../../../auth/errors.ts';
+import { prefixPolicy } from '../../../auth/policy/prefix_policy.ts';
+import { pastedInLine } from '../../../base/pasted_characters.ts';
+import { repeatedName } from '../../../base/repeated_name.ts';
+import type { Call } from '../../cli/call.ts';
+import { readLimitedFile, textOfFile } from './files.ts';
+
+const filePrefix = 'file://';
+
+/** Reads `-policy`, or `-bucket`, `-prefix` and `-access`, as fields of a request. The gateway checks their content. */
+export async function policyFields(call: Call): Promise<{ policy?: Policy; document?: string }> {
+  const flag = call.text('policy');
+  if (['bucket', 'prefix', 'access'].some((name) => call.text(name) !== undefined)) {
+    if (flag !== undefined) throw call.mistake("-policy can't be combined with -bucket, -prefix and -access");
+    return { document: documentForPrefix(call) };
+  }
+  if (flag === undefined) return {};
+  const file = flag.startsWith(filePrefix) ? flag.slice(filePrefix.length) : undefined;
+  const text =
+    file === undefined
+      ? flag
+      : textOfFile(await readLimitedFile(file, { maxMiB: 1, advice: 'a policy is much smaller' }), file);
+  let policy: unknown;
+  try {
+    policy = JSON.parse(text);
+  } catch {
+    throw call.mistake(
+      `-policy expects JSON, such as [{"bucket":"*","actions":["s3:*"]}]${pastedInLine(text, 1) || ', or file://PATH'}`,
+    );
+  }
+  const repeated = repeatedName(text);
+  if (repeated !== undefined) throw call.mistake(`-policy has the field '${repeated}' twice in one object`);
+  const isDocument =
+    typeof policy === 'object' && policy !== null && !Array.isArray(policy) && !('bucket' in policy);
+  return isDocument ? { document: text } : { policy: policy as Policy };
+}
+
+function documentForPrefix(call: Call): string {
+  const [bucket, prefix, access] = [call.text('bucket'), call.text('prefix'), call.text('access')];
+  if (bucket === undefined) throw call.mistake('-prefix and -access need -bucket');
+  if (access !== 'read' && access !== 'write')
+    throw call.mistake('-bucket needs -access read or -access write');
+  // An unset variable of a script must not open the whole bucket.
+  if (prefix === '') throw call.mistake('-prefix is empty; leave it out to give access to the whole bucket');
+  try {
+    return prefixPolicy({ bucket, prefix, access });
+  } catch (error) {
+    throw error instanceof PolicyError ? call.mistake(error.message) : error;
+  }
+}
