@@ -180,6 +180,7 @@ describe('users made at run time', () => {
       email: 'ann@example.com',
       admin: false,
       policy: ann.policy,
+      incarnation: expect.any(String) as string,
     });
     expect(await credentials.find('AKCONFIG')).toEqual(configured);
     expect(await credentials.find('S3DNOBODY')).toBe(undefined);

@@ -32,7 +32,8 @@ const main = parentPort;
 if (main === null) throw new Error('this program runs as a thread of s3d');
 const tell = (message: FromThread, ports: MessagePort[] = []): void => main.postMessage(message, ports);
 
-const { name, config, flags, port, certificateHost, peers, diagnosticsPort } = workerData as ThreadStart;
+const { name, config, flags, port, certificateHost, peers, diagnosticsPort, identityChanges } =
+  workerData as ThreadStart;
 const log = new LogHistory();
 const logger = openLogger(flags.logLevel, { isShared: true, history: log });
 const shutdown = new Shutdown(logger);
@@ -58,6 +59,7 @@ const context: ProcessContext = {
   onReload: (name, reload) => reloads.add(name, reload),
   mainThread: {
     peers: new Set(peers),
+    identityChanges,
     driver: threadDriver((request) => tell({ type: 'connect', request }, [request.port])),
   },
 };
@@ -88,7 +90,6 @@ shutdown.add('S3 listener of a thread', () => server.close(drainMs));
 
 main.on('message', ({ type }: ToThread) => {
   if (type === 'reload') reloads.request();
-  else if (type === 'forget keys') credentials.forget();
   else if (type === 'metrics') void sendMetrics();
   else void stop();
 });

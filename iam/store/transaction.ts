@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Credential } from '../../auth/credentials.ts';
 import { essential, type Batch, type Operation } from '../../s3db/database.ts';
-import { endAllSessions, forgetSessions } from '../ended_sessions.ts';
+import { endAllSessions, forgetSessions, personId } from '../ended_sessions.ts';
 import { isPossibleKeyId, makeKeyPair, type NewKey } from '../key_pair.ts';
 import type { SecretSealer } from '../sealed_secret.ts';
 import { UserRefusedError } from '../user_refusals.ts';
@@ -295,6 +295,10 @@ export class Transaction extends Reader implements DirectoryChange {
   /** Keeps the rows in step that belong to a key but not to its user: sessions, last use, and leftovers. */
   async #changeKeys(before: User | undefined, after: User | undefined): Promise<void> {
     const isShutOut = after === undefined || (after.disabled && before?.disabled !== true);
+    if (before?.loginProfile !== undefined && after?.disabled === true && !before.disabled) {
+      const person = personId('user', before.id);
+      this.#sessions.set(person, endAllSessions(person));
+    }
     const removed = new Map(before?.keys.map((key) => [key.accessKeyId, key]));
     for (const key of after?.keys ?? []) {
       const { accessKeyId } = key;

@@ -25,11 +25,12 @@ export function openUsers(
   readonly providers: Providers;
   readonly sealer: SecretSealer;
 } {
-  const { config, identity, clock, threads, logger } = context;
+  const { config, identity, clock, threads, mainThread, logger } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
+  const changes = (threads ?? mainThread)?.identityChanges ?? new Int32Array(1);
   const onChange = (): void => {
     credentials.forget();
-    threads?.forgetKeys();
+    Atomics.add(changes, 0, 1);
   };
   const configured = openCredentials(config);
   const directory = new StoredDirectory({
@@ -49,7 +50,7 @@ export function openUsers(
     onSignIn: (external, accountId) => refreshLastingKeys(directory, { accountId, identity: external }),
   });
   const tokens = new TokenSealer({ clusterSecret: identity.secret, randomBytes });
-  const credentials = new UserCredentials({
+  const credentials = new ThreadCredentials(changes, {
     configured,
     directory,
     clock,
@@ -66,4 +67,31 @@ export function openUsers(
     sealer,
     sessions: new Sessions({ tokens, clock, logger }),
   };
+}
+
+/** Clears its cache when any thread has changed an identity. A message between threads could come after the next request. */
+class ThreadCredentials extends UserCredentials {
+  readonly #changes: Int32Array;
+  #seen = 0;
+
+  constructor(changes: Int32Array, options: ConstructorParameters<typeof UserCredentials>[0]) {
+    super(options);
+    this.#changes = changes;
+  }
+
+  override find(accessKeyId: string, token?: string): ReturnType<UserCredentials['find']> {
+    this.#catchUp();
+    return super.find(accessKeyId, token);
+  }
+
+  override findCurrent(accessKeyId: string, token?: string): ReturnType<UserCredentials['find']> {
+    this.#catchUp();
+    return super.findCurrent(accessKeyId, token);
+  }
+
+  #catchUp(): void {
+    const changes = Atomics.load(this.#changes, 0);
+    if (changes !== this.#seen) this.forget();
+    this.#seen = changes;
+  }
 }

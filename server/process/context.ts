@@ -42,5 +42,9 @@ export interface ProcessContext {
    * Set in a gateway thread: the shard nodes and databases of the main thread, such as `node-2`, and how to reach them.
    * Background jobs run only in the main thread.
    */
-  readonly mainThread?: { readonly peers: ReadonlySet<string>; readonly driver: Driver };
+  readonly mainThread?: {
+    readonly peers: ReadonlySet<string>;
+    readonly driver: Driver;
+    readonly identityChanges: Int32Array;
+  };
 }

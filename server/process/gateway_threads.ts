@@ -52,6 +52,8 @@ export class GatewayThreads {
   readonly servers = new ThreadServers();
   /** Figures of each thread's cache, as last reported. */
   readonly contentStats = new Map<Worker, ContentStats>();
+  /** Number of changes to identities, in memory that all threads share. */
+  readonly identityChanges = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   readonly #count: number;
   readonly #workers: Worker[] = [];
   #isStopping = false;
@@ -75,7 +77,7 @@ export class GatewayThreads {
     const { config, flags, roles, onReload, fatal } = context;
     const { metrics, health, ...place } = gateway;
     const peers = [...roles.nodes.map(({ id }) => `node-${id}`), ...roles.dbs.map(({ id }) => `db-${id}`)];
-    const start = { ...place, config, flags, peers };
+    const start = { ...place, config, flags, peers, identityChanges: this.identityChanges };
     const threads = Array.from({ length: this.#count }, (_, i) =>
       this.#startOne(
         { ...start, diagnosticsPort: context.diagnostics?.addThread(), name: `gateway-${i + 1}` },
@@ -85,11 +87,6 @@ export class GatewayThreads {
     await Promise.all(threads);
     for (const worker of this.#workers) context.meters?.registry.addThread(threadMetrics(worker));
     onReload('gateway threads', async () => this.#tell({ type: 'reload' }));
-  }
-
-  /** Makes the threads read access keys that were changed at run time again. */
-  forgetKeys(): void {
-    this.#tell({ type: 'forget keys' });
   }
 
   /** Lets running requests finish for a limited time, then ends the threads. */

@@ -13,6 +13,8 @@ export interface ThreadStart {
   readonly name: string;
   readonly config: Config;
   readonly flags: Flags;
+  /** See `GatewayThreads`. */
+  readonly identityChanges: Int32Array;
   /** Port on which the main thread serves S3. */
   readonly port: number;
   /** Host whose certificate the S3 listener shows. */
@@ -25,7 +27,7 @@ export interface ThreadStart {
 
 /** Messages of the main thread to a gateway thread. */
 export interface ToThread {
-  readonly type: 'stop' | 'reload' | 'forget keys' | 'metrics';
+  readonly type: 'stop' | 'reload' | 'metrics';
 }
 
 /** Messages of a gateway thread to the main thread. */

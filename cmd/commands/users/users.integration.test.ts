@@ -1,5 +1,5 @@
 /** The commands for users and keys, against an admin listener in this process. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -7,6 +7,8 @@ import { administrators } from '../../../admin/http/authenticate.ts';
 import { Sessions } from '../../../admin/http/sessions.ts';
 import { serveAdmin } from '../../../admin/server.ts';
 import { encodeUser } from '../../../iam/store/entity_rows.ts';
+import { evaluateAccess } from '../../../auth/policy/access.ts';
+import { testActor } from '../../../iam/testing/memory_directory.ts';
 import { LocalState } from '../../../backend/filesystem/local_state.ts';
 import { nearest } from '../../../base/nearest.ts';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
@@ -29,13 +31,13 @@ async function openStore() {
   const directory = await mkdtemp(join(tmpdir(), 's3d-users-'));
   const state = await LocalState.open(join(directory, 'state'));
   const owner = { name: 'main', account_id: account, email: 'main@example.com' };
-  const config = { auth: [{ ...main, ...owner, admin: true, policy: everything }] };
+  const config = { auth: [{ ...main, ...owner, admin: true, policy: everything }], oidc: [] };
   const [secret, clock, region] = [Buffer.alloc(32, 7), Date.now, 'us-east-1'];
   const log: object[] = [];
   const note = (fields: object): void => void log.push(fields);
   const logger = { debug: note, info: note, warn: note, error: note };
   const context = { config, identity: { secret }, clock, logger } as unknown as ProcessContext;
-  const { users, credentials } = openUsers(context, state);
+  const { users, credentials, directory: identities } = openUsers(context, state);
   const sessions = new Sessions({ clusterSecret: secret, credentials, state, clock });
   const port = await freePortBlock();
   const server = await serveAdmin({
@@ -49,7 +51,17 @@ async function openStore() {
     await state.close();
     await rm(directory, { recursive: true });
   };
-  return { directory, state, users, credentials, sessions, log, url: `http://127.0.0.1:${port}`, close };
+  return {
+    directory,
+    identities,
+    state,
+    users,
+    credentials,
+    sessions,
+    log,
+    url: `http://127.0.0.1:${port}`,
+    close,
+  };
 }
 
 let store: Awaited<ReturnType<typeof openStore>>;
@@ -238,7 +250,7 @@ test('a secret in place of the key ID is not logged, but an ID that exists is', 
     { path: '/users/import' },
     {
       action: 'key disable',
-      principal: `arn:aws:iam::${account}:user/main`,
+      principal: `arn:aws:iam::${account}:root`,
       accessKeyId: 'AKMAIN',
       keys: [{ id: 'job', change: 'disabled' }],
     },
@@ -291,5 +303,151 @@ describe('a user file', () => {
   test('in Windows-1252 is refused with the cause', async () => {
     expect((await importBytes(Buffer.from(text, 'latin1'))).stderr).toContain('line 1 is not UTF-8');
     expect((await store.users.export()).users).toEqual([]);
+  });
+});
+
+describe('IAM documents', () => {
+  const documentOf = (Effect: string, Action: string) =>
+    JSON.stringify({ Version: '2012-10-17', Statement: [{ Effect, Action, Resource: '*' }] });
+  const [allow, deny] = [documentOf('Allow', 's3:*'), documentOf('Deny', 's3:PutObject')];
+  const named = <K extends string>(kind: K, name: string) => ({ kind, accountId: account, name });
+  const keyOf = ({ stdout }: { stdout: string }) => /S3D\w+/.exec(stdout)?.[0] ?? '';
+  async function mayPut(accessKeyId: string, object: string): Promise<boolean> {
+    const credential = await store.credentials.find(accessKeyId);
+    if (credential === undefined) return false;
+    const request = { action: 's3:PutObject', resource: `arn:aws:s3:::${object}`, resourceAccount: account };
+    return evaluateAccess({ ...request, credential, values: () => undefined }).decision === 'allowed';
+  }
+
+  test('come from flags or a file, and user policy replaces either form', async () => {
+    const added = await admin(
+      'user',
+      'add',
+      'ann',
+      '-account',
+      account,
+      '-bucket',
+      'shared',
+      '-prefix',
+      'ann',
+      '-access',
+      'write',
+    );
+    const key = keyOf(added);
+    expect([added.stderr, await mayPut(key, 'shared/ann/a'), await mayPut(key, 'shared/anna')]).toEqual([
+      '',
+      true,
+      false,
+    ]);
+    const file = join(store.directory, 'policy.json');
+    await writeFile(file, allow);
+    await admin('user', 'policy', 'ann', '-policy', `file://${file}`);
+    const narrow = keyOf(await admin('key', 'add', 'ann', '-bucket', 'logs', '-access', 'write'));
+    expect([
+      await mayPut(key, 'other/a'),
+      await mayPut(narrow, 'other/a'),
+      await mayPut(narrow, 'logs/a'),
+    ]).toEqual([true, false, true]);
+    await store.identities.change(testActor, (change) =>
+      change.update(named('user', 'ann'), () => ({ attachedPolicies: ['IAMFullAccess'] })),
+    );
+    expect((await admin('user', 'policy', 'ann', '-policy', '[]')).stderr).toContain(
+      'IAMFullAccess still applies',
+    );
+    expect(await mayPut(key, 'other/a')).toBe(false);
+    expect((await admin('user', 'list')).stdout).toMatch(
+      /^ann .* \[\]\n {2}attached policies .*IAMFullAccess\n.*\n.* only \{"Version"/,
+    );
+  });
+
+  test.each([
+    [['-prefix', 'a'], 'need -bucket'],
+    [['-bucket', 'logs'], 'needs -access'],
+    [['-bucket', 'logs', '-access', 'read', '-prefix', ''], 'is empty'],
+    [['-bucket', '*', '-access', 'read'], 'one bucket'],
+    [['-bucket', 'logs', '-access', 'read', '-policy', '[]'], 'combined'],
+    [['-policy', documentOf('Allow', 's3:GetObjekt')], 's3:GetObjekt'],
+    [['-policy', 'file://missing.json'], 'ENOENT'],
+  ])('%j makes no user', async (flags, reason) => {
+    const { code, stderr } = await admin('user', 'add', 'ann', '-account', account, ...flags);
+    expect([code === 0, stderr]).toEqual([false, expect.stringContaining(reason)]);
+    expect(await store.identities.usersNamed('ann')).toEqual([]);
+  });
+
+  test('a disabled user has no keys, and a name of two accounts needs its account', async () => {
+    await load([{ ...ann, policy: everything }]);
+    await store.identities.change(testActor, (change) =>
+      change.create({ kind: 'user', accountId: '7', name: 'ann' }, { hasAwsId: true }),
+    );
+    expect((await admin('user', 'disable', 'ann')).stderr).toContain("'7:ann'");
+    await admin('user', 'disable', `${account}:ann`);
+    expect(await mayPut('job', 'logs/a')).toBe(false);
+    await admin('user', 'remove', '7:ann');
+    await admin('user', 'enable', 'ann');
+    expect(await mayPut('job', 'logs/a')).toBe(true);
+  });
+
+  test('an export carries every restriction, and an import names each that it lifts', async () => {
+    const exported = async (name: string) => {
+      await admin('user', 'export', join(store.directory, name), '-secrets');
+      return JSON.parse(await readFile(join(store.directory, name), 'utf8')) as {
+        version: number;
+        users: object[];
+      };
+    };
+    await load([{ ...ann, policy: everything }]);
+    expect(Object.entries(await exported('plain.json'))).toEqual([
+      ['version', 1],
+      ['users', expect.anything()],
+    ]);
+    await store.identities.change(testActor, async (change) => {
+      await change.create(named('policy', 'most'), {
+        path: '/team/',
+        versions: [{ number: 1, document: allow, createdMs: 0 }],
+      });
+      await change.create(named('group', 'readers'), {
+        inlinePolicies: [{ name: 'no-put', document: deny }],
+      });
+      await change.create(named('provider', 'id.example/a'), {
+        url: 'https://id.example/a',
+        clientIds: ['s3d'],
+      });
+      const trustPolicy = JSON.stringify({
+        Version: '2012-10-17',
+        Statement: [{ Effect: 'Allow', Action: 'sts:AssumeRole', Principal: { AWS: account } }],
+      });
+      await change.create(named('role', 'job'), {
+        trustPolicy,
+        boundary: 'most',
+        attachedPolicies: ['AmazonS3FullAccess'],
+      });
+      await change.update(named('user', 'ann'), ({ keys }) => ({
+        ...{ groups: ['readers'], boundary: 'most', tags: [{ key: 'team', value: 'a' }] },
+        keys: keys.map((key) => ({ ...key, terms: { policy: allow } })),
+      }));
+    });
+    const before = { ...(await store.credentials.find('job')), incarnation: expect.any(String) as string };
+    const file = await exported('all.json');
+    expect(file.version).toBe(2);
+    await store.close();
+    store = await openStore();
+    expect((await importBytes(JSON.stringify(file))).stdout).toContain('role job created');
+    expect([await store.credentials.find('job'), await exported('again.json')]).toEqual([before, file]);
+    expect((await importBytes(JSON.stringify(file))).stdout).toBe('0 created, 0 replaced, 1 unchanged\n');
+    expect((await load([{ ...ann, policy: everything }], '-overwrite')).stdout).toContain('1 unchanged');
+
+    const users = [{ ...file.users[0], groups: [], boundary: null, keys: [{ ...job, document: null }] }];
+    const wider = JSON.stringify({
+      ...file,
+      users,
+      groups: [{ name: 'readers', account_id: account, inline_policies: [] }],
+    });
+    expect((await importBytes(wider)).stderr).toContain("group 'readers' exists and differs");
+    expect((await importBytes(wider, '-overwrite')).stderr.match(/(?<=more access: ).*/g)).toEqual([
+      "group 'readers' loses the inline policy 'no-put', and any Deny in it",
+      "user 'ann' loses the group 'readers', and any Deny in it",
+      "user 'ann' loses its permissions boundary",
+      "key 'job' loses its policy and gets all rights of user 'ann'",
+    ]);
   });
 });
