@@ -13,7 +13,7 @@ import { credentialValues, principalOf } from './identity.ts';
 import { isEnoughInAccount, noRights, ownRights, splitS3Arn } from './own_rights.ts';
 import type { Principal } from './principal.ts';
 
-export { describeAnswer, type AccessAnswer } from './answer.ts';
+export { describeAnswer } from './answer.ts';
 export { credentialValues, principalArn, principalId } from './identity.ts';
 export { checkDocument } from './new_policy.ts';
 
