@@ -48,6 +48,6 @@ export async function installConda(program: string, condaPackage = program): Pro
   if (!isOnPath('micromamba'))
     throw new Error(`put ${program} on the PATH, or micromamba, which installs it`);
   await mkdir(dirname(prefix), { recursive: true });
-  await install('micromamba', 'create', '-qy', '-p', prefix, '-c', 'conda-forge', condaPackage);
+  await install('micromamba', 'create', '-qy', '-p', prefix, '-c', 'conda-forge', ...condaPackage.split(' '));
   return path;
 }

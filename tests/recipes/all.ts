@@ -3,6 +3,7 @@ import { clientRecipes } from './clients.ts';
 import { guideRecipes } from './guide.ts';
 import { loki } from './loki.ts';
 import { migrationRecipes } from './migrations.ts';
+import { openTofuRecipes } from './opentofu.ts';
 import type { Recipe } from './recipe.ts';
 import { signInRecipes } from './sign_in.ts';
 import { temporaryRecipes } from './temporary.ts';
@@ -15,5 +16,6 @@ export const allRecipes: readonly Recipe[] = [
   ...temporaryRecipes,
   ...signInRecipes,
   ...[pgBackRest, velero, iceberg, terraform, thanos, loki, nextcloud, gitLab],
+  ...openTofuRecipes,
   ...migrationRecipes,
 ];

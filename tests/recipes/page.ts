@@ -12,6 +12,7 @@ export const pages = [
   'docs/use/temporary.md',
   'docs/use/sign-in.md',
   'docs/use/declare.md',
+  'docs/use/terraform.md',
   'docs/operate/disks.md',
   'docs/operate/backup.md',
 ] as const;

@@ -10,7 +10,7 @@ const run = promisify(execFile);
 /** Programs that a recipe needs, apart from the Python clients of tests/e2e/requirements.txt and the npm packages. */
 export interface Needs {
   readonly debian?: readonly string[];
-  /** Packages of conda-forge, by the name of their program. */
+  /** Packages of conda-forge, by the name of their program. Blanks separate several. */
   readonly conda?: Readonly<Record<string, string>>;
   /** Requirements for a Python environment of the recipe's own. */
   readonly pypi?: readonly string[];
