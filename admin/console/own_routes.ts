@@ -29,10 +29,7 @@ export function ownRoutes(options: RouteOptions, throttle: LoginThrottle): Hono<
   const app = new Hono<AdminEnv>();
 
   /** Call it after the body has arrived, so that the rights are those of the present. */
-  async function answer(
-    c: Context<AdminEnv>,
-    work: (own: OwnAccess) => Promise<object | void>,
-  ): Promise<Response> {
+  async function answer(c: Context<AdminEnv>, work: (own: OwnAccess) => Promise<unknown>): Promise<Response> {
     const { incoming } = c.env;
     const { credential } = required(await sessions.verify(proofOf(incoming)));
     const { source } = options.temporary.termsOf(credential);

@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto';
+import { IncomingMessage, ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
 import { Hono } from 'hono';
 import { LoginThrottle } from '../../../base/login_throttle.ts';
 import { refreshLastingKeys } from '../../../iam/lasting_keys.ts';
@@ -75,11 +77,12 @@ export function consoleGateway() {
 
   async function call(line: string, headers: Record<string, string> = {}, body?: object): Promise<Answer> {
     const [method = '', path = ''] = line.split(' ');
-    const incoming = { headers, rawHeaders: [], socket: { remoteAddress: '192.0.2.1' } };
+    const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '192.0.2.1' });
+    const incoming = Object.assign(new IncomingMessage(socket), { headers });
     const request = { method, body: body === undefined ? null : JSON.stringify(body) };
     const answer = await app.request(`/console${path}`, request, {
       incoming,
-      outgoing: { setHeaders: () => undefined },
+      outgoing: new ServerResponse(incoming),
     });
     const json = (await answer.json()) as Answer['json'];
     const cookie = answer.headers.get('set-cookie')?.split(';')[0] ?? '';

@@ -47,7 +47,9 @@ rules = [{ value = "staff", policies = ["AmazonS3ReadOnlyAccess"] }]
     args: ['-config', config.file],
     logFile: join(config.directory, 'server.log'),
   });
-  cleanup.defer(async () => void (await server.kill('SIGTERM')));
+  cleanup.defer(async () => {
+    await server.kill('SIGTERM');
+  });
   endpoint = { url: server.url, caFile: join(config.basePath, 'certs', 'ca.pem') };
   await awsSdk(endpoint).send(new CreateBucketCommand({ Bucket: object.Bucket }));
   await awsSdk(endpoint).send(new PutObjectCommand({ ...object, Body: 'hello' }));
