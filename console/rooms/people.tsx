@@ -8,7 +8,7 @@ import { Alert, Empty, Heading, Name, Table } from '../ui/parts.tsx';
 export function People({ session }: { readonly session: Session }): VNode {
   const { value, error } = useLoaded(() => session.json<UserList>('/users'), []);
   const rows = (value?.users ?? []).map((user) => [
-    <Name text={user.name} />,
+    <Name text={user.provider === undefined ? user.name : `${user.display_name ?? ''} (${user.provider})`} />,
     <Name text={user.account_id} />,
     user.admin ? 'Administrator' : 'User',
     user.keys.map((key) => (
