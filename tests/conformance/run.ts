@@ -259,6 +259,7 @@ async function runSuite(run: {
         PYTHONDONTWRITEBYTECODE: '1',
         S3TEST_CONF: run.settings,
         // A few cases ignore ssl_verify and need this.
+        AWS_CA_BUNDLE: run.caFile,
         REQUESTS_CA_BUNDLE: run.caFile,
         SSL_CERT_FILE: run.caFile,
         AWS_DEFAULT_REGION: region,

@@ -22,11 +22,12 @@ const substitutions: readonly (readonly [string, string])[] = [
   ['def test_assume_role_creds_expiry', '@pytest.mark.timeout(1000)\ndef test_assume_role_creds_expiry'],
 ];
 
-/** Only the config can allow an issuer without TLS or on loopback. */
+/** Only the config can allow an issuer without TLS or on loopback. The cases register no audience themselves. */
 export const stsConfig = `[[oidc]]
 name = "keycloak"
 issuer = "http://${issuer.host}:${issuer.port}${issuer.path}"
 account_id = "${account}"
+audiences = ["s3d"]
 `;
 
 /** Makes a patched copy of the suite, and starts the provider. */
