@@ -60,6 +60,7 @@ const prefix: Recipe = {
   async run(terminal) {
     await terminal.shell(enterStore);
     const output = await terminal.next();
+    assert.equal(await request(terminal, 'shared', '-X PUT'), '200');
     assert.equal(await request(terminal, 'shared/anna/a', put('secret')), '200');
     await useKey(terminal, output);
     assert.equal(await request(terminal, 'shared/ann/a', put('text')), '200');
@@ -79,6 +80,23 @@ const prefix: Recipe = {
     ] as const) {
       assert.match(await request(terminal, path, flags), denied, `${flags} ${path}`);
     }
+  },
+};
+
+const groups: Recipe = {
+  name: 'groups',
+  page: 'docs/use/access.md',
+  headings: ['Groups and managed policies'],
+  needs: {},
+  version,
+  async run(terminal) {
+    await terminal.shell(enterStore);
+    const output = await terminal.next();
+    assert.equal(await request(terminal, 'reports', '-X PUT'), '200');
+    assert.equal(await request(terminal, 'reports/a', put('text')), '200');
+    await useKey(terminal, output);
+    assert.equal(await request(terminal, 'reports/a'), '200 text');
+    assert.match(await request(terminal, 'reports/a', put('other')), denied);
   },
 };
 
@@ -233,4 +251,4 @@ const backup: Recipe = {
 };
 
 /** Recipes for the tasks of an operator. They need no downloads, so `make e2e` runs them too. */
-export const guideRecipes: readonly Recipe[] = [users, prefix, declare, buckets, disk, backup];
+export const guideRecipes: readonly Recipe[] = [users, prefix, groups, declare, buckets, disk, backup];
