@@ -95,23 +95,25 @@ it('takes an unsigned payload, as the console sends it', async () => {
   ).toBe(200);
 });
 
-it('takes a presigned URL, but no parameters beside it', async () => {
-  const { send } = await open();
-  const { path: target = '' } = aws4.sign(
-    {
-      method: 'POST',
-      host: 's3.test',
-      service: 'iam',
-      path: '/?Action=Echo&X-Amz-Expires=60',
-      signQuery: true,
-    },
-    alice,
-  );
-  expect((await send({ method: 'POST', target, as: null })).status).toBe(200);
-  expect(await codeOf(send({ method: 'POST', target, body: 'Text=a', as: null }))).toBe(
-    '403 SignatureDoesNotMatch',
-  );
-});
+it.each([undefined, 'UNSIGNED-PAYLOAD'])(
+  'takes a presigned URL for the hash %s, but no parameters beside it',
+  async (hash) => {
+    const { send } = await open();
+    const path = `/?Action=Echo&X-Amz-Expires=60${hash === undefined ? '' : `&X-Amz-Content-Sha256=${hash}`}`;
+    const signer = new aws4.RequestSigner(
+      { method: 'POST', host: 's3.test', service: 'iam', path, signQuery: true },
+      alice,
+    );
+    // aws4 signs the hash of the body for every service but S3.
+    const canonical = signer.canonicalString.bind(signer);
+    if (hash !== undefined) signer.canonicalString = () => canonical().replace(/\w{64}$/, hash);
+    const { path: target = '' } = signer.sign();
+    expect((await send({ method: 'POST', target, as: null })).status).toBe(200);
+    expect(await codeOf(send({ method: 'POST', target, body: 'Text=a', as: null }))).toBe(
+      '403 SignatureDoesNotMatch',
+    );
+  },
+);
 
 it('gives up on a body that stalls', async () => {
   const { app } = await open();
