@@ -36,6 +36,9 @@ because some have time limits.
 A row whose name ends in \`-iam\` is \`test_iam.py\`, with users that \`s3d admin user add\` has made. A plugin gives a region to the suite's S3 clients
 that have none, and takes users out of their groups before the clean-up deletes them.
 
+One that ends in \`-sts\` is \`test_sts.py\`, with npm's \`oidc-provider\` on port 8080 of loopback, where the suite expects Keycloak. It runs on
+a patched copy: ARNs get their account and AWS's form, \`:app_id\` becomes \`:aud\`, and two policies of roles lose their \`Principal\`. One case sleeps for 15 minutes.
+
 \`\`\`
 make conformance SUITE=../s3-tests BACKEND=distributed   # or filesystem, postgres; SUITE is a checkout of yours
 node tests/conformance/run.ts --suite ../s3-tests --backend distributed --again   # what failed, once more
