@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { given } from '../../base/given.ts';
 import type { ChangedField } from './api.ts';
 import { below, isTable } from './problems.ts';
@@ -21,5 +22,5 @@ function* fieldsOf(value: unknown, place: string): Generator<[string, string]> {
 
 /** Returns whether two JSON texts differ at most in their blanks and the order of their keys. */
 export function isSameDocument(one: string | undefined, other: string): boolean {
-  return one !== undefined && difference(JSON.parse(one), JSON.parse(other)).length === 0;
+  return one !== undefined && isDeepStrictEqual(JSON.parse(one), JSON.parse(other));
 }
