@@ -105,6 +105,8 @@ test.each([
     'lifecycle.Rules = [{ Status = "Enabled", Filter.Prefix = "" }]',
     /^buckets.last.lifecycle: At least one action/,
   ],
+  ['lifecycle.Rules = [{ Status = "on" }]', /^buckets.last.lifecycle: a key is missing, or has a value/],
+  ['cors.CORSRules = []', /^buckets.last.cors: (?!The XML)/],
   ['object_lock = true\nversioning = "Suspended"', /^buckets.last.object_lock: Versioning must be/],
   [
     'logging.LoggingEnabled = { TargetBucket = "first", TargetPrefix = "" }',

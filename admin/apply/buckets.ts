@@ -186,6 +186,11 @@ function logTarget({ logging }: DeclaredBucket): string | undefined {
 }
 
 export function describeRefusal(refusal: Refusal): string {
+  // The usual message speaks of XML, which the author of a declaration never saw.
+  if (refusal.code === 'MalformedXML') {
+    const cause = refusal.message.replace(errorTable.MalformedXML.message, '').replace(/^\W+/, '');
+    return `${cause || 'a key is missing, or has a value that S3 does not allow'} (${refusal.code})`;
+  }
   const details = Object.entries(refusal.details).map(([name, value]) => `${name}: ${value}`);
   return `${refusalMessage(refusal)} (${[refusal.code, ...details].join(', ')})`;
 }

@@ -60,6 +60,7 @@ test.each([
   ],
   ['[users.ann]\npolicy = "ann.json"', /^users.ann.policy: .*write \{ file = "PATH" \}/],
   ['[users.ann]\npolicy = { file = "gone.json" }', /^users.ann.policy: .*gone.json: the file can't be read/],
+  ['# A failed export.', /^the file declares nothing/],
   ['[roles.ci]', /^roles.ci.trust_policy: /],
   ['[buckets.Photos]', /^buckets.Photos: expected a name of 3 to 63/],
   [

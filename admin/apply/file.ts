@@ -29,6 +29,7 @@ const documentPlaces = [
 export async function readDeclaration(file: string, env: Environment): Promise<Table> {
   const text = await readText(file, '');
   const content = /^\s*\{/.test(text) ? parseJson(text, '') : parseToml(text);
+  if (Object.keys(content).length === 0) refuse('', 'the file declares nothing');
   const folder = dirname(file);
   // All places are found first, so that an included file can't name further ones.
   const documents = documentPlaces.flatMap((pattern) => [...find(content, pattern.split('.'), '')]);

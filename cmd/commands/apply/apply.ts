@@ -24,7 +24,8 @@ export async function apply(call: Call): Promise<number> {
   const body = { declaration, dry_run: call.has('dry-run'), prune: call.has('prune') };
   const applied = await client.call('POST /apply', { body }).catch((error: unknown) => {
     if (!(error instanceof UsageError) || error.kind !== 'refused') throw error;
-    throw new UsageError(`${inFile(file, error.message)}\nnothing was changed`, { kind: error.kind });
+    const problems = error.message.replace(/ \(\d{3}\)$/, '');
+    throw new UsageError(`${inFile(file, problems)}\nnothing was changed`, { kind: error.kind });
   });
   call.output.listing(applied, lines(applied));
   for (const warning of applied.warnings) call.output.warn(warning);
