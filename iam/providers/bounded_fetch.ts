@@ -36,7 +36,10 @@ const notPublic = 'the address is not public; such an issuer needs an [[oidc]] t
 /** Checks the addresses that the connection uses, so that a name can't resolve differently after the check. */
 const publicLookup: LookupFunction = (host, options, callback) => {
   lookup(host, options, (error, found, family) => {
-    if (error !== null) return callback(error, '');
+    if (error !== null) {
+      callback(error, '');
+      return;
+    }
     const addresses = typeof found === 'string' ? [found] : found.map(({ address }) => address);
     if (addresses.every(isPublicAddress)) callback(null, found, family);
     else callback(new Error(notPublic), '');

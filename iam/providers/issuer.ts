@@ -11,7 +11,7 @@ import { RemoteDocument } from './remote_document.ts';
 
 /** With a symmetric algorithm, anybody who knows the key could sign, and the keys are public. */
 const algorithms = [
-  ...['RS', 'PS', 'ES'].flatMap((kind) => [256, 384, 512].map((bits) => kind + bits)),
+  ...['RS', 'PS', 'ES'].flatMap((kind) => [256, 384, 512].map((bits) => `${kind}${bits}`)),
   'EdDSA',
   'Ed25519',
 ];

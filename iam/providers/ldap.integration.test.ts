@@ -7,7 +7,9 @@ import type { LdapOptions } from './options.ts';
 import { accountId, noRights, outcomeOf, testProviders } from './testing/providers.ts';
 
 let server: LdapServer;
-beforeAll(async () => void (server = await startSlapd()));
+beforeAll(async () => {
+  server = await startSlapd();
+});
 afterAll(() => server[Symbol.asyncDispose]());
 
 function open(more: Partial<LdapOptions> = {}) {

@@ -24,7 +24,7 @@ export interface Mapped extends Omit<ExternalIdentity, keyof MappedRights> {
 }
 
 /** Returns the values of a claim as text. Names can contain dots themselves, as in `kubernetes.io.namespace`. */
-export function claimValues(claims: Claims, path: string): string[] {
+function claimValues(claims: Claims, path: string): string[] {
   // At many providers, people can enter any address.
   if (path === 'email' && [false, 'false'].includes(claims['email_verified'] as string)) return [];
   return [valueAt(claims, path)]

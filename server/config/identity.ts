@@ -1,6 +1,5 @@
 /** Keys of the config for sign-in through OIDC and LDAP. docs/use/sign-in.md explains them. */
 import { z } from 'zod';
-import type { Config } from './config.ts';
 import { isLoopback } from './network.ts';
 
 const text = z.string().min(1);
@@ -124,7 +123,10 @@ export const ldapSchema = z
   .optional();
 
 /** Reports the settings of providers that don't fit together. */
-export function checkProviders({ oidc, ldap }: Config, report: (key: string, text: string) => void): void {
+export function checkProviders(
+  { oidc, ldap }: { readonly oidc: z.output<typeof oidcSchema>; readonly ldap?: z.output<typeof ldapSchema> },
+  report: (key: string, text: string) => void,
+): void {
   for (const [at, table] of oidc.entries()) {
     const key = `oidc[${at}]`;
     if (oidc.findIndex(({ name }) => name === table.name) < at)

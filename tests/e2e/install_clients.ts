@@ -1,4 +1,5 @@
 import { join, resolve } from 'node:path';
+import { unpackSlapd } from '../harness/ldap_server.ts';
 import { postgresPrograms } from '../harness/postgres_server.ts';
 import { install, installConda, installDebian, isOnPath } from './programs.ts';
 
@@ -35,6 +36,7 @@ export async function installPython(): Promise<void> {
 // `make clients` also installs what single tests and campaigns would install when they start, so that they don't wait.
 if (import.meta.main) {
   await installClients();
+  await unpackSlapd();
   await installDebian([
     ...['build-essential', 'debhelper', 'systemd', 'curl', 'iproute2', 'procps', 'prometheus'],
     ...['nginx-light', 'haproxy', 'caddy', 'pgbouncer', 'patroni', 'python3-etcd', 'etcd-server'],

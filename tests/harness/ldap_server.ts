@@ -39,7 +39,7 @@ const entries = [
 ];
 
 /** Unpacks the package, because its installation would start a daemon. Returns the folder that stands for `/`. */
-async function unpackSlapd(): Promise<string> {
+export async function unpackSlapd(): Promise<string> {
   const root = resolve(import.meta.dirname, '../../artifacts/clients/slapd');
   await installDebian(['ldap-utils', 'libltdl7', 'libodbc2', 'libwrap0']);
   if (existsSync(root)) return root;

@@ -50,7 +50,9 @@ beforeAll(async () => {
   logFile = join(config.directory, 'log');
   const env = { BIND_PASSWORD: ldapNames.lookupPassword };
   const server = await ServerProcess.start({ name: 'server', args: ['-config', config.file], logFile, env });
-  stack.defer(async () => void (await server.kill('SIGKILL')));
+  stack.defer(async () => {
+    await server.kill('SIGKILL');
+  });
   expect(idp.requests).toEqual([]);
   endpoint = { url: server.url, caFile: join(config.basePath, 'certs/ca.pem') };
   const requestHandler = { httpsAgent: { ca: readFileSync(endpoint.caFile) } };
