@@ -1,7 +1,6 @@
 import type { Hono } from 'hono';
-import { principalArn } from '../../auth/policy/access.ts';
-import { requestClient } from '../../base/request_client.ts';
 import { importMinio } from '../../iam/minio/import.ts';
+import { actorOf } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { minioUsers } from './minio_api.ts';
@@ -25,12 +24,7 @@ export function minioUserRoutes({ directory, accounts }: AdminOptions): Hono<Adm
       warnings.push(
         `nobody else has the account '${accountId}', so these users reach none of the buckets that exist`,
       );
-    const actor = {
-      principal: principalArn(credential),
-      accessKeyId: credential.accessKeyId,
-      client: requestClient(c.env.incoming).address,
-      action: 'user import',
-    };
+    const actor = actorOf(c, 'user import');
     const outcome = await importMinio(Buffer.from(body.zip, 'base64'), {
       ...{ directory, actor, accountId, overwrite, isDryRun },
       rootUser: body.root_user,

@@ -42,7 +42,7 @@ export async function importMinio(zip: Uint8Array, options: MinioImportOptions):
     actor,
     (change) =>
       new Importer(change, options).run((plan ??= planImport(source, { rootUser, nowMs: change.nowMs }))),
-    { isDryRun },
+    { isDryRun, isLarge: true },
   );
 }
 
