@@ -478,7 +478,7 @@ export const documentedAccess: readonly DocumentedAccess[] = [
       body: '<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags></CreateBucketConfiguration>',
       headers: {
         'x-amz-acl': 'public-read',
-        'x-amz-object-ownership': 'ObjectWriter',
+        'x-amz-object-ownership': 'BucketOwnerPreferred',
         'x-amz-bucket-object-lock-enabled': 'true',
       },
     }),

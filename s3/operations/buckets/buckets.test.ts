@@ -24,6 +24,15 @@ async function errorOf(response: Response): Promise<string> {
 }
 
 describe('buckets', () => {
+  it('can be created with the default ownership, but no other, by who may only create them', async () => {
+    const creator = { ...alice, policy: [{ bucket: '*', actions: ['s3:CreateBucket'] }] };
+    const s3 = await openHarness({ credentials: { find: async () => creator } });
+    const create = (target: string, ownership: string) =>
+      s3.send({ method: 'PUT', target, headers: { 'x-amz-object-ownership': ownership } });
+    expect((await create('/usual', 'ObjectWriter')).status).toBe(200);
+    expect(await errorOf(await create('/other', 'BucketOwnerEnforced'))).toBe('403 AccessDenied');
+  });
+
   it('of the caller are listed, others not', async () => {
     const s3 = await harness();
     const xml = await (await s3.send({ target: '/' })).text();

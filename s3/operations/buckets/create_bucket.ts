@@ -64,7 +64,8 @@ async function accessSettings(call: Call, owner: Owner): Promise<Map<BucketSetti
   const header = 'x-amz-object-ownership';
   const text = call.headers.get(header);
   if (text !== undefined) {
-    requireGrant(call, 's3:PutBucketOwnershipControls', call.bucket);
+    // Like the ACL `private`, the default changes nobody's access, so it needs no permission.
+    if (text !== 'ObjectWriter') requireGrant(call, 's3:PutBucketOwnershipControls', call.bucket);
     const ownership = objectOwnerships.find((rule) => rule === text);
     if (ownership === undefined) throw invalidArgument(header, text, 'Invalid Object Ownership setting');
     checkAclGoesWith(ownership, { acl, ownerId: owner.id });
