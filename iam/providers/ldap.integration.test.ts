@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, connect, type AddressInfo, type Socket } from 'node:net';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { ldapNames, startSlapd, type LdapServer } from '../../tests/harness/ldap_server.ts';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { canRunSlapd, ldapNames, startSlapd, type LdapServer } from '../../tests/harness/ldap_server.ts';
 import { providerTimeoutMs } from './bounded_fetch.ts';
 import type { LdapOptions } from './options.ts';
 import { accountId, noRights, outcomeOf, testProviders } from './testing/providers.ts';
@@ -46,104 +46,106 @@ async function listen(onSocket: (socket: Socket) => void): Promise<string> {
   return `ldap://127.0.0.1:${(listener.address() as AddressInfo).port}`;
 }
 
-test('maps a person by groups and DN, under the name that the directory has', async () => {
-  const { signIn } = open();
-  const dn = `uid=ann,${ldapNames.people}`;
-  expect(await signIn(' ANN', 'password-of-ann')).toEqual({
-    accountId,
-    identity: {
-      ...{ ...noRights, provider: 'ldap', subject: dn, displayName: 'ann', policies: ['read'] },
-      context: {
-        'ldap:user': [dn],
-        'ldap:username': ['ann'],
-        'ldap:groups': [`cn=analysts,${ldapNames.groups}`],
+describe.skipIf(!canRunSlapd)('sign-in (needs slapd)', () => {
+  test('maps a person by groups and DN, under the name that the directory has', async () => {
+    const { signIn } = open();
+    const dn = `uid=ann,${ldapNames.people}`;
+    expect(await signIn(' ANN', 'password-of-ann')).toEqual({
+      accountId,
+      identity: {
+        ...{ ...noRights, provider: 'ldap', subject: dn, displayName: 'ann', policies: ['read'] },
+        context: {
+          'ldap:user': [dn],
+          'ldap:username': ['ann'],
+          'ldap:groups': [`cn=analysts,${ldapNames.groups}`],
+        },
       },
-    },
+    });
+    expect((await signIn('bob')).identity.admin).toBe(true);
+    expect((await signIn('dan')).identity).toMatchObject({ policies: ['read'], groups: ['staff'] });
+    await expect(signIn('eve')).rejects.toThrow(/'eve' is signed in, but has no rights.*cn=canteen/);
   });
-  expect((await signIn('bob')).identity.admin).toBe(true);
-  expect((await signIn('dan')).identity).toMatchObject({ policies: ['read'], groups: ['staff'] });
-  await expect(signIn('eve')).rejects.toThrow(/'eve' is signed in, but has no rights.*cn=canteen/);
-});
 
-test.each([
-  ['ann', 'wrong'],
-  ['ann', ''],
-  ['nobody', 'password-of-ann'],
-  ['a*', 'password-of-ann'],
-  ['ann)(sn=Doe', 'password-of-ann'],
-  [String.raw`\61nn`, 'password-of-ann'],
-  ['ann\0', 'password-of-ann'],
-])('refuses %j with %j', async (name, password) => {
-  const { signIn } = open({ userFilter: '(&(uid={username})(sn=*))' });
-  expect(await outcomeOf(signIn(name, password))).toBe('WrongPassword');
-});
+  test.each([
+    ['ann', 'wrong'],
+    ['ann', ''],
+    ['nobody', 'password-of-ann'],
+    ['a*', 'password-of-ann'],
+    ['ann)(sn=Doe', 'password-of-ann'],
+    [String.raw`\61nn`, 'password-of-ann'],
+    ['ann\0', 'password-of-ann'],
+  ])('refuses %j with %j', async (name, password) => {
+    const { signIn } = open({ userFilter: '(&(uid={username})(sn=*))' });
+    expect(await outcomeOf(signIn(name, password))).toBe('WrongPassword');
+  });
 
-test('refuses a name that several people have', async () => {
-  const { signIn, warnings } = open({ userFilter: '(sn={username})' });
-  expect(await outcomeOf(signIn('Doe', 'password-of-ann'))).toBe('WrongPassword');
-  expect(warnings).toHaveLength(1);
-});
+  test('refuses a name that several people have', async () => {
+    const { signIn, warnings } = open({ userFilter: '(sn={username})' });
+    expect(await outcomeOf(signIn('Doe', 'password-of-ann'))).toBe('WrongPassword');
+    expect(warnings).toHaveLength(1);
+  });
 
-test('verifies the certificate of the server, with ldaps and with StartTLS', async () => {
-  for (const url of [server.url, server.ldapsUrl]) {
-    expect(await outcomeOf(open({ url }).signIn('ann'))).toBe('accepted');
-    const { signIn, warnings } = open({ url, caFile: undefined });
+  test('verifies the certificate of the server, with ldaps and with StartTLS', async () => {
+    for (const url of [server.url, server.ldapsUrl]) {
+      expect(await outcomeOf(open({ url }).signIn('ann'))).toBe('accepted');
+      const { signIn, warnings } = open({ url, caFile: undefined });
+      expect(await outcomeOf(signIn('ann'))).toBe('Unavailable');
+      expect(warnings.join()).toContain('certificate');
+    }
+    expect(await outcomeOf(open({ caFile: undefined, startTls: false }).signIn('ann'))).toBe('accepted');
+  });
+
+  test("doesn't continue without TLS after a lost connection", async () => {
+    const sockets: Socket[] = [];
+    const url = await listen((socket) => {
+      sockets.push(socket);
+      const upstream = connect(Number(new URL(server.url).port), '127.0.0.1');
+      socket.pipe(upstream.on('error', () => socket.destroy())).pipe(socket);
+    });
+    const password = async (): Promise<string> => {
+      await once(sockets[0]!.unpipe().resume().end(), 'close');
+      return ldapNames.lookupPassword;
+    };
+    const { signIn } = open({ url, lookup: { dn: ldapNames.lookupDn, password } });
     expect(await outcomeOf(signIn('ann'))).toBe('Unavailable');
-    expect(warnings.join()).toContain('certificate');
-  }
-  expect(await outcomeOf(open({ caFile: undefined, startTls: false }).signIn('ann'))).toBe('accepted');
-});
-
-test("doesn't continue without TLS after a lost connection", async () => {
-  const sockets: Socket[] = [];
-  const url = await listen((socket) => {
-    sockets.push(socket);
-    const upstream = connect(Number(new URL(server.url).port), '127.0.0.1');
-    socket.pipe(upstream.on('error', () => socket.destroy())).pipe(socket);
+    expect(sockets).toHaveLength(1);
   });
-  const password = async (): Promise<string> => {
-    await once(sockets[0]!.unpipe().resume().end(), 'close');
-    return ldapNames.lookupPassword;
-  };
-  const { signIn } = open({ url, lookup: { dn: ldapNames.lookupDn, password } });
-  expect(await outcomeOf(signIn('ann'))).toBe('Unavailable');
-  expect(sockets).toHaveLength(1);
-});
 
-test("a wrong bind password is the operator's problem, and stays out of the log", async () => {
-  const { signIn, warnings } = open({
-    lookup: { dn: ldapNames.lookupDn, password: () => Promise.resolve('outdated') },
+  test("a wrong bind password is the operator's problem, and stays out of the log", async () => {
+    const { signIn, warnings } = open({
+      lookup: { dn: ldapNames.lookupDn, password: () => Promise.resolve('outdated') },
+    });
+    expect(await outcomeOf(signIn('ann'))).toBe('Unavailable');
+    expect(warnings.join()).toContain('bind_dn');
+    expect(warnings.join()).not.toMatch(/outdated|password-of/);
   });
-  expect(await outcomeOf(signIn('ann'))).toBe('Unavailable');
-  expect(warnings.join()).toContain('bind_dn');
-  expect(warnings.join()).not.toMatch(/outdated|password-of/);
-});
 
-test('throttles wrong passwords for all spellings of a name, from all addresses', async () => {
-  const { signIn, clock } = open();
-  for (const [at, name] of ['ann', 'Ann', 'ann ', 'ａnn', ' ANN'].entries())
-    expect(await outcomeOf(signIn(name, 'wrong', `192.0.2.${at + 10}`))).toBe('WrongPassword');
-  expect(await outcomeOf(signIn('ann'))).toBe('Throttled');
-  expect(await outcomeOf(signIn('bob'))).toBe('accepted');
-  await clock.advance(1000);
-  expect(await outcomeOf(signIn('ann'))).toBe('accepted');
-});
+  test('throttles wrong passwords for all spellings of a name, from all addresses', async () => {
+    const { signIn, clock } = open();
+    for (const [at, name] of ['ann', 'Ann', 'ann ', 'ａnn', ' ANN'].entries())
+      expect(await outcomeOf(signIn(name, 'wrong', `192.0.2.${at + 10}`))).toBe('WrongPassword');
+    expect(await outcomeOf(signIn('ann'))).toBe('Throttled');
+    expect(await outcomeOf(signIn('bob'))).toBe('accepted');
+    await clock.advance(1000);
+    expect(await outcomeOf(signIn('ann'))).toBe('accepted');
+  });
 
-test('limits the guesses that run at once, but not the logins of a program with many instances', async () => {
-  const { signIn } = open();
-  const atOnce = (password: (at: number) => string): Promise<string[]> =>
-    Promise.all(Array.from({ length: 8 }, (_, at) => outcomeOf(signIn('ann', password(at)))));
-  expect(new Set(await atOnce(() => 'password-of-ann'))).toEqual(new Set(['accepted']));
-  expect((await atOnce(String)).slice(4)).toEqual(['WrongPassword', 'Throttled', 'Throttled', 'Throttled']);
-});
+  test('limits the guesses that run at once, but not the logins of a program with many instances', async () => {
+    const { signIn } = open();
+    const atOnce = (password: (at: number) => string): Promise<string[]> =>
+      Promise.all(Array.from({ length: 8 }, (_, at) => outcomeOf(signIn('ann', password(at)))));
+    expect(new Set(await atOnce(() => 'password-of-ann'))).toEqual(new Set(['accepted']));
+    expect((await atOnce(String)).slice(4)).toEqual(['WrongPassword', 'Throttled', 'Throttled', 'Throttled']);
+  });
 
-test('a hanging server holds a limited number of logins, for a limited time', async () => {
-  const sockets: Socket[] = [];
-  const { signIn, clock } = open({ url: await listen((socket) => sockets.push(socket.resume())) });
-  const waiting = Array.from({ length: 32 }, (_, at) => outcomeOf(signIn(`user${at}`)));
-  expect(await outcomeOf(signIn('ann'))).toBe('Throttled');
-  await expect.poll(() => sockets.length).toBe(32);
-  await clock.advance(providerTimeoutMs);
-  expect(new Set(await Promise.all(waiting))).toEqual(new Set(['Unavailable']));
-  await expect.poll(() => sockets.every((socket) => socket.closed)).toBe(true);
+  test('a hanging server holds a limited number of logins, for a limited time', async () => {
+    const sockets: Socket[] = [];
+    const { signIn, clock } = open({ url: await listen((socket) => sockets.push(socket.resume())) });
+    const waiting = Array.from({ length: 32 }, (_, at) => outcomeOf(signIn(`user${at}`)));
+    expect(await outcomeOf(signIn('ann'))).toBe('Throttled');
+    await expect.poll(() => sockets.length).toBe(32);
+    await clock.advance(providerTimeoutMs);
+    expect(new Set(await Promise.all(waiting))).toEqual(new Set(['Unavailable']));
+    await expect.poll(() => sockets.every((socket) => socket.closed)).toBe(true);
+  });
 });

@@ -38,23 +38,25 @@ const entries = [
   ),
 ];
 
-/** Unpacks the package, because its installation would start a daemon. Returns the folder that stands for `/`. */
-export async function unpackSlapd(): Promise<string> {
-  const root = resolve(import.meta.dirname, '../../artifacts/clients/slapd');
+const root = resolve(import.meta.dirname, '../../artifacts/clients/slapd');
+/** Only root can install what is missing. For other users, `make clients` must have run. */
+export const canRunSlapd = process.getuid?.() === 0 || existsSync(root);
+
+/** Unpacks the package, because its installation would start a daemon. */
+export async function unpackSlapd(): Promise<void> {
   await installDebian(['ldap-utils', 'libltdl7', 'libodbc2', 'libwrap0']);
-  if (existsSync(root)) return root;
+  if (existsSync(root)) return;
   const script = `[ -d "$1" ] && exit
     mkdir -p "$1.part" && cd "$1.part" && { apt-get download -qq slapd || { apt-get update -qq && apt-get download -qq slapd; }; } &&
     dpkg-deb -x slapd_*.deb . && mv "$1.part" "$1"`;
   await install('sh', '-c', script, 'sh', root);
-  return root;
 }
 
 /** Writes the config, the data and the certificates of a server. Returns its program with the first arguments. */
 export async function prepareSlapd(
   folder: string,
 ): Promise<{ command: string; args: string[]; caFile: string }> {
-  const root = await unpackSlapd();
+  await unpackSlapd();
   const nowMs = Date.now();
   const authority = await createAuthority({ clusterId: 'ldap', nowMs });
   const pair = await issueCertificate(authority, { names: ['127.0.0.1'], nowMs });

@@ -5,9 +5,9 @@ import { IAM } from '@aws-sdk/client-iam';
 import { CreateBucketCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { STS, type AssumeRoleWithWebIdentityRequest, type Credentials } from '@aws-sdk/client-sts';
 import { Agent, request } from 'undici';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { awsSdk } from '../../harness/aws_sdk.ts';
-import { ldapNames, startSlapd } from '../../harness/ldap_server.ts';
+import { canRunSlapd, ldapNames, startSlapd } from '../../harness/ldap_server.ts';
 import { OidcProvider } from '../../harness/oidc_provider.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig } from '../../harness/test_config.ts';
@@ -113,76 +113,82 @@ async function addRole(RoleName: string, Action: string[]): Promise<{ RoleArn: s
   return { RoleArn: Role?.Arn };
 }
 
-test('a token without a role gets the policies that its claims map to', async () => {
-  const claims = { policy: 'home', preferred_username: 'ann' };
-  const { Credentials: keys, ...answer } = await assume(claims);
-  expect(answer).toMatchObject({ SubjectFromWebIdentityToken: 'ann', Audience: 's3d', Provider: idp.issuer });
-  expect([await put(keys, 'ann/a'), await put(keys, 'bob/a')]).toEqual(['ok', 'AccessDenied']);
-  const narrow = (await assume(claims, { Policy: writing('ann/in') })).Credentials;
-  expect([await put(narrow, 'ann/in/a'), await put(narrow, 'ann/a')]).toEqual(['ok', 'AccessDenied']);
-  expect(await put((await assume({ ...claims, preferred_username: '*' })).Credentials, 'bob/a')).toBe(
-    'AccessDenied',
-  );
-  expect(await outcomeOf(assume({}))).toBe('AccessDenied');
-  expect(await outcomeOf(assume({ ...claims, exp: 1 }))).toBe('ExpiredTokenException');
-  expect(await outcomeOf(assume({ ...claims, aud: 'other' }))).toBe('InvalidIdentityTokenException');
-  expect(await outcomeOf(assume(claims, { DurationSeconds: 13 * 3600 }))).toBe('ValidationError');
-  expect(await outcomeOf(assume(claims, { RoleArn: `arn:aws:iam::${account}:role/none` }))).toBe(
-    'AccessDenied',
-  );
-});
-
-test('with a role, its trust policy decides, also about tags', async () => {
-  const plain = await addRole('plain', ['sts:AssumeRoleWithWebIdentity']);
-  const tagged = await addRole('tagged', ['sts:AssumeRoleWithWebIdentity', 'sts:TagSession']);
-  const tags = (value: unknown) => ({ 'https://aws.amazon.com/tags': { principal_tags: { team: value } } });
-  expect(await outcomeOf(assume({}, plain))).toBe('ok');
-  expect(await outcomeOf(assume({ sub: 'bob', policy: 'home' }, plain))).toBe('AccessDenied');
-  expect(await outcomeOf(assume(tags(['red']), plain))).toBe('AccessDenied');
-  expect(await outcomeOf(assume(tags(7), tagged))).toBe('InvalidIdentityTokenException');
-  const { Credentials: keys } = await assume(tags(['red']), tagged);
-  expect([await put(keys, 'red/a'), await put(keys, 'blue/a')]).toEqual(['ok', 'AccessDenied']);
-});
-
-test("a provider of the IAM API adds audiences, can't set jwt: keys, and takes its sessions with it", async () => {
-  const role = await addRole('app', ['sts:AssumeRoleWithWebIdentity']);
-  const claims = { aud: 'app', preferred_username: 'ann' };
-  expect(await outcomeOf(assume(claims, role))).toBe('InvalidIdentityTokenException');
-  const { OpenIDConnectProviderArn } = await iam.createOpenIDConnectProvider({
-    Url: idp.issuer,
-    ClientIDList: ['app'],
-  });
-  const { Credentials: keys } = await assume(claims, role);
-  expect(await put(keys, 'ann/a')).toBe('AccessDenied');
-  await iam.deleteOpenIDConnectProvider({ OpenIDConnectProviderArn });
-  await expect.poll(() => put(keys, 'ann/a')).toBe('InvalidAccessKeyId');
-});
-
-test('an LDAP password gets a session, and no secret reaches the log', async () => {
-  const dispatcher = new Agent({ connect: { ca: readFileSync(endpoint.caFile) } });
-  stack.defer(() => dispatcher.close());
-  const signIn = async (LDAPPassword: string): Promise<string> => {
-    const query = new URLSearchParams({
-      Action: 'AssumeRoleWithLDAPIdentity',
-      Version: '2011-06-15',
-      LDAPUsername: 'BOB',
-      LDAPPassword,
+describe.skipIf(!canRunSlapd)('sign-in (needs slapd)', () => {
+  test('a token without a role gets the policies that its claims map to', async () => {
+    const claims = { policy: 'home', preferred_username: 'ann' };
+    const { Credentials: keys, ...answer } = await assume(claims);
+    expect(answer).toMatchObject({
+      SubjectFromWebIdentityToken: 'ann',
+      Audience: 's3d',
+      Provider: idp.issuer,
     });
-    return (
-      await request(`${endpoint.url}/?${query.toString()}`, { method: 'POST', dispatcher })
-    ).body.text();
-  };
-  expect(await signIn('password-of-ann')).toContain('<Code>AccessDenied</Code>');
-  const answer = await signIn('password-of-bob');
-  const field = (name: string): string => answer.split(new RegExp(`</?${name}>`))[1]!;
-  const keys = {
-    AccessKeyId: field('AccessKeyId'),
-    SecretAccessKey: field('SecretAccessKey'),
-    SessionToken: field('SessionToken'),
-  };
-  expect([await put(keys, 'bob/a'), await put(keys, 'ann/a')]).toEqual(['ok', 'AccessDenied']);
-  await expect.poll(() => readFile(logFile, 'utf8')).toContain(keys.AccessKeyId);
-  const log = await readFile(logFile, 'utf8');
-  for (const secret of ['password-of', ldapNames.lookupPassword, 'eyJ', keys.SessionToken])
-    expect(log).not.toContain(secret);
+    expect([await put(keys, 'ann/a'), await put(keys, 'bob/a')]).toEqual(['ok', 'AccessDenied']);
+    const narrow = (await assume(claims, { Policy: writing('ann/in') })).Credentials;
+    expect([await put(narrow, 'ann/in/a'), await put(narrow, 'ann/a')]).toEqual(['ok', 'AccessDenied']);
+    expect(await put((await assume({ ...claims, preferred_username: '*' })).Credentials, 'bob/a')).toBe(
+      'AccessDenied',
+    );
+    expect(await outcomeOf(assume({}))).toBe('AccessDenied');
+    expect(await outcomeOf(assume({ ...claims, exp: 1 }))).toBe('ExpiredTokenException');
+    expect(await outcomeOf(assume({ ...claims, aud: 'other' }))).toBe('InvalidIdentityTokenException');
+    expect(await outcomeOf(assume(claims, { DurationSeconds: 13 * 3600 }))).toBe('ValidationError');
+    expect(await outcomeOf(assume(claims, { RoleArn: `arn:aws:iam::${account}:role/none` }))).toBe(
+      'AccessDenied',
+    );
+  });
+
+  test('with a role, its trust policy decides, also about tags', async () => {
+    const plain = await addRole('plain', ['sts:AssumeRoleWithWebIdentity']);
+    const tagged = await addRole('tagged', ['sts:AssumeRoleWithWebIdentity', 'sts:TagSession']);
+    const tags = (value: unknown) => ({ 'https://aws.amazon.com/tags': { principal_tags: { team: value } } });
+    expect(await outcomeOf(assume({}, plain))).toBe('ok');
+    expect(await outcomeOf(assume({ sub: 'bob', policy: 'home' }, plain))).toBe('AccessDenied');
+    expect(await outcomeOf(assume(tags(['red']), plain))).toBe('AccessDenied');
+    expect(await outcomeOf(assume(tags(7), tagged))).toBe('InvalidIdentityTokenException');
+    const { Credentials: keys } = await assume(tags(['red']), tagged);
+    expect([await put(keys, 'red/a'), await put(keys, 'blue/a')]).toEqual(['ok', 'AccessDenied']);
+  });
+
+  test("a provider of the IAM API adds audiences, can't set jwt: keys, and takes its sessions with it", async () => {
+    const role = await addRole('app', ['sts:AssumeRoleWithWebIdentity']);
+    const claims = { aud: 'app', preferred_username: 'ann' };
+    expect(await outcomeOf(assume(claims, role))).toBe('InvalidIdentityTokenException');
+    const { OpenIDConnectProviderArn } = await iam.createOpenIDConnectProvider({
+      Url: idp.issuer,
+      ClientIDList: ['app'],
+    });
+    const { Credentials: keys } = await assume(claims, role);
+    expect(await put(keys, 'ann/a')).toBe('AccessDenied');
+    await iam.deleteOpenIDConnectProvider({ OpenIDConnectProviderArn });
+    await expect.poll(() => put(keys, 'ann/a')).toBe('InvalidAccessKeyId');
+  });
+
+  test('an LDAP password gets a session, and no secret reaches the log', async () => {
+    const dispatcher = new Agent({ connect: { ca: readFileSync(endpoint.caFile) } });
+    stack.defer(() => dispatcher.close());
+    const signIn = async (LDAPPassword: string): Promise<string> => {
+      const query = new URLSearchParams({
+        Action: 'AssumeRoleWithLDAPIdentity',
+        Version: '2011-06-15',
+        LDAPUsername: 'BOB',
+        LDAPPassword,
+      });
+      return (
+        await request(`${endpoint.url}/?${query.toString()}`, { method: 'POST', dispatcher })
+      ).body.text();
+    };
+    expect(await signIn('password-of-ann')).toContain('<Code>AccessDenied</Code>');
+    const answer = await signIn('password-of-bob');
+    const field = (name: string): string => answer.split(new RegExp(`</?${name}>`))[1]!;
+    const keys = {
+      AccessKeyId: field('AccessKeyId'),
+      SecretAccessKey: field('SecretAccessKey'),
+      SessionToken: field('SessionToken'),
+    };
+    expect([await put(keys, 'bob/a'), await put(keys, 'ann/a')]).toEqual(['ok', 'AccessDenied']);
+    await expect.poll(() => readFile(logFile, 'utf8')).toContain(keys.AccessKeyId);
+    const log = await readFile(logFile, 'utf8');
+    for (const secret of ['password-of', ldapNames.lookupPassword, 'eyJ', keys.SessionToken])
+      expect(log).not.toContain(secret);
+  });
 });
