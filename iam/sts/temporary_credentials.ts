@@ -88,7 +88,12 @@ function credentialOf(session: Session, standing: Standing): Credential {
     const managed = arns.flatMap((arn) => standing.policies.get(arn) ?? []);
     rights = limited(rights, { kind, policies: [...inline, ...managed] });
   }
-  const temporary = { token, issuedMs, origin: originOf(source), isLogin: source.kind === 'password' };
+  const temporary = {
+    token,
+    issuedMs,
+    origin: originOf(source),
+    isLogin: source.kind === 'password' && content.limits.length === 0,
+  };
   return Object.freeze({ ...rights, accessKeyId, secretAccessKey, expiresMs, temporary });
 }
 

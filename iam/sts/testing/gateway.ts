@@ -42,7 +42,7 @@ export async function openGateway() {
   const own = memoryDirectory({ ...shared, hasProvider: (name) => providers.has(name) });
   const other = memoryDirectory(shared);
   const { credentials } = own;
-  const logger = { error: console.error };
+  const logger = { error: (fields: object) => void own.log.push(fields) };
   const queryApi = queryProtocol({ iam: {}, sts: stsActions(own), credentials, region, clock, logger });
   const harness = await openHarness({ credentials, clock, queryApi });
 
