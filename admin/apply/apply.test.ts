@@ -79,6 +79,13 @@ test('the difference names the fields that change', async () => {
   expect(await credentials.findCurrent('ann-1')).toMatchObject({ secretAccessKey: 'another-private-secret' });
 });
 
+test('many identities are applied like few', async () => {
+  const { apply } = await openStore();
+  const text = Array.from({ length: 30 }, (_, n) => `[users.u${n}]\n${keys(`key-${n}`)}`).join('\n');
+  expect((await apply(text)).changes.filter(({ done }) => done)).toHaveLength(30);
+  expect((await apply(text)).changes).toEqual([]);
+});
+
 test('a managed policy can change more often than it has versions', async () => {
   const { apply, directory } = await openStore();
   for (let n = 1; n <= 7; n++)

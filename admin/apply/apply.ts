@@ -9,6 +9,9 @@ import { changeIdentities, type IdentityOptions, type IdentityOutcome } from './
 import { refuse } from './problems.ts';
 import { send, type S3Caller } from './s3_calls.ts';
 
+/** For more, reading the whole directory at once is faster than reading row by row. */
+const fewIdentities = 20;
+
 export interface ApplyOptions
   extends Pick<BucketOptions, 'prune' | 'configured'>, Pick<IdentityOptions, 'usedKeys'> {
   readonly caller: S3Caller;
@@ -34,11 +37,14 @@ export async function applyDeclaration(declaration: Declaration, options: ApplyO
       'account_id',
       `only a key of this account can declare its buckets, and the caller's is of '${credential.accountId}'`,
     );
+  const { users, groups, roles, policies } = declaration;
+  const isLarge =
+    [users, groups, roles, policies].flatMap((kind = {}) => Object.keys(kind)).length > fewIdentities;
   const identities = (isCheck: boolean): Promise<IdentityOutcome> =>
     directory.change(
       actor,
       (change) => changeIdentities(change, { declaration, accountId, prune, usedKeys, caller: credential }),
-      { isDryRun: isCheck },
+      { isDryRun: isCheck, isLarge },
     );
 
   const plan = await planBuckets(caller, { buckets, prune, configured });
