@@ -8,7 +8,7 @@ test.each([
   ['s3://logs-*/', "write 'logs-*'"],
   ['arn:aws:s3:::logs', "write 'logs'"],
   ['arn:aws:s3:::*', "write '*'"],
-  ['logs/home/*', 'only a bucket policy can grant a prefix'],
+  ['logs/home/*', 'only an IAM document or a bucket policy can grant a prefix'],
   ...['logs,backups', 'my_logs', '??', '-*', 'a'.repeat(64)].map((bucket) => [bucket, 'names one bucket']),
 ])('a grant on %j can never match', (bucket = '', fix = '') => {
   expect(grantWarnings([{ bucket, actions: ['s3:*'] }])).toEqual([expect.stringContaining(fix)]);

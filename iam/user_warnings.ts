@@ -86,5 +86,5 @@ function fixOf(pattern: string): string {
   if (!canMatch(bucket))
     return 'a grant names one bucket, by 3 to 63 lower-case letters, digits, dots and hyphens, or with * and ?';
   if (['', '*'].includes(folders.join('/'))) return `write '${bucket}'`;
-  return `a grant is for whole buckets: '${bucket}' would grant all of it, and only a bucket policy can grant a prefix`;
+  return `a grant is for whole buckets: '${bucket}' would grant all of it, and only an IAM document or a bucket policy can grant a prefix`;
 }

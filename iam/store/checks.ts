@@ -23,7 +23,7 @@ export const limits = {
   entityBytes: 1024 * 1024,
 } as const;
 
-export const namePattern = /^[\w+=,.@-]+$/;
+const namePattern = /^[\w+=,.@-]+$/;
 const tagPattern = /^[\p{L}\p{Z}\p{N}_.:/=+@-]*$/u;
 
 type AnyEntity = Partial<User & Entities['role'] & ManagedPolicy & OidcProvider>;
