@@ -32,6 +32,7 @@ const floors = {
     ...['operations', 'watch', 'client'],
   ],
   's3/operations': ['bucket_settings', 'buckets', 'objects', 'uploads'],
+  iam: ['store', 'credentials', 'users', 'minio', 'providers', 'login', 'query', 'api', 'sts'],
   cmd: ['cli', 'commands'],
   admin: [
     'http',

@@ -1,23 +1,23 @@
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import type { Registry } from 'prom-client';
-import type { JobControl } from './jobs/ports.ts';
 import type { AccountDirectory, Credential } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
 import type { Usage } from '../backend/quotas/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
+import type { LoginThrottle } from '../base/login_throttle.ts';
+import type { Directory } from '../iam/store/directory.ts';
+import type { UserStore } from '../iam/users/user_store.ts';
 import type { S3App } from '../s3/app.ts';
 import type { LockApi } from '../s3db/locks/lock_api.ts';
-import type { Directory } from '../iam/store/directory.ts';
-import type { UserStore } from '../iam/user_store.ts';
 import type { AuditControl, ClusterControl } from './cluster/cluster_control.ts';
 import type { ClusterView } from './cluster/cluster_view.ts';
-import type { ConfigControl } from './settings/config_control.ts';
 import type { ConsoleOptions } from './console/options.ts';
 import type { DiagnosticsSource } from './diagnostics/source.ts';
-import type { LoginThrottle } from '../base/login_throttle.ts';
+import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
+import type { ConfigControl } from './settings/config_control.ts';
 
 export interface AdminOptions {
   readonly view: ClusterView;

@@ -1,7 +1,12 @@
 import type { Credential } from '../../auth/credentials.ts';
-import { rightsOfKey, rightsOfRole, rightsOfUser, type CredentialRights } from '../../iam/credential_of.ts';
+import {
+  rightsOfKey,
+  rightsOfRole,
+  rightsOfUser,
+  type CredentialRights,
+} from '../../iam/credentials/rights.ts';
 import type { DirectoryView } from '../../iam/store/directory.ts';
-import { UserRefusedError } from '../../iam/user_refusals.ts';
+import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 
 export interface CallerQuery {
   /** Name of a user, `role/NAME`, the ARN of either, or the ID of an access key. */

@@ -9,7 +9,7 @@ import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { parseBytes } from '../../base/byte_sizes.ts';
 import { expectedIfMissing } from '../../base/missing_field.ts';
 import { pastedCharacter } from '../../base/pasted_characters.ts';
-import { importableKeyId } from '../../iam/path_names.ts';
+import { importableKeyId } from '../../iam/store/path_names.ts';
 import { oneOf, text } from '../http/route.ts';
 import { below, DeclarationError, isTable, unknownKey, type Problem } from './problems.ts';
 

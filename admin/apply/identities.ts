@@ -13,8 +13,8 @@ import type {
   Role,
   User,
 } from '../../iam/store/entities.ts';
-import { UserRefusedError } from '../../iam/user_refusals.ts';
-import { grantWarnings } from '../../iam/user_warnings.ts';
+import { UserRefusedError } from '../../iam/store/user_refusals.ts';
+import { grantWarnings } from '../../iam/users/user_warnings.ts';
 import type { Change, Leftover } from './api.ts';
 import {
   ownPolicyName,

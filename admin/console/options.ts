@@ -1,8 +1,8 @@
 import type { CredentialStore } from '../../auth/credentials.ts';
-import type { Passwords } from '../../iam/passwords.ts';
+import type { Passwords } from '../../iam/login/passwords.ts';
 import type { Providers } from '../../iam/providers/providers.ts';
-import type { SecretSealer } from '../../iam/sealed_secret.ts';
 import type { Directory } from '../../iam/store/directory.ts';
+import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import type { Sessions as TemporarySessions } from '../../iam/sts/sessions.ts';
 import type { S3App } from '../../s3/app.ts';
 import type { Sessions } from '../http/sessions.ts';

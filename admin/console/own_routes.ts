@@ -1,9 +1,9 @@
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import type { LoginThrottle } from '../../base/login_throttle.ts';
-import { OwnAccess } from '../../iam/own_access.ts';
-import { requestValues } from '../../iam/query/protocol.ts';
 import { requestClient } from '../../base/request_client.ts';
+import { OwnAccess } from '../../iam/login/own_access.ts';
+import { requestValues } from '../../iam/query/protocol.ts';
 import { signedRequest } from '../http/authenticate.ts';
 import { auditAction, auditedAs, clientOf } from '../http/login.ts';
 import { proofOf } from '../http/session_proof.ts';

@@ -1,6 +1,6 @@
 /** A login at an OIDC provider, between its start and the browser's return. The page keeps it, so any gateway can finish it. */
 import type { PendingLogin } from '../../iam/providers/code_flow.ts';
-import { SealedSecretError } from '../../iam/sealed_secret.ts';
+import { SealedSecretError } from '../../iam/store/sealed_secret.ts';
 import type { ProviderLogin } from './api.ts';
 import { ConsoleError, type RouteOptions } from './requests.ts';
 

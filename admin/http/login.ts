@@ -4,12 +4,12 @@ import type { Credential } from '../../auth/credentials.ts';
 import { principalArn } from '../../auth/policy/access.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
+import { LoginThrottle } from '../../base/login_throttle.ts';
 import { requestClient } from '../../base/request_client.ts';
+import { isPossibleKeyId } from '../../iam/store/key_pair.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
 import { claimedKey } from './authenticate.ts';
 import { claimsSession, sessionAdministrator } from './session_proof.ts';
-import { LoginThrottle } from '../../base/login_throttle.ts';
-import type { AdminEnv, AdminOptions } from '../options.ts';
-import { isPossibleKeyId } from '../../iam/key_pair.ts';
 
 /** Stands in the log for an access key ID that may be a secret which was typed into the wrong field. */
 const unknownKey = '[unknown]';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { z } from 'zod';
-import { UserRefusedError } from '../../iam/user_refusals.ts';
+import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import { users } from '../users/api.ts';
 import { answerErrors } from './errors.ts';
 import { ControlRefusedError } from './refused_error.ts';

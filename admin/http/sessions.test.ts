@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
+import { readEndedSessions } from '../../iam/store/ended_sessions.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import { readEndedSessions } from '../../iam/ended_sessions.ts';
 import { sessionLifetimeMs, Sessions } from './sessions.ts';
 
 const key = {

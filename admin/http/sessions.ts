@@ -4,8 +4,8 @@ import { AuthError } from '../../auth/errors.ts';
 import { equalInConstantTime } from '../../auth/signature.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
+import { endSession, readEndedSessions, type EndedSessions } from '../../iam/store/ended_sessions.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
-import { endSession, readEndedSessions, type EndedSessions } from '../../iam/ended_sessions.ts';
 
 export const sessionLifetimeMs = 12 * 60 * 60_000;
 const readMs = 3000;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { isKeyAction, unknownAction } from '../../auth/actions.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
-import { fromPathParameter, importableKeyId } from '../../iam/path_names.ts';
+import { fromPathParameter, importableKeyId } from '../../iam/store/path_names.ts';
 import { named, outcome, text, type Json, type Routes } from '../http/route.ts';
 
 const action = text

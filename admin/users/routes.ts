@@ -1,11 +1,11 @@
 import type { Context, Hono } from 'hono';
 import { given } from '../../base/given.ts';
 import { pastedCharacter } from '../../base/pasted_characters.ts';
-import type { NewKey } from '../../iam/key_pair.ts';
-import { listProblems, type ImportedUser, type OtherEntities } from '../../iam/user_import.ts';
-import { UserRefusedError } from '../../iam/user_refusals.ts';
-import { collect, type UserStore } from '../../iam/user_store.ts';
-import { grantWarnings, userWarnings, type AccountMember } from '../../iam/user_warnings.ts';
+import type { NewKey } from '../../iam/store/key_pair.ts';
+import { UserRefusedError } from '../../iam/store/user_refusals.ts';
+import { listProblems, type ImportedUser, type OtherEntities } from '../../iam/users/user_import.ts';
+import { collect, type UserStore } from '../../iam/users/user_store.ts';
+import { grantWarnings, userWarnings, type AccountMember } from '../../iam/users/user_warnings.ts';
 import { actorOf } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';

@@ -1,9 +1,9 @@
 /** Converts entities and keys between the JSON of `api.ts` and the types of `iam/`. */
-import { namedPolicy } from '../../iam/credential_of.ts';
+import { namedPolicy } from '../../iam/credentials/rights.ts';
 import type { Group } from '../../iam/store/entities.ts';
 import { isPlain } from '../../iam/store/entity_rows.ts';
-import type { ImportedUser, OtherEntities } from '../../iam/user_import.ts';
-import type { PortableKey, PortableUser, StoredOthers } from '../../iam/user_store.ts';
+import type { ImportedUser, OtherEntities } from '../../iam/users/user_import.ts';
+import type { PortableKey, PortableUser, StoredOthers } from '../../iam/users/user_store.ts';
 import type { AccessKey, ExportedKey, ParsedExport, ParsedUser, User, UserExport } from './api.ts';
 
 export function importedUser({ keys, iam_user: hasAwsId, ...user }: ParsedUser): ImportedUser {

@@ -2,7 +2,7 @@
 import { QueryError } from '../query/errors.ts';
 import { limits } from '../store/checks.ts';
 import type { Kind } from '../store/entities.ts';
-import { maxKeys } from '../user_refusals.ts';
+import { maxKeys } from '../store/user_refusals.ts';
 import type { IamActions, IamCall } from './call.ts';
 
 export const accountActions: IamActions = {

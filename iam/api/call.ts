@@ -1,6 +1,6 @@
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess, principalArn, type ExplainAccess } from '../../auth/policy/access.ts';
-import type { Passwords } from '../passwords.ts';
+import type { Passwords } from '../login/passwords.ts';
 import { actorOf, type Result, type SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';

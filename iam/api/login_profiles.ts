@@ -1,4 +1,4 @@
-import { passwordLength } from '../passwords.ts';
+import { passwordLength } from '../login/passwords.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Fields } from '../query/xml.ts';
 import type { User } from '../store/entities.ts';

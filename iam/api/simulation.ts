@@ -9,7 +9,12 @@ import {
 } from '../../auth/policy/access.ts';
 import { credentialValues } from '../../auth/policy/identity.ts';
 import type { Position } from '../../auth/policy/places.ts';
-import { rightsOfExternal, rightsOfRole, rightsOfUser, type CredentialRights } from '../credential_of.ts';
+import {
+  rightsOfExternal,
+  rightsOfRole,
+  rightsOfUser,
+  type CredentialRights,
+} from '../credentials/rights.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
 import type { Fields } from '../query/xml.ts';

@@ -4,8 +4,8 @@ import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
 import type { Actor, Directory, DirectoryChange } from '../store/directory.ts';
 import type { AccessKey, Entities, ManagedPolicy, User } from '../store/entities.ts';
-import { listProblems } from '../user_import.ts';
-import { UserRefusedError } from '../user_refusals.ts';
+import { UserRefusedError } from '../store/user_refusals.ts';
+import { listProblems } from '../users/user_import.ts';
 import { readExport } from './archive.ts';
 import { planImport, type Difference, type Plan, type PlannedKey, type PlannedUser } from './plan.ts';
 

@@ -4,11 +4,11 @@ import { PolicyError } from '../../auth/errors.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { checkDocument } from '../../auth/policy/access.ts';
 import { given } from '../../base/given.ts';
-import type { NewKey } from '../key_pair.ts';
-import { importableKeyId, isDotSegment } from '../path_names.ts';
 import { limits } from '../store/checks.ts';
 import type { KeyTerms } from '../store/entities.ts';
-import { maxKeys } from '../user_refusals.ts';
+import type { NewKey } from '../store/key_pair.ts';
+import { importableKeyId, isDotSegment } from '../store/path_names.ts';
+import { maxKeys } from '../store/user_refusals.ts';
 import type { MinioExport, ServiceAccount } from './archive.ts';
 import { denyAll, translatePolicy, type Translation } from './policy.ts';
 

@@ -1,8 +1,8 @@
 import { makeRoom } from '../../base/make_room.ts';
+import type { RoleOrigin } from '../credentials/tokens.ts';
 import { arnOf } from '../store/arns.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import type { ExternalIdentity } from '../store/entities.ts';
-import type { RoleOrigin } from '../sts/tokens.ts';
 import { CodeFlow, type PendingLogin } from './code_flow.ts';
 import { ProviderError } from './errors.ts';
 import { invalid, Issuer, peekToken, type Ports, type VerifiedToken } from './issuer.ts';

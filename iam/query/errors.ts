@@ -1,8 +1,8 @@
 import { AuthError, PolicyError, StepsExceededError } from '../../auth/errors.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
-import { TokenTooLargeError } from '../sts/tokens.ts';
-import { UserRefusedError } from '../user_refusals.ts';
+import { TokenTooLargeError } from '../credentials/tokens.ts';
+import { UserRefusedError } from '../store/user_refusals.ts';
 
 /** The error codes of IAM and STS, with the statuses that AWS gives them. */
 const statuses = {

@@ -1,10 +1,10 @@
 /** Checks of an entity that need no other entity. Only changed fields are checked, so that older users stay valid. */
 import { isDeepStrictEqual } from 'node:util';
-import { checkDocument } from '../../auth/policy/access.ts';
 import { PolicyError } from '../../auth/errors.ts';
-import { importableKeyId } from '../path_names.ts';
-import { checkNewName, maxKeys, UserRefusedError } from '../user_refusals.ts';
+import { checkDocument } from '../../auth/policy/access.ts';
 import type { Entities, Kind, ManagedPolicy, OidcProvider, User } from './entities.ts';
+import { importableKeyId } from './path_names.ts';
+import { checkNewName, maxKeys, UserRefusedError } from './user_refusals.ts';
 
 /** Limits of the directory; docs/reference/limits.md lists them. */
 export const limits = {

@@ -1,5 +1,5 @@
-import type { NewKey } from '../key_pair.ts';
 import type { AccessKey, Entities, EntityName, Kind, ManagedPolicy, User } from './entities.ts';
+import type { NewKey } from './key_pair.ts';
 
 /** Membership of a group by its name, or the use of a managed policy by its ARN. */
 export type Holding =

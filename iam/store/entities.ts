@@ -1,4 +1,4 @@
-/** Users, groups, roles, policies and providers. Each schema is also the stored form; see FORMAT.md. */
+/** Users, groups, roles, policies and providers. Each schema is also the stored form; see ../FORMAT.md. */
 import { z } from 'zod';
 
 /** Readers refuse fields that they don't know, because a field of a later version may take rights away. */

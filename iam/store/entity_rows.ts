@@ -3,7 +3,6 @@ import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
 import { given } from '../../base/given.ts';
-import { base32 } from '../key_pair.ts';
 import type { Holding } from './directory.ts';
 import {
   accessKey,
@@ -17,6 +16,7 @@ import {
   type Kind,
   type User,
 } from './entities.ts';
+import { base32 } from './key_pair.ts';
 
 const version = 1;
 

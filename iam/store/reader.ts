@@ -1,4 +1,3 @@
-import { UserRefusedError } from '../user_refusals.ts';
 import { awsAccount, awsPolicies } from './aws_policies.ts';
 import type { DirectoryView, Holding, KeyHolder } from './directory.ts';
 import type { AccessKey, Entities, EntityName, Kind, ManagedPolicy, User } from './entities.ts';
@@ -16,6 +15,7 @@ import {
   type UserRow,
 } from './entity_rows.ts';
 import { rowsPerLargePage, textOf, type Rows } from './rows.ts';
+import { UserRefusedError } from './user_refusals.ts';
 
 /** Longest name of any entity. Longer ones, and those that aren't ASCII, aren't looked up. */
 const possibleName = /^[!-~]{1,255}$/;

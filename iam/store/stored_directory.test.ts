@@ -1,10 +1,10 @@
 import { describe, expect, it, vi } from 'vitest';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { encodeRecord } from '../../base/cbor_record.ts';
-import { readEndedSessions } from '../ended_sessions.ts';
 import { memoryDirectory, testActor } from '../testing/memory_directory.ts';
-import { collect } from '../user_store.ts';
+import { collect } from '../users/user_store.ts';
 import type { DirectoryChange } from './directory.ts';
+import { readEndedSessions } from './ended_sessions.ts';
 import type { Kind, User } from './entities.ts';
 import { decodeUser } from './entity_rows.ts';
 

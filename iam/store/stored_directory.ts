@@ -2,7 +2,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { GlobalState } from '../../backend/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ConditionFailedError, UnknownOutcomeError } from '../../s3db/errors.ts';
-import { UserRefusedError } from '../user_refusals.ts';
 import { describeChange } from './audit.ts';
 import type {
   Actor,
@@ -20,6 +19,7 @@ import { KeyUses } from './key_uses.ts';
 import { nameInSlot, Reader } from './reader.ts';
 import { isSame, Rows, rowsPerLargePage } from './rows.ts';
 import { Transaction, type TransactionOptions } from './transaction.ts';
+import { UserRefusedError } from './user_refusals.ts';
 
 /** Time for which a change that conflicts with others is tried again. */
 const retryMs = 20_000;

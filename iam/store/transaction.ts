@@ -1,15 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Credential } from '../../auth/credentials.ts';
 import { essential, type Batch, type Operation } from '../../s3db/database.ts';
-import { endAllSessions, forgetSessions, personId } from '../ended_sessions.ts';
-import { isPossibleKeyId, makeKeyPair, type NewKey } from '../key_pair.ts';
-import type { SecretSealer } from '../sealed_secret.ts';
-import { UserRefusedError } from '../user_refusals.ts';
 import { arnOf } from './arns.ts';
 import type { EntityChange } from './audit.ts';
 import { awsAccount } from './aws_policies.ts';
 import { checkEntity, exceeded, invalid, limits } from './checks.ts';
 import type { DirectoryChange, Holding, NameRules } from './directory.ts';
+import { endAllSessions, forgetSessions, personId } from './ended_sessions.ts';
 import {
   entitySchemas,
   type AccessKey,
@@ -28,8 +25,11 @@ import {
   rowsOf,
   type Stored,
 } from './entity_rows.ts';
+import { isPossibleKeyId, makeKeyPair, type NewKey } from './key_pair.ts';
 import { noSuchEntity, Reader } from './reader.ts';
 import { isSame, textOf, type Rows } from './rows.ts';
+import type { SecretSealer } from './sealed_secret.ts';
+import { UserRefusedError } from './user_refusals.ts';
 
 /** Leave room below the database's limits of 20,000 items and 8 MiB. */
 const maxBatchItems = 19_900;

@@ -1,6 +1,7 @@
 /** The signed actions of STS: https://docs.aws.amazon.com/STS/latest/APIReference/API_Operations.html */
 import { evaluateAccess, principalArn, principalId } from '../../auth/policy/access.ts';
 import { isRoot } from '../../auth/policy/identity.ts';
+import type { SessionTag, TokenSource } from '../credentials/tokens.ts';
 import { actorOf, type Actions, type SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
@@ -16,7 +17,6 @@ import {
   type StsServices,
 } from './requests.ts';
 import { assumeRole, type RoleRequest } from './roles.ts';
-import type { SessionTag, TokenSource } from './tokens.ts';
 
 export function stsActions(services: StsServices): Actions {
   return {

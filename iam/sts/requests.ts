@@ -1,12 +1,12 @@
 /** Parameters and answers that the actions of STS share. */
 import { checkDocument } from '../../auth/policy/access.ts';
 import { given } from '../../base/given.ts';
+import { maxTokenLength, type Session, type SessionLimit } from '../credentials/tokens.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
 import type { Fields } from '../query/xml.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import type { Sessions } from './sessions.ts';
-import { maxTokenLength, type Session, type SessionLimit } from './tokens.ts';
 
 export interface StsServices {
   readonly directory: DirectoryView;

@@ -2,6 +2,14 @@
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess } from '../../auth/policy/access.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
+import { tagValues } from '../credentials/rights.ts';
+import {
+  refOf,
+  type EntityRef,
+  type RoleOrigin,
+  type SessionTag,
+  type TokenContent,
+} from '../credentials/tokens.ts';
 import type { UnsignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Fields } from '../query/xml.ts';
@@ -9,7 +17,6 @@ import { arnOf } from '../store/arns.ts';
 import type { Actor } from '../store/directory.ts';
 import type { Role } from '../store/entities.ts';
 import { assumedAnswer, durationOf, hourS, sessionLimitsOf, type StsServices } from './requests.ts';
-import { refOf, type EntityRef, type RoleOrigin, type SessionTag, type TokenContent } from './tokens.ts';
 
 const maxEarlierRoles = 8;
 
@@ -119,13 +126,4 @@ function trustValues(call: UnsignedCall, request: RoleRequest & { readonly role:
     const found = values.get(key) ?? [];
     return call.values(key) ?? (found.length > 0 ? found : undefined);
   };
-}
-
-/** Returns tags as the values of condition keys with a prefix. */
-export function tagValues(
-  prefix: string,
-  tags: readonly { readonly key: string; readonly value: string }[],
-): [string, string[]][] {
-  const byName = Map.groupBy(tags, ({ key }) => prefix + key.toLowerCase());
-  return [...byName].map(([name, same]) => [name, same.map(({ value }) => value)]);
 }

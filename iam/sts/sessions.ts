@@ -1,9 +1,9 @@
 import type { Credential } from '../../auth/credentials.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { KeySource, PasswordSource, Session, TokenContent, TokenSealer } from '../credentials/tokens.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Actor } from '../store/directory.ts';
 import type { User } from '../store/entities.ts';
-import type { KeySource, PasswordSource, Session, TokenContent, TokenSealer } from './tokens.ts';
 
 /** The part of a token that says which rights it has. */
 export type SessionTerms = Pick<TokenContent, 'source' | 'limits' | 'tags' | 'context'>;

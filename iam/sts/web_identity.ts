@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { SessionTag } from '../credentials/tokens.ts';
 import type { VerifiedToken } from '../providers/issuer.ts';
 import type { UnsignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
@@ -6,7 +7,6 @@ import type { Fields } from '../query/xml.ts';
 import { personSession, refuseLogin, type ProviderServices } from './provider_sessions.ts';
 import { roleArnOf, sessionNameRule } from './requests.ts';
 import { assumeRole, parseRoleArn } from './roles.ts';
-import type { SessionTag } from './tokens.ts';
 
 /** Serves https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRoleWithWebIdentity.html, also without a role. */
 export async function assumeRoleWithWebIdentity(

@@ -3,13 +3,13 @@ import type { Credential } from '../../auth/credentials.ts';
 import { staticAccounts, staticCredentials } from '../../auth/static_credentials.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
-import { SecretSealer } from '../sealed_secret.ts';
+import { TokenSealer } from '../credentials/tokens.ts';
+import { UserCredentials } from '../credentials/user_credentials.ts';
 import type { Actor } from '../store/directory.ts';
+import { SecretSealer } from '../store/sealed_secret.ts';
 import { StoredDirectory } from '../store/stored_directory.ts';
 import { Sessions } from '../sts/sessions.ts';
-import { TokenSealer } from '../sts/tokens.ts';
-import { UserCredentials } from '../user_credentials.ts';
-import { UserStore } from '../user_store.ts';
+import { UserStore } from '../users/user_store.ts';
 
 export const testActor: Actor = { principal: 'a test', action: 'Test' };
 

@@ -1,7 +1,7 @@
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
 import { iamActions } from '../../iam/api/actions.ts';
-import { Passwords } from '../../iam/passwords.ts';
+import { Passwords } from '../../iam/login/passwords.ts';
 import { queryProtocol } from '../../iam/query/protocol.ts';
 import { stsActions } from '../../iam/sts/actions.ts';
 import { assumeRoleWithLdapIdentity } from '../../iam/sts/ldap_identity.ts';

@@ -1,17 +1,17 @@
 import { randomBytes } from 'node:crypto';
 import type { GlobalState } from '../../backend/global_state.ts';
+import { TokenSealer } from '../../iam/credentials/tokens.ts';
+import { UserCredentials } from '../../iam/credentials/user_credentials.ts';
+import { refreshLastingKeys } from '../../iam/login/lasting_keys.ts';
+import type { Providers } from '../../iam/providers/providers.ts';
+import type { Directory } from '../../iam/store/directory.ts';
+import { SecretSealer } from '../../iam/store/sealed_secret.ts';
+import { StoredDirectory } from '../../iam/store/stored_directory.ts';
+import { Sessions } from '../../iam/sts/sessions.ts';
+import { UserStore } from '../../iam/users/user_store.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openCredentials } from '../process/credentials.ts';
 import { openProviders } from './providers.ts';
-import { refreshLastingKeys } from '../../iam/lasting_keys.ts';
-import type { Providers } from '../../iam/providers/providers.ts';
-import { SecretSealer } from '../../iam/sealed_secret.ts';
-import type { Directory } from '../../iam/store/directory.ts';
-import { StoredDirectory } from '../../iam/store/stored_directory.ts';
-import { Sessions } from '../../iam/sts/sessions.ts';
-import { TokenSealer } from '../../iam/sts/tokens.ts';
-import { UserCredentials } from '../../iam/user_credentials.ts';
-import { UserStore } from '../../iam/user_store.ts';
 
 /** Opens the users and access keys of the config, and those in the database, which can be changed at run time. */
 export function openUsers(

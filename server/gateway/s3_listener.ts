@@ -1,9 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import type { JobBoard } from './job_board.ts';
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
-import type { UserCredentials } from '../../iam/user_credentials.ts';
 import type { CertificateFor } from '../../base/server_names.ts';
+import type { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { AccessLog } from '../../s3/access_log/access_log.ts';
 import { createS3App, type S3App } from '../../s3/app.ts';
 import type { Health } from '../../s3/middleware/minio_api.ts';
@@ -13,6 +12,7 @@ import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
 import { accessLogMetrics } from '../metrics/backlogs.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
+import type { JobBoard } from './job_board.ts';
 import { notificationTypes } from './notifications.ts';
 
 /** Creates the S3 API of a thread, with its access log. Call it before the listeners that use the API are opened. */

@@ -1,10 +1,10 @@
 import { stat } from 'node:fs/promises';
-import { grantWarnings, sharingAdvice, similarAccount } from '../../iam/user_warnings.ts';
+import { unknownAction } from '../../auth/actions.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { isGranted } from '../../auth/policy/grants.ts';
 import { closingCommand } from '../../base/files/file_rights.ts';
 import { pastedCharacter } from '../../base/pasted_characters.ts';
-import { unknownAction } from '../../auth/actions.ts';
+import { grantWarnings, sharingAdvice, similarAccount } from '../../iam/users/user_warnings.ts';
 import { windowWarnings } from '../config/archive.ts';
 import { shellQuote } from '../config/command_line.ts';
 import type { Config } from '../config/config.ts';

@@ -1,8 +1,8 @@
 import type { Answer, Input, InputArgument, Line } from '../../../admin/api.ts';
 import { adminService } from '../../../admin/http/authenticate.ts';
-import { toPathSegment } from '../../../iam/path_names.ts';
-import type { Call } from '../../cli/call.ts';
+import { toPathSegment } from '../../../iam/store/path_names.ts';
 import { UsageError } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
 import { callAdmin } from './https_call.ts';
 import { readStoreAccess, type StoreAccess } from './store_access.ts';
 

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { administrators } from '../../../admin/http/authenticate.ts';
 import { serveAdmin } from '../../../admin/server.ts';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
-import type { Session, TokenSource } from '../../../iam/sts/tokens.ts';
+import type { Session, TokenSource } from '../../../iam/credentials/tokens.ts';
 import { memoryDirectory, testActor } from '../../../iam/testing/memory_directory.ts';
 import { alice } from '../../../s3/testing/harness.ts';
 import { runInProcess } from '../testing/run_in_process.ts';

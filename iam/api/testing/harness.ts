@@ -4,7 +4,7 @@ import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { accessExplainer } from '../../../s3/access/explain.ts';
 import { alice, bob, createHarness, region } from '../../../s3/testing/harness.ts';
 import { openRecordedBackend } from '../../../s3/testing/recorded_backend.ts';
-import { Passwords } from '../../passwords.ts';
+import { Passwords } from '../../login/passwords.ts';
 import { queryProtocol } from '../../query/protocol.ts';
 import { memoryDirectory } from '../../testing/memory_directory.ts';
 import { iamActions } from '../actions.ts';

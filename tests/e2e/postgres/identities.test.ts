@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { DistributedState } from '../../../backend/distributed/distributed_state.ts';
 import { memoryDirectory, testActor } from '../../../iam/testing/memory_directory.ts';
-import { collect } from '../../../iam/user_store.ts';
+import { collect } from '../../../iam/users/user_store.ts';
 import { PostgresServer } from '../../harness/postgres_server.ts';
 import { openDatabase } from './support.ts';
 

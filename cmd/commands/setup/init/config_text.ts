@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { stringify } from 'smol-toml';
-import { makeKeyPair } from '../../../../iam/key_pair.ts';
 import { given } from '../../../../base/given.ts';
+import { makeKeyPair } from '../../../../iam/store/key_pair.ts';
 import type { BackendType } from '../../../../server/config/backend.ts';
 import { movePort, movePorts } from '../../../../server/config/load.ts';
 import { foldersOnDisk } from './local_disks.ts';

@@ -2,11 +2,11 @@
  * Collects the rights of an identity from the directory. Use a view of `Directory.read` or of a transaction: with others,
  * a change between two reads can hide a Deny that it only moves.
  */
-import type { Credential, Limit, NamedPolicy } from '../auth/credentials.ts';
-import { given } from '../base/given.ts';
-import { arnOf } from './store/arns.ts';
-import type { DirectoryView, KeyHolder } from './store/directory.ts';
-import type { ExternalIdentity, Group, KeyTerms, ManagedPolicy, Role, User } from './store/entities.ts';
+import type { Credential, Limit, NamedPolicy } from '../../auth/credentials.ts';
+import { given } from '../../base/given.ts';
+import { arnOf } from '../store/arns.ts';
+import type { DirectoryView, KeyHolder } from '../store/directory.ts';
+import type { ExternalIdentity, Group, KeyTerms, ManagedPolicy, Role, User } from '../store/entities.ts';
 
 /** A credential without what proves it. */
 export type CredentialRights = Omit<Credential, 'accessKeyId' | 'secretAccessKey' | 'temporary'>;
@@ -41,7 +41,7 @@ export async function rightsOfUser(view: DirectoryView, user: User): Promise<Cre
     user.external && rightsOfExternal(view, { accountId, identity: user.external }),
   ]);
   const policies = distinct([...own, ...ofGroups.flat(), ...(external?.policies ?? [])]);
-  const context = { ...external?.context, ...tagValues(user) };
+  const context = { ...external?.context, ...principalTags(user.tags) };
   const principal = { kind: 'user' as const, path, ...(user.hasAwsId && { id: user.id }) };
   const rights = {
     accountId,
@@ -69,7 +69,7 @@ export async function rightsOfRole(
     ...{ accountId, displayName: name, admin: false, policy: [], policies },
     ...(boundary && { limits: [boundary] }),
     principal: { kind: 'role', name, path, id, sessionName },
-    context: tagValues(role),
+    context: principalTags(role.tags),
   };
 }
 
@@ -146,6 +146,13 @@ function distinct(policies: readonly NamedPolicy[]): NamedPolicy[] {
   return [...new Map(policies.map((policy) => [policy.source, policy])).values()];
 }
 
-function tagValues({ tags }: User | Role): Record<string, readonly string[]> {
-  return Object.fromEntries(tags.map(({ key, value }) => [`aws:principaltag/${key.toLowerCase()}`, [value]]));
+/** Returns tags as the values of `aws:PrincipalTag`. */
+export function principalTags(tags: User['tags']): Record<string, readonly string[]> {
+  return Object.fromEntries(tagValues('aws:principaltag/', tags));
+}
+
+/** Returns tags as the values of condition keys with a prefix. */
+export function tagValues(prefix: string, tags: User['tags']): [string, string[]][] {
+  const byName = Map.groupBy(tags, ({ key }) => prefix + key.toLowerCase());
+  return [...byName].map(([name, same]) => [name, same.map(({ value }) => value)]);
 }

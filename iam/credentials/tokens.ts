@@ -4,8 +4,8 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { z } from 'zod';
 import type { Credential } from '../../auth/credentials.ts';
 import { AuthError } from '../../auth/errors.ts';
-import { base32 } from '../key_pair.ts';
 import { externalIdentity, type User } from '../store/entities.ts';
+import { base32 } from '../store/key_pair.ts';
 
 /** Most characters of a token. With the rest of a presigned URL, it fits into the 8 KiB that proxies allow for a line. */
 export const maxTokenLength = 6144;

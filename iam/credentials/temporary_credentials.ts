@@ -1,8 +1,7 @@
 import type { Credential, NamedPolicy } from '../../auth/credentials.ts';
 import { AuthError } from '../../auth/errors.ts';
 import { BoundedCache } from '../../base/bounded_cache.ts';
-import { limited, type CredentialRights } from '../credential_of.ts';
-import { tagValues } from './roles.ts';
+import { limited, principalTags, type CredentialRights } from './rights.ts';
 import { Sources, type SourcesOptions, type Standing } from './sources.ts';
 import type { Session, TokenContent, TokenSource } from './tokens.ts';
 
@@ -101,7 +100,7 @@ function sessionRights(rights: CredentialRights, { source, tags, context }: Toke
   const { principal = { kind: 'user', path: '/' } } = rights;
   const common = {
     ...rights,
-    context: { ...rights.context, ...context, ...Object.fromEntries(tagValues('aws:principaltag/', tags)) },
+    context: { ...rights.context, ...context, ...principalTags(tags) },
   };
   if (source.kind === 'role' && principal.kind === 'role') {
     return { ...common, principal: { ...principal, sessionName: source.sessionName } };

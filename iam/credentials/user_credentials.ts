@@ -1,18 +1,18 @@
-import { makeRoom } from '../base/make_room.ts';
-import type { Account, AccountDirectory, Credential, CredentialStore } from '../auth/credentials.ts';
-import { BackendError } from '../backend/errors.ts';
-import { UnavailableError } from '../s3db/errors.ts';
-import { rightsOfKey } from './credential_of.ts';
-import { isPossibleKeyId } from './key_pair.ts';
-import { importableKeyId } from './path_names.ts';
-import type { SecretSealer } from './sealed_secret.ts';
-import type { DirectoryView, KeyHolder } from './store/directory.ts';
-import { holdingsOf } from './store/entity_rows.ts';
-import type { StoredDirectory } from './store/stored_directory.ts';
-import type { SourcesOptions } from './sts/sources.ts';
-import { TemporaryCredentials } from './sts/temporary_credentials.ts';
-import { isTemporaryKeyId } from './sts/tokens.ts';
-import { UserRefusedError } from './user_refusals.ts';
+import type { Account, AccountDirectory, Credential, CredentialStore } from '../../auth/credentials.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { makeRoom } from '../../base/make_room.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
+import type { DirectoryView, KeyHolder } from '../store/directory.ts';
+import { holdingsOf } from '../store/entity_rows.ts';
+import { isPossibleKeyId } from '../store/key_pair.ts';
+import { importableKeyId } from '../store/path_names.ts';
+import type { SecretSealer } from '../store/sealed_secret.ts';
+import type { StoredDirectory } from '../store/stored_directory.ts';
+import { UserRefusedError } from '../store/user_refusals.ts';
+import { rightsOfKey } from './rights.ts';
+import type { SourcesOptions } from './sources.ts';
+import { TemporaryCredentials } from './temporary_credentials.ts';
+import { isTemporaryKeyId } from './tokens.ts';
 
 /**
  * Time for which an access key is cached. A change at another gateway takes effect here after this time at the latest.

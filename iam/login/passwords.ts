@@ -1,5 +1,5 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
-import { UserRefusedError } from './user_refusals.ts';
+import { UserRefusedError } from '../store/user_refusals.ts';
 
 /** Lengths of a new password, in characters. The upper limit is AWS's. */
 export const passwordLength = { min: 8, max: 128 } as const;

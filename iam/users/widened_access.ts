@@ -1,8 +1,16 @@
 /** Says in which ways a change gives more access, one line for each. */
 import { isDeepStrictEqual } from 'node:util';
-import type { PolicyGrant } from '../auth/credentials.ts';
-import { coversPattern } from '../auth/policy/grants.ts';
-import type { AccessKey, Entities, Kind, ManagedPolicy, OidcProvider, Role, User } from './store/entities.ts';
+import type { PolicyGrant } from '../../auth/credentials.ts';
+import { coversPattern } from '../../auth/policy/grants.ts';
+import type {
+  AccessKey,
+  Entities,
+  Kind,
+  ManagedPolicy,
+  OidcProvider,
+  Role,
+  User,
+} from '../store/entities.ts';
 
 type AnyEntity = Partial<User & Role & ManagedPolicy & OidcProvider>;
 

@@ -3,7 +3,6 @@ import { evaluateAccess } from '../../auth/policy/access.ts';
 import { presignedUrl } from '../../s3/client/signing.ts';
 import { alice, region } from '../../s3/testing/harness.ts';
 import type { DirectoryChange } from '../store/directory.ts';
-import { memoryDirectory, testActor } from '../testing/memory_directory.ts';
 import {
   accountId,
   allow,
@@ -12,7 +11,8 @@ import {
   openGateway,
   type Gateway,
   type Keys,
-} from './testing/gateway.ts';
+} from '../sts/testing/gateway.ts';
+import { memoryDirectory, testActor } from '../testing/memory_directory.ts';
 import { refOf, TokenSealer, type TokenSource } from './tokens.ts';
 
 const user = { kind: 'user', accountId, name: 'ann' } as const;

@@ -1,9 +1,7 @@
-import type { Rights } from '../auth/credentials.ts';
-import { given } from '../base/given.ts';
-import { rightsOfUser } from './credential_of.ts';
-import type { NewKey } from './key_pair.ts';
-import type { SecretSealer } from './sealed_secret.ts';
-import type { Actor, ChangeOptions, DirectoryChange, DirectoryView } from './store/directory.ts';
+import type { Rights } from '../../auth/credentials.ts';
+import { given } from '../../base/given.ts';
+import { rightsOfUser } from '../credentials/rights.ts';
+import type { Actor, ChangeOptions, DirectoryChange, DirectoryView } from '../store/directory.ts';
 import type {
   AccessKey,
   EntityName,
@@ -13,9 +11,12 @@ import type {
   OidcProvider,
   Role,
   User,
-} from './store/entities.ts';
-import { nameInSlot } from './store/reader.ts';
-import type { StoredDirectory } from './store/stored_directory.ts';
+} from '../store/entities.ts';
+import type { NewKey } from '../store/key_pair.ts';
+import { nameInSlot } from '../store/reader.ts';
+import type { SecretSealer } from '../store/sealed_secret.ts';
+import type { StoredDirectory } from '../store/stored_directory.ts';
+import { UserRefusedError } from '../store/user_refusals.ts';
 import {
   importEntities,
   type ImportedUser,
@@ -23,7 +24,6 @@ import {
   type ImportOutcome,
   type OtherEntities,
 } from './user_import.ts';
-import { UserRefusedError } from './user_refusals.ts';
 import type { AccountMember } from './user_warnings.ts';
 
 /** Name of the inline policy that holds the document of `user add` and `user policy`. */

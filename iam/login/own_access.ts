@@ -1,8 +1,12 @@
-import type { Credential } from '../auth/credentials.ts';
-import { evaluateAccess, principalArn } from '../auth/policy/access.ts';
-import type { ConditionValues } from '../auth/policy/conditions.ts';
-import { given } from '../base/given.ts';
-import type { NewKey } from './key_pair.ts';
+import type { Credential } from '../../auth/credentials.ts';
+import { evaluateAccess, principalArn } from '../../auth/policy/access.ts';
+import type { ConditionValues } from '../../auth/policy/conditions.ts';
+import { given } from '../../base/given.ts';
+import { arnOf } from '../store/arns.ts';
+import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
+import type { AccessKey, EntityName, User } from '../store/entities.ts';
+import type { NewKey } from '../store/key_pair.ts';
+import { UserRefusedError } from '../store/user_refusals.ts';
 import {
   findHolder,
   freshLoginMinutes,
@@ -11,10 +15,6 @@ import {
   openHolder,
   type ExternalPerson,
 } from './lasting_keys.ts';
-import { arnOf } from './store/arns.ts';
-import type { Directory, DirectoryChange, DirectoryView } from './store/directory.ts';
-import type { AccessKey, EntityName, User } from './store/entities.ts';
-import { UserRefusedError } from './user_refusals.ts';
 
 type Action = 'ListAccessKeys' | 'CreateAccessKey' | 'UpdateAccessKey' | 'DeleteAccessKey' | 'ChangePassword';
 

@@ -1,9 +1,9 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { z } from 'zod';
-import type { GlobalState } from '../backend/global_state.ts';
-import { decodeRecord, encodeRecord } from '../base/cbor_record.ts';
-import { essential, type Operation, type ReadOptions, type ScanPage } from '../s3db/database.ts';
-import { ConditionFailedError } from '../s3db/errors.ts';
+import type { GlobalState } from '../../backend/global_state.ts';
+import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import { essential, type Operation, type ReadOptions, type ScanPage } from '../../s3db/database.ts';
+import { ConditionFailedError } from '../../s3db/errors.ts';
 
 const version = 1;
 const maxLogouts = 256;
@@ -19,7 +19,7 @@ const personMark = '/';
 const logoutList = z.array(z.object({ id: z.string(), expiresMs: z.number() }));
 type Logout = z.output<typeof logoutList>[number];
 
-/** Console sessions of one access key that ended before they expired. See FORMAT.md. */
+/** Console sessions of one access key that ended before they expired. See ../FORMAT.md. */
 export interface EndedSessions {
   /** Sessions are valid only in the epoch in which they began. */
   readonly epoch: string;

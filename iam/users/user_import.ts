@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { given } from '../base/given.ts';
-import { limits } from './store/checks.ts';
-import type { DirectoryChange } from './store/directory.ts';
-import type { AccessKey, Entities, KeyTerms, Kind, ManagedPolicy, User } from './store/entities.ts';
-import { maxKeys, UserRefusedError } from './user_refusals.ts';
+import { given } from '../../base/given.ts';
+import { limits } from '../store/checks.ts';
+import type { DirectoryChange } from '../store/directory.ts';
+import type { AccessKey, Entities, KeyTerms, Kind, ManagedPolicy, User } from '../store/entities.ts';
+import { maxKeys, UserRefusedError } from '../store/user_refusals.ts';
 import { widenedAccess } from './widened_access.ts';
 
 /** Fields that keep their stored value if they are undefined, and lose it if they are null. */

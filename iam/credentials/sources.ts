@@ -1,13 +1,13 @@
 import type { Credential, CredentialStore, NamedPolicy } from '../../auth/credentials.ts';
+import type { Directory, DirectoryView } from '../store/directory.ts';
+import { ReadCache } from './read_cache.ts';
 import {
   namedPolicy,
   rightsOfExternal,
   rightsOfRole,
   rightsOfUser,
   type CredentialRights,
-} from '../credential_of.ts';
-import type { Directory, DirectoryView } from '../store/directory.ts';
-import { ReadCache } from './read_cache.ts';
+} from './rights.ts';
 import type {
   EntityRef,
   KeySource,

@@ -4,9 +4,9 @@
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import type { Directory, DirectoryChange, DirectoryView } from './store/directory.ts';
-import type { EntityName, ExternalIdentity, User } from './store/entities.ts';
-import { UserRefusedError } from './user_refusals.ts';
+import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
+import type { EntityName, ExternalIdentity, User } from '../store/entities.ts';
+import { UserRefusedError } from '../store/user_refusals.ts';
 
 /** Longest life of such a key, counted from the login. s3d doesn't learn when a provider removes a person. */
 export const lastingKeyDays = 30;

@@ -1,7 +1,7 @@
 /** Warnings about users that are valid, but probably not what was meant. Each names the fix. */
-import type { PolicyGrant } from '../auth/credentials.ts';
-import { isBucketName } from '../backend/engine/buckets/bucket_names.ts';
-import { nearest } from '../base/nearest.ts';
+import type { PolicyGrant } from '../../auth/credentials.ts';
+import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
+import { nearest } from '../../base/nearest.ts';
 
 /** Account and email address of a user, from the config file or the database. */
 export interface AccountMember {
