@@ -8,8 +8,6 @@ export interface QueryRequest extends SignedRequest {
   /** Whether the client uses TLS, to this server or to a trusted proxy. */
   readonly isSecure: boolean;
   readonly body: AsyncIterable<Uint8Array>;
-  /** Aborts when the client disconnects. */
-  readonly signal: AbortSignal;
   /** Names the request in logs and metrics. The name must come from a table, never from the client. */
   readonly name: (operation: string) => void;
   /** Counts the request as one in progress. Returns false if there are too many. */

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Credential } from '../../auth/credentials.ts';
 import { given } from '../../base/given.ts';
 import { arnOf } from '../../iam/store/arns.ts';
+import { isSameName } from '../../iam/store/checks.ts';
 import type { DirectoryChange } from '../../iam/store/directory.ts';
 import type {
   AccessKey,
@@ -13,6 +14,7 @@ import type {
   Role,
   User,
 } from '../../iam/store/entities.ts';
+import { defaultDocument, withVersion } from '../../iam/store/policy_versions.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import { grantWarnings } from '../../iam/users/user_warnings.ts';
 import type { Change, Leftover } from './api.ts';
@@ -29,8 +31,6 @@ import { difference, isSameDocument } from './difference.ts';
 import { identityFields } from './identity_fields.ts';
 import { below, DeclarationError } from './problems.ts';
 
-/** As in AWS. */
-const maxPolicyVersions = 5;
 const tables = { user: 'users', role: 'roles', group: 'groups', policy: 'policies' } as const;
 type Kind = keyof typeof tables;
 
@@ -130,12 +130,8 @@ class Identities implements IdentityOutcome {
   ): Partial<ManagedPolicy> {
     const { document, description } = declared;
     const fields = { ...given({ description }), tags: this.#tags(declared.tags, old?.tags, subject) };
-    const { versions = [], lastVersion = 0, defaultVersion } = old ?? {};
-    if (isSameDocument(versions.find(({ number }) => number === defaultVersion)?.document, document))
-      return fields;
-    const version = { number: lastVersion + 1, document, createdMs: this.#change.nowMs };
-    const kept = [...versions, version].slice(-maxPolicyVersions);
-    return { ...fields, versions: kept, lastVersion: version.number, defaultVersion: version.number };
+    if (isSameDocument(defaultDocument(old), document)) return fields;
+    return { ...fields, ...withVersion(old, { document, createdMs: this.#change.nowMs }) };
   }
 
   async #holder(declared: DeclaredGroup, old: Group | undefined, subject: Subject): Promise<Partial<Group>> {
@@ -146,7 +142,7 @@ class Identities implements IdentityOutcome {
       ...declared.inline_policies,
       ...given({ [ownPolicyName]: declared.policy }),
     }).map(([name, document]) => {
-      const stored = old?.inlinePolicies.find((one) => one.name.toLowerCase() === name.toLowerCase());
+      const stored = old?.inlinePolicies.find((one) => isSameName(one.name, name));
       return stored !== undefined && isSameDocument(stored.document, document)
         ? stored
         : { name: stored?.name ?? name, document };
@@ -314,9 +310,7 @@ class Identities implements IdentityOutcome {
 
   async #others(kind: Kind): Promise<void> {
     const { accountId } = this.#options;
-    const entities: Entities[Kind][] = [];
-    for await (const entity of this.#change.list(kind, { accountId })) entities.push(entity);
-    for (const entity of entities) {
+    for (const entity of await Array.fromAsync(this.#change.list(kind, { accountId }))) {
       if (
         this.#declared.has(`${kind} ${entity.name}`) ||
         ('external' in entity && entity.external !== undefined)

@@ -1,4 +1,5 @@
 import type { AccessKey, Entities } from '../../iam/store/entities.ts';
+import { defaultDocument } from '../../iam/store/policy_versions.ts';
 import type { Table } from './problems.ts';
 
 type Entity = Entities['user' | 'group' | 'role' | 'policy'];
@@ -12,10 +13,7 @@ export function identityFields(entity: Entity, old?: Entity): Table {
   if ('description' in entity) fields['description'] = entity.description;
   if ('boundary' in entity) fields['boundary'] = entity.boundary;
   if ('tags' in entity) fields['tags'] = tableOf(entity.tags.map(({ key, value }) => [key, value]));
-  if ('versions' in entity)
-    fields['document'] = parsed(
-      entity.versions.find(({ number }) => number === entity.defaultVersion)?.document,
-    );
+  if ('versions' in entity) fields['document'] = parsed(defaultDocument(entity));
   else {
     fields['policies'] = listOf(entity.attachedPolicies);
     fields['inline_policies'] = tableOf(

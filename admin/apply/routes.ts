@@ -1,6 +1,6 @@
 import type { Hono } from 'hono';
 import { requestClient } from '../../base/request_client.ts';
-import { actorOf } from '../http/actor.ts';
+import { adminActor } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
 import { HttpError } from '../http/errors.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
@@ -35,7 +35,7 @@ export function applyRoutes({
         (await accounts?.byId(accountId)) === undefined && accountId !== credential.accountId;
       const applied = await applyDeclaration(declaration, {
         caller: { s3, credential, client },
-        actor: actorOf(c, 'apply'),
+        actor: adminActor(c, 'apply'),
         directory,
         configured: configuredBuckets,
         prune,

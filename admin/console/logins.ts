@@ -8,7 +8,7 @@ import { ProviderError } from '../../iam/providers/errors.ts';
 import type { SignedIn } from '../../iam/providers/mapping.ts';
 import { arnOf } from '../../iam/store/arns.ts';
 import { personId } from '../../iam/store/ended_sessions.ts';
-import type { User } from '../../iam/store/entities.ts';
+import { nameOf, type User } from '../../iam/store/entities.ts';
 import { auditRefusal, clientOf, loggedKeyId, waitMessage } from '../http/login.ts';
 import { maxTokenInCookie } from '../http/session_proof.ts';
 import { sessionLifetimeMs, type Keyless } from '../http/sessions.ts';
@@ -84,7 +84,7 @@ export class Logins {
     const hash = await passwords.hash(next);
     const actor = { principal: arnOf('user', user), client: this.#client, action: 'ChangePassword' };
     return directory.change(actor, (change) =>
-      change.update({ kind: 'user', accountId: user.accountId, name: user.name }, ({ loginProfile }) => {
+      change.update(nameOf('user', user), ({ loginProfile }) => {
         if (loginProfile === undefined || loginProfile.hash !== user.loginProfile?.hash) {
           throw new ConsoleError('AccessDenied', 'the password was changed in the meantime');
         }

@@ -1,6 +1,6 @@
 import type { Hono } from 'hono';
 import { importMinio } from '../../iam/minio/import.ts';
-import { actorOf } from '../http/actor.ts';
+import { adminActor } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { minioUsers } from './minio_api.ts';
@@ -24,7 +24,7 @@ export function minioUserRoutes({ directory, accounts }: AdminOptions): Hono<Adm
       warnings.push(
         `nobody else has the account '${accountId}', so these users reach none of the buckets that exist`,
       );
-    const actor = actorOf(c, 'user import');
+    const actor = adminActor(c, 'user import');
     const outcome = await importMinio(Buffer.from(body.zip, 'base64'), {
       ...{ directory, actor, accountId, overwrite, isDryRun },
       rootUser: body.root_user,

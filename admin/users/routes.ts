@@ -2,11 +2,11 @@ import type { Context, Hono } from 'hono';
 import { given } from '../../base/given.ts';
 import { pastedCharacter } from '../../base/pasted_characters.ts';
 import type { NewKey } from '../../iam/store/key_pair.ts';
-import { UserRefusedError } from '../../iam/store/user_refusals.ts';
-import { listProblems, type ImportedUser, type OtherEntities } from '../../iam/users/user_import.ts';
-import { collect, type UserStore } from '../../iam/users/user_store.ts';
+import { listProblems, UserRefusedError } from '../../iam/store/user_refusals.ts';
+import type { ImportedUser, OtherEntities } from '../../iam/users/user_import.ts';
+import type { UserStore } from '../../iam/users/user_store.ts';
 import { grantWarnings, userWarnings, type AccountMember } from '../../iam/users/user_warnings.ts';
-import { actorOf } from '../http/actor.ts';
+import { adminActor } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { users as api, type NewKeyAnswer, type UserImport } from './api.ts';
@@ -19,9 +19,11 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(api);
   if (users === undefined) return router;
 
-  const by = (c: Context<AdminEnv>, action: string): UserStore => users.by(actorOf(c, action));
+  const by = (c: Context<AdminEnv>, action: string): UserStore => users.by(adminActor(c, action));
 
-  router.serve('GET /users', async () => ({ users: (await collect(users.list())).map(describeUser) }));
+  router.serve('GET /users', async () => ({
+    users: (await Array.fromAsync(users.list())).map(describeUser),
+  }));
   router.serve('POST /users', async ({ body: { account_id: accountId, policy, document, ...rest } }, c) => {
     const user = {
       ...rest,
@@ -97,7 +99,7 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
     },
   );
   router.serve('GET /keys', async () => ({
-    keys: (await collect(users.list())).flatMap(({ name, accountId, keys }) =>
+    keys: (await Array.fromAsync(users.list())).flatMap(({ name, accountId, keys }) =>
       keys.map((key) => ({
         ...describeKey(key),
         user: name,

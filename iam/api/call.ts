@@ -1,12 +1,13 @@
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess, principalArn, type ExplainAccess } from '../../auth/policy/access.ts';
 import type { Passwords } from '../login/passwords.ts';
-import { actorOf, type Result, type SignedCall } from '../query/actions.ts';
+import type { Result, SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
 import { arnOf } from '../store/arns.ts';
+import { actorOf } from '../store/audit.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
-import type { Entities, EntityName, Kind, User } from '../store/entities.ts';
+import { nameOf, type Entities, type Kind, type User } from '../store/entities.ts';
 import { conditionValues, type Facts } from './condition_keys.ts';
 import { refuseProtectedUser } from './escalation.ts';
 import { findNamed, nameParameter, noSuchEntity, subjects } from './subjects.ts';
@@ -97,7 +98,7 @@ export class IamCall {
   }
 
   change<T>(work: (change: DirectoryChange) => Promise<T>): Promise<T> {
-    return this.directory.change(actorOf(this.signed, principalArn(this.credential)), work);
+    return this.directory.change(actorOf(this.signed), work);
   }
 
   /** Adds an entity. As in AWS, tags need the permission to tag it too. */
@@ -180,8 +181,4 @@ export class IamCall {
     if ('keys' in known) refuseProtectedUser(this.credential, { user: known, action: this.signed.action });
     return entity;
   }
-}
-
-export function nameOf<K extends Kind>(kind: K, { accountId, name }: Entities[K]): EntityName<K> {
-  return { kind, accountId, name };
 }

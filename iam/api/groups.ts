@@ -1,10 +1,11 @@
-import type { Group, User } from '../store/entities.ts';
-import { nameOf, type IamActions, type IamCall } from './call.ts';
+import { isSameName } from '../store/checks.ts';
+import { nameOf, type Group, type User } from '../store/entities.ts';
+import type { IamActions, IamCall } from './call.ts';
 import { refuseProtectedUser } from './escalation.ts';
 import { entityPage, pageOf } from './paging.ts';
 import { rename } from './rename.ts';
 import { summaryOf } from './shapes.ts';
-import { isSameName, nameParameter, newName, noSuchEntity } from './subjects.ts';
+import { nameParameter, newName, noSuchEntity } from './subjects.ts';
 
 export const groupActions: IamActions = {
   async CreateGroup(call) {

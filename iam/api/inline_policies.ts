@@ -1,8 +1,9 @@
+import { isSameName } from '../store/checks.ts';
 import type { Entities } from '../store/entities.ts';
 import type { IamActions, IamCall } from './call.ts';
 import { pageOf } from './paging.ts';
 import { documentOf } from './shapes.ts';
-import { isSameName, newNameRule, noSuchEntity, subjects, type HolderKind } from './subjects.ts';
+import { newNameRule, noSuchEntity, subjects, type HolderKind } from './subjects.ts';
 
 export function inlinePolicyActions(kind: HolderKind): IamActions {
   const { word } = subjects[kind];

@@ -2,6 +2,7 @@
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
 import { arnOf } from '../store/arns.ts';
+import { namePattern } from '../store/checks.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import type { Entities, EntityName, Kind } from '../store/entities.ts';
 
@@ -18,7 +19,7 @@ export const subjects = {
 export type HolderKind = 'user' | 'group' | 'role';
 
 export const arnRule = { max: 2048, pattern: /^arn:/ };
-export const newNameRule = { max: 128, pattern: /^[\w+=,.@-]+$/ };
+export const newNameRule = { max: 128, pattern: namePattern };
 export const pathRule = { max: 512, pattern: /^\/(?:[!-~]*\/)?$/ };
 
 /** Returns the name of the entity that a call is about, or its ARN if the kind is named `byArn`. */
@@ -53,8 +54,4 @@ export async function findNamed<K extends Kind>(
 
 export function noSuchEntity(sort: string, name: string): QueryError {
   return new QueryError('NoSuchEntity', `The ${sort} ${name} cannot be found.`);
-}
-
-export function isSameName(one: string, other: string): boolean {
-  return one.toLowerCase() === other.toLowerCase();
 }

@@ -1,7 +1,8 @@
+import { isSameName } from '../store/checks.ts';
 import type { IamActions } from './call.ts';
 import { pageOf } from './paging.ts';
 import { tagOf } from './shapes.ts';
-import { isSameName, subjects } from './subjects.ts';
+import { subjects } from './subjects.ts';
 
 export function tagActions(kind: 'user' | 'role' | 'policy' | 'provider'): IamActions {
   const { word } = subjects[kind];

@@ -7,6 +7,7 @@ import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
 import type { DirectoryView, KeyHolder } from '../store/directory.ts';
 import type { ExternalIdentity, Group, KeyTerms, ManagedPolicy, Role, User } from '../store/entities.ts';
+import { defaultDocument } from '../store/policy_versions.ts';
 
 /** A credential without what proves it. */
 export type CredentialRights = Omit<Credential, 'accessKeyId' | 'secretAccessKey' | 'temporary'>;
@@ -98,8 +99,7 @@ export async function rightsOfExternal(
 
 /** Returns the default version of a managed policy. */
 export function namedPolicy(policy: ManagedPolicy): NamedPolicy & { readonly rights: string } {
-  const version = policy.versions.find(({ number }) => number === policy.defaultVersion);
-  return { source: arnOf('policy', policy), rights: version?.document ?? denyAll };
+  return { source: arnOf('policy', policy), rights: defaultDocument(policy) ?? denyAll };
 }
 
 /** Adds a limit. The admin listener knows no limits, and could lift them, so the result is no administrator. */

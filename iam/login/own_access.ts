@@ -1,10 +1,11 @@
 import type { Credential } from '../../auth/credentials.ts';
-import { evaluateAccess, principalArn } from '../../auth/policy/access.ts';
+import { evaluateAccess } from '../../auth/policy/access.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
+import { actorOf } from '../store/audit.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
-import type { AccessKey, EntityName, User } from '../store/entities.ts';
+import { nameOf, type AccessKey, type User } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 import {
@@ -91,7 +92,7 @@ export class OwnAccess {
       const kept = user.keys.filter(
         ({ terms }) => user.external === undefined || (terms?.expiresMs ?? 0) > change.nowMs,
       );
-      await change.update(nameOf(user), () => ({
+      await change.update(nameOf('user', user), () => ({
         keys: [...kept, Object.keys(terms).length > 0 ? { ...key, terms } : key],
       }));
       return { ...pair, expiresMs };
@@ -121,7 +122,7 @@ export class OwnAccess {
     return this.#change(action, async (change, user) => {
       const named = user?.keys.find((key) => key.accessKeyId === accessKeyId);
       if (named === undefined) throw new UserRefusedError('NoSuchKey', 'you have no key with this ID');
-      await change.update(nameOf(existing(user)), ({ keys }) => ({
+      await change.update(nameOf('user', existing(user)), ({ keys }) => ({
         keys: keys.flatMap((key) => (key.accessKeyId === accessKeyId ? by(key) : [key])),
       }));
     });
@@ -131,14 +132,7 @@ export class OwnAccess {
     action: Action,
     work: (change: DirectoryChange, user: User | undefined) => Promise<T>,
   ): Promise<T> {
-    const { credential, client } = this.#caller;
-    const actor = {
-      principal: principalArn(credential),
-      accessKeyId: credential.accessKeyId,
-      client,
-      action,
-    };
-    return this.#directory.change(actor, async (change) =>
+    return this.#directory.change(actorOf({ ...this.#caller, action }), async (change) =>
       work(change, await this.#permitted(action, change)),
     );
   }
@@ -202,8 +196,4 @@ export class OwnAccess {
 function existing(user: User | undefined): User {
   if (user === undefined) throw new UserRefusedError('NoSuchUser', 'your user no longer exists');
   return user;
-}
-
-function nameOf({ accountId, name }: User): EntityName<'user'> {
-  return { kind: 'user', accountId, name };
 }

@@ -1,8 +1,7 @@
 /** Reads the zip of `mc admin cluster iam export`. */
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
-import { UserRefusedError } from '../store/user_refusals.ts';
-import { listProblems } from '../users/user_import.ts';
+import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 
 const maxUnpackedBytes = 16 * 1024 * 1024;
 /** Deflate expands its input about a thousand times at most, so one slice can't get far beyond the limit. */

@@ -4,8 +4,8 @@ import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
 import type { Actor, Directory, DirectoryChange } from '../store/directory.ts';
 import type { AccessKey, Entities, ManagedPolicy, User } from '../store/entities.ts';
-import { UserRefusedError } from '../store/user_refusals.ts';
-import { listProblems } from '../users/user_import.ts';
+import { withVersion } from '../store/policy_versions.ts';
+import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 import { readExport } from './archive.ts';
 import { planImport, type Difference, type Plan, type PlannedKey, type PlannedUser } from './plan.ts';
 
@@ -111,14 +111,8 @@ class Importer {
 
   /** The former default version stays, so that an overwritten policy can be restored. */
   #versions(document: string, before: ManagedPolicy | undefined): Partial<ManagedPolicy> {
-    const current = before?.versions.filter(({ number }) => number === before.defaultVersion) ?? [];
-    if (current[0]?.document === document) return {};
-    const number = (before?.lastVersion ?? 0) + 1;
-    return {
-      versions: [...current, { number, document, createdMs: this.#change.nowMs }],
-      lastVersion: number,
-      defaultVersion: number,
-    };
+    const versions = before?.versions.filter(({ number }) => number === before.defaultVersion) ?? [];
+    return withVersion(before && { ...before, versions }, { document, createdMs: this.#change.nowMs });
   }
 
   /** Returns false, and records the problem, if the store has something that even `overwrite` must not replace. */

@@ -4,7 +4,7 @@ import { PolicyError } from '../../auth/errors.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { checkDocument } from '../../auth/policy/access.ts';
 import { given } from '../../base/given.ts';
-import { limits } from '../store/checks.ts';
+import { isValidName, limits } from '../store/checks.ts';
 import type { KeyTerms } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
 import { importableKeyId, isDotSegment } from '../store/path_names.ts';
@@ -166,7 +166,7 @@ class Planner {
     const users = new Map<string, PlannedUser>();
     for (const name of names) {
       const twin = users.get(name.toLowerCase())?.name;
-      if (twin === undefined && /^[\w.@+=,-]{1,64}$/.test(name) && !isDotSegment(name)) {
+      if (twin === undefined && isValidName('user', name) && !isDotSegment(name)) {
         const inGroups = memberships.get(name)?.map(({ group }) => group) ?? [];
         users.set(name.toLowerCase(), this.#user(name, { inGroups, services: services.get(name) ?? [] }));
         services.delete(name);
@@ -335,7 +335,7 @@ class Planner {
   #renamer(kind: 'policy' | 'group', names: Iterable<string>): (name: string) => string {
     const alike = Map.groupBy(names, (name) => name.toLowerCase());
     return (name) => {
-      const isValid = /^[\w.@+=,-]{1,128}$/.test(name) && !isDotSegment(name);
+      const isValid = isValidName(kind, name) && !isDotSegment(name);
       if (isValid && alike.get(name.toLowerCase())?.length === 1) return name;
       const hash = createHash('sha256').update(name).digest('hex').slice(0, 8);
       const ours = `${name.slice(0, 100).replace(/[^\w.@+=,-]/g, '-')}-${hash}`;

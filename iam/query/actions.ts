@@ -1,7 +1,6 @@
 /** The contract between the Query protocol and the actions of IAM and STS. */
 import type { Credential } from '../../auth/credentials.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
-import type { Actor } from '../store/directory.ts';
 import type { Parameters } from './parameters.ts';
 import type { Fields } from './xml.ts';
 
@@ -12,12 +11,8 @@ export interface UnsignedCall {
   readonly nowMs: number;
   /** Address of the client, if it is known. */
   readonly client: string | undefined;
-  /** Whether the client uses TLS, to this server or to a trusted proxy. */
-  readonly isSecure: boolean;
   /** Values of the condition keys that depend on the request alone, such as `aws:sourceip`. */
   readonly values: ConditionValues;
-  /** Aborts when the client disconnects. */
-  readonly signal: AbortSignal;
 }
 
 export interface SignedCall extends UnsignedCall {
@@ -36,8 +31,3 @@ export type Action =
 
 /** The actions of a service, by their names. */
 export type Actions = Readonly<Record<string, Action>>;
-
-/** Describes the caller for the audit log. */
-export function actorOf({ credential, client, action }: SignedCall, principal: string): Actor {
-  return { principal, accessKeyId: credential.accessKeyId, client, action };
-}

@@ -7,13 +7,11 @@ import { UserRefusedError } from '../store/user_refusals.ts';
 /** The error codes of IAM and STS, with the statuses that AWS gives them. */
 const statuses = {
   AccessDenied: 403,
-  ConcurrentModification: 409,
   DeleteConflict: 409,
   EntityAlreadyExists: 409,
   ExpiredToken: 403,
   ExpiredTokenException: 400,
   IDPCommunicationError: 400,
-  IDPRejectedClaim: 403,
   IncompleteSignature: 400,
   InternalFailure: 500,
   InvalidAction: 400,

@@ -1,3 +1,4 @@
+import { limits, tagRule } from '../store/checks.ts';
 import { QueryError } from './errors.ts';
 
 const maxParameters = 1000;
@@ -102,10 +103,10 @@ export class Parameters {
 
   /** Returns the list `Tags`. Its keys differ in more than case. */
   tags(): { key: string; value: string }[] {
-    const pattern = /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u;
-    const tags = this.members('Tags', 50).map((member) => ({
-      key: this.required(`${member}.Key`, { max: 128, pattern }),
-      value: this.optional(`${member}.Value`, { min: 0, max: 256, pattern }) ?? '',
+    const { keyLength, valueLength, pattern } = tagRule;
+    const tags = this.members('Tags', limits.tags).map((member) => ({
+      key: this.required(`${member}.Key`, { max: keyLength, pattern }),
+      value: this.optional(`${member}.Value`, { min: 0, max: valueLength, pattern }) ?? '',
     }));
     if (new Set(tags.map(({ key }) => key.toLowerCase())).size === tags.length) return tags;
     throw new QueryError('InvalidInput', 'Two tags have the same key. Keys of tags ignore case.');

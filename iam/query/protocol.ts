@@ -81,10 +81,10 @@ interface Parsed {
 
 async function run(parsed: Parsed, options: QueryOptions): Promise<Result> {
   const { request, action, parameters } = parsed;
-  const { client, isSecure, signal } = request;
+  const { client } = request;
   const nowMs = options.clock();
   const values = requestValues(request, { nowMs, region: options.region });
-  const call: UnsignedCall = { action: parsed.name, parameters, nowMs, client, isSecure, signal, values };
+  const call: UnsignedCall = { action: parsed.name, parameters, nowMs, client, values };
   if (typeof action !== 'function') {
     admit(request, { kind: 'anonymous', payload: { kind: 'unsigned' } });
     return action.unsigned(call);

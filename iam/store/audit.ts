@@ -1,5 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Credential } from '../../auth/credentials.ts';
+import { principalArn } from '../../auth/policy/access.ts';
 import { arnOf } from './arns.ts';
+import type { Actor } from './directory.ts';
 import type { Entities, Kind } from './entities.ts';
 
 export interface EntityChange {
@@ -13,6 +16,14 @@ const shownFields = new Set([
   ...['accountId', 'name', 'path', 'admin', 'disabled', 'groups', 'attachedPolicies', 'boundary'],
   ...['defaultVersion', 'maxSessionS', 'url', 'clientIds'],
 ]);
+
+/** Describes the caller of a signed request for the audit log. */
+export function actorOf(
+  request: Pick<Actor, 'client' | 'action'> & { readonly credential: Credential },
+): Actor {
+  const { credential, client, action } = request;
+  return { principal: principalArn(credential), accessKeyId: credential.accessKeyId, client, action };
+}
 
 /** Returns the fields of the log entry for a change. */
 export function describeChange({ kind, before, after }: EntityChange): object {

@@ -23,8 +23,13 @@ export const limits = {
   entityBytes: 1024 * 1024,
 } as const;
 
-const namePattern = /^[\w+=,.@-]+$/;
-const tagPattern = /^[\p{L}\p{Z}\p{N}_.:/=+@-]*$/u;
+export const namePattern = /^[\w+=,.@-]+$/;
+/** The rules for the two texts of a tag, also of a session's. */
+export const tagRule = {
+  keyLength: 128,
+  valueLength: 256,
+  pattern: /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u,
+} as const;
 
 type AnyEntity = Partial<User & Entities['role'] & ManagedPolicy & OidcProvider>;
 
@@ -94,20 +99,30 @@ function checkPolicy(text: string, { type, place }: { type: 'identity' | 'trust'
   }
 }
 
+export function isValidName(kind: Exclude<Kind, 'provider'>, name: string): boolean {
+  return name.length <= limits.nameLength[kind] && namePattern.test(name);
+}
+
+/** Compares the names of entities or inline policies, or the keys of tags. */
+export function isSameName(one: string, other: string): boolean {
+  return one.toLowerCase() === other.toLowerCase();
+}
+
 function checkName(kind: Kind, name: string): void {
   const max = limits.nameLength[kind];
   if (kind === 'provider') {
     if (name.length > max || !/^[!-~]+$/.test(name))
       invalid(`the URL of a provider has at most ${max} ASCII characters without blanks`);
-  } else if (name.length > max || !namePattern.test(name)) {
+  } else if (!isValidName(kind, name)) {
     invalid(`the name of a ${kind} has 1 to ${max} letters, digits and _+=,.@-`);
   }
   if (kind === 'user') checkNewName(name);
 }
 
 function checkTags(tags: User['tags']): void {
+  const { keyLength, valueLength, pattern } = tagRule;
   for (const { key, value } of tags) {
-    if (key === '' || key.length > 128 || value.length > 256 || !tagPattern.test(key + value))
+    if (key === '' || key.length > keyLength || value.length > valueLength || !pattern.test(key + value))
       invalid('a tag has a key of 1 to 128 and a value of up to 256 letters, digits, blanks and _.:/=+-@');
     if (/^aws:/i.test(key)) invalid("the key of a tag can't begin with aws:");
   }

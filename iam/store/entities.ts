@@ -125,3 +125,7 @@ export interface EntityName<K extends Kind = Kind> {
   readonly accountId: string;
   readonly name: string;
 }
+
+export function nameOf<K extends Kind>(kind: K, { accountId, name }: Entities[K]): EntityName<K> {
+  return { kind, accountId, name };
+}

@@ -2,7 +2,6 @@ import { describe, expect, it, vi } from 'vitest';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { encodeRecord } from '../../base/cbor_record.ts';
 import { memoryDirectory, testActor } from '../testing/memory_directory.ts';
-import { collect } from '../users/user_store.ts';
 import type { DirectoryChange } from './directory.ts';
 import { readEndedSessions } from './ended_sessions.ts';
 import type { Kind, User } from './entities.ts';
@@ -72,7 +71,7 @@ describe('beside earlier versions', () => {
     await updateAnn({ groups: ['staff'] });
     await (action === 'removes' ? state.delete('users', Buffer.from('user:ann')) : putOldUser('ann'));
     expect(await credentials.find(accessKeyId)).toBeUndefined();
-    expect(await collect(directory.holders(accountId, { group: 'staff' }))).toEqual([]);
+    expect(await Array.fromAsync(directory.holders(accountId, { group: 'staff' }))).toEqual([]);
     await (action === 'removes'
       ? change((each) => each.create(ann, { inlinePolicies }))
       : updateAnn({ inlinePolicies }));
@@ -110,7 +109,7 @@ describe('beside earlier versions', () => {
       });
     await change((each) => each.create(named('user', 'main'), {}, { hasOlderRules: true }));
     await change((each) => each.create(named('user', 'Eve'), { hasAwsId: true }));
-    const rest = await collect(directory.list('user', { accountId, after: 'b99' }));
+    const rest = await Array.fromAsync(directory.list('user', { accountId, after: 'b99' }));
     expect(rest.map(({ name }) => name)).toEqual(['boB', 'Eve', 'main']);
   });
 });
@@ -152,8 +151,8 @@ describe('a transaction', () => {
       await each.update(named('group', 'staff'), () => ({ name: 'crew' }));
       await each.update(ann, () => ({ name: 'anna' }));
       return [
-        await collect(each.list('user', { accountId })),
-        await collect(each.holders(accountId, { group: 'crew' })),
+        await Array.fromAsync(each.list('user', { accountId })),
+        await Array.fromAsync(each.holders(accountId, { group: 'crew' })),
       ];
     };
     expect(await directory.change(testActor, work, { isDryRun: true })).toMatchObject([

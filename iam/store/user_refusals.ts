@@ -22,6 +22,15 @@ export class UserRefusedError extends Error {
   }
 }
 
+const maxProblemsShown = 10;
+
+/** Joins the first few problems into one line. Only these are passed to `describe`. */
+export function listProblems<T>(problems: readonly T[], describe: (problem: T) => string = String): string {
+  const more = problems.length - maxProblemsShown;
+  const shown = problems.slice(0, maxProblemsShown).map((problem) => describe(problem));
+  return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
+}
+
 /**
  * Checks the name of a user that doesn't exist yet. Earlier versions accepted these names, so stored users may have them.
  * @throws UserRefusedError InvalidArgument

@@ -2,15 +2,18 @@
 import { evaluateAccess, principalArn, principalId } from '../../auth/policy/access.ts';
 import { isRoot } from '../../auth/policy/identity.ts';
 import type { SessionTag, TokenSource } from '../credentials/tokens.ts';
-import { actorOf, type Actions, type SignedCall } from '../query/actions.ts';
+import type { Actions, SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
 import type { Fields } from '../query/xml.ts';
+import { actorOf } from '../store/audit.ts';
+import { isSameName } from '../store/checks.ts';
 import {
   assumedAnswer,
   credentialsAnswer,
   durationOf,
   hourS,
+  refuseParameters,
   roleArnOf,
   sessionLimitsOf,
   sessionNameRule,
@@ -56,7 +59,7 @@ function getSessionToken(call: SignedCall, { sessions }: StsServices): Fields {
       source: sessions.keySource(credential),
       durationS: durationOf(parameters, { defaultS: 12 * hourS, maxS: 36 * hourS }),
       notAfterMs: credential.expiresMs,
-      actor: actorOf(call, principalArn(credential)),
+      actor: actorOf(call),
     }),
   );
 }
@@ -86,7 +89,7 @@ async function narrowOwnRights(call: SignedCall, { directory, sessions }: StsSer
     limits: [...terms.limits, ...(await sessionLimitsOf(parameters, { directory, accountId }))],
     durationS: durationOf(parameters),
     notAfterMs: credential.expiresMs,
-    actor: actorOf(call, arn),
+    actor: actorOf(call),
     notes: {
       sessionName: parameters.optional('RoleSessionName', sessionNameRule),
       sourceIdentity: parameters.optional('SourceIdentity', sessionNameRule),
@@ -104,7 +107,7 @@ function assumeNamedRole(
   const terms = options.sessions.termsOf(credential);
   const inherited = terms.tags.filter(({ isTransitive }) => isTransitive);
   const tags = tagsOf(parameters);
-  if (tags.some((tag) => inherited.some(({ key }) => isSameKey(key, tag.key)))) {
+  if (tags.some((tag) => inherited.some(({ key }) => isSameName(key, tag.key)))) {
     throw new QueryError(
       'InvalidParameterValue',
       "A tag has the key of one of the caller's transitive tags.",
@@ -122,7 +125,7 @@ function assumeNamedRole(
     caller: { credential },
     tags: [...inherited, ...tags],
     sourceIdentity,
-    actor: actorOf(call, principalArn(credential)),
+    actor: actorOf(call),
   });
 }
 
@@ -143,21 +146,11 @@ function ancestryOf(source: TokenSource): Pick<RoleRequest, 'origin' | 'earlierR
 function tagsOf(parameters: Parameters): SessionTag[] {
   const tags = parameters.tags();
   const transitive = parameters.list('TransitiveTagKeys', { maxMembers: 50, max: 128 });
-  if (!transitive.every((key) => tags.some((tag) => isSameKey(tag.key, key)))) {
+  if (!transitive.every((key) => tags.some((tag) => isSameName(tag.key, key)))) {
     throw new QueryError(
       'InvalidParameterValue',
       'Each of TransitiveTagKeys must be the key of one of Tags.',
     );
   }
-  return tags.map((tag) => ({ ...tag, isTransitive: transitive.some((key) => isSameKey(tag.key, key)) }));
-}
-
-function isSameKey(a: string, b: string): boolean {
-  return a.toLowerCase() === b.toLowerCase();
-}
-
-function refuseParameters({ action, parameters }: SignedCall, names: readonly string[]): void {
-  const name = names.find((one) => parameters.has(one));
-  if (name !== undefined)
-    throw new QueryError('ValidationError', `${action} doesn't support the parameter ${name}.`);
+  return tags.map((tag) => ({ ...tag, isTransitive: transitive.some((key) => isSameName(tag.key, key)) }));
 }

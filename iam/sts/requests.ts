@@ -2,9 +2,11 @@
 import { checkDocument } from '../../auth/policy/access.ts';
 import { given } from '../../base/given.ts';
 import { maxTokenLength, type Session, type SessionLimit } from '../credentials/tokens.ts';
+import type { UnsignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
 import type { Fields } from '../query/xml.ts';
+import { namePattern } from '../store/checks.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import type { Sessions } from './sessions.ts';
 
@@ -21,7 +23,7 @@ const maxPolicyLength = 10_240;
 const maxPolicyArns = 10;
 
 /** The form of `RoleSessionName` and `SourceIdentity`. */
-export const sessionNameRule = { min: 2, max: 64, pattern: /^[\w+=,.@-]+$/ };
+export const sessionNameRule = { min: 2, max: 64, pattern: namePattern };
 
 /** Returns `DurationSeconds`. Default: one hour, and at most a week. */
 export function durationOf(parameters: Parameters, { defaultS = hourS, maxS = maxDurationS } = {}): number {
@@ -85,4 +87,10 @@ export function assumedAnswer(session: Session, who: { readonly arn: string; rea
     AssumedRoleUser: { Arn: who.arn, AssumedRoleId: who.id },
     PackedPolicySize: Math.ceil((100 * session.token.length) / maxTokenLength),
   };
+}
+
+export function refuseParameters({ action, parameters }: UnsignedCall, names: readonly string[]): void {
+  const name = names.find((one) => parameters.has(one));
+  if (name !== undefined)
+    throw new QueryError('ValidationError', `${action} doesn't support the parameter ${name}.`);
 }

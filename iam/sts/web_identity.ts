@@ -4,8 +4,9 @@ import type { VerifiedToken } from '../providers/issuer.ts';
 import type { UnsignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Fields } from '../query/xml.ts';
+import { isSameName, limits, tagRule } from '../store/checks.ts';
 import { personSession, refuseLogin, type ProviderServices } from './provider_sessions.ts';
-import { roleArnOf, sessionNameRule } from './requests.ts';
+import { refuseParameters, roleArnOf, sessionNameRule } from './requests.ts';
 import { assumeRole, parseRoleArn } from './roles.ts';
 
 /** Serves https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRoleWithWebIdentity.html, also without a role. */
@@ -15,8 +16,7 @@ export async function assumeRoleWithWebIdentity(
 ): Promise<Fields> {
   const { parameters } = call;
   const { providers } = services;
-  if (parameters.has('ProviderId'))
-    throw new QueryError('ValidationError', `${call.action} doesn't support the parameter ProviderId.`);
+  refuseParameters(call, ['ProviderId']);
   // Clients send the content of a file, with its line end.
   const text = parameters.required('WebIdentityToken').trim();
   const roleArn = roleArnOf(parameters);
@@ -42,29 +42,30 @@ function tokenAnswer({ subject, issuer, audience }: VerifiedToken): Fields {
   return { SubjectFromWebIdentityToken: subject, Provider: issuer, Audience: audience };
 }
 
-const tagText = z.string().regex(/^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u);
-const tagValue = tagText.max(256);
+const tagText = z.string().regex(tagRule.pattern);
+const tagValue = tagText.max(tagRule.valueLength);
 const tagsObject = z.object({
-  principal_tags: z.record(tagText.min(1).max(128), z.union([tagValue, z.array(tagValue)])).default({}),
+  principal_tags: z
+    .record(tagText.min(1).max(tagRule.keyLength), z.union([tagValue, z.array(tagValue)]))
+    .default({}),
   transitive_tag_keys: z.array(z.string()).default([]),
 });
 /** Keycloak puts the object into a list. */
 const tagsClaim = z.array(tagsObject).max(1);
-const maxTags = 50;
 
 /** https://docs.aws.amazon.com/IAM/latest/UserGuide/id_session-tags.html#id_session-tags_adding-assume-role-idp */
 function tagsOf({ claims }: VerifiedToken): SessionTag[] {
   const { data } = tagsClaim.safeParse([claims['https://aws.amazon.com/tags'] ?? []].flat());
   const tags = data?.flatMap(({ principal_tags: all, transitive_tag_keys: transitive }) =>
     Object.entries(all).flatMap(([key, values]) => {
-      const isTransitive = transitive.some((one) => one.toLowerCase() === key.toLowerCase());
+      const isTransitive = transitive.some((one) => isSameName(one, key));
       return [values].flat().map((value) => ({ key, value, isTransitive }));
     }),
   );
-  if (tags !== undefined && tags.length <= maxTags && !tags.some(({ key }) => /^aws:/i.test(key)))
+  if (tags !== undefined && tags.length <= limits.tags && !tags.some(({ key }) => /^aws:/i.test(key)))
     return tags;
   throw new QueryError(
     'InvalidIdentityToken',
-    `The token may have ${maxTags} tags, with keys of up to 128 and values of up to 256 plain characters, and no key that begins with aws:.`,
+    `The token may have ${limits.tags} tags, with keys of up to 128 and values of up to 256 plain characters, and no key that begins with aws:.`,
   );
 }

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { given } from '../../base/given.ts';
-import { limits } from '../store/checks.ts';
 import type { DirectoryChange } from '../store/directory.ts';
-import type { AccessKey, Entities, KeyTerms, Kind, ManagedPolicy, User } from '../store/entities.ts';
-import { maxKeys, UserRefusedError } from '../store/user_refusals.ts';
+import type { AccessKey, Entities, KeyTerms, Kind, User } from '../store/entities.ts';
+import { withVersion } from '../store/policy_versions.ts';
+import { listProblems, maxKeys, UserRefusedError } from '../store/user_refusals.ts';
 import { widenedAccess } from './widened_access.ts';
 
 /** Fields that keep their stored value if they are undefined, and lose it if they are null. */
@@ -52,8 +52,6 @@ export interface ImportOutcome {
   /** A line for each way in which an entity or key that exists gets more access. */
   readonly widened: string[];
 }
-
-const maxProblemsShown = 10;
 
 /**
  * Creates or changes the entities, each after those that it can refer to. It removes no entity and no key.
@@ -129,25 +127,6 @@ export async function importEntities(
   }
   if (problems.length > 0) throw new UserRefusedError('AlreadyExists', listProblems(problems));
   return outcome;
-}
-
-/** Joins the first few problems into one line. Only these are passed to `describe`. */
-export function listProblems<T>(problems: readonly T[], describe: (problem: T) => string = String): string {
-  const more = problems.length - maxProblemsShown;
-  const shown = problems.slice(0, maxProblemsShown).map((problem) => describe(problem));
-  return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
-}
-
-/** Makes a document the default version. The oldest version gives way if there is no room. */
-function withVersion(
-  policy: ManagedPolicy | undefined,
-  version: { readonly document: string; readonly createdMs: number },
-): Partial<Pick<ManagedPolicy, 'versions' | 'defaultVersion' | 'lastVersion'>> {
-  const { versions = [], defaultVersion, lastVersion = 0 } = policy ?? {};
-  if (versions.find(({ number }) => number === defaultVersion)?.document === version.document) return {};
-  const number = lastVersion + 1;
-  const kept = versions.slice(1 - limits.policyVersions);
-  return { versions: [...kept, { number, ...version }], defaultVersion: number, lastVersion: number };
 }
 
 async function takenKeys(

@@ -75,7 +75,7 @@ export class UserStore {
   /** Returns account and email address of all users, those of the config file first. */
   async members(): Promise<AccountMember[]> {
     const { configuredMembers = [], directory } = this.#options;
-    return [...configuredMembers, ...(await collect(directory.members()))];
+    return [...configuredMembers, ...(await Array.fromAsync(directory.members()))];
   }
 
   hasExpired(terms: Pick<KeyTerms, 'expiresMs'> | undefined): boolean {
@@ -89,13 +89,13 @@ export class UserStore {
   export({ secrets = false } = {}): Promise<{ readonly users: PortableUser[] } & StoredOthers> {
     return this.#change(
       async (view) => ({
-        users: (await collect(view.allUsers()))
+        users: (await Array.fromAsync(view.allUsers()))
           .filter(({ external }) => external === undefined)
           .map((user) => this.#portable(user, secrets)),
-        groups: await collect(view.all('group')),
-        roles: await collect(view.all('role')),
-        policies: await collect(view.all('policy')),
-        providers: await collect(view.all('provider')),
+        groups: await Array.fromAsync(view.all('group')),
+        roles: await Array.fromAsync(view.all('role')),
+        policies: await Array.fromAsync(view.all('policy')),
+        providers: await Array.fromAsync(view.all('provider')),
       }),
       { isDryRun: true, isLarge: true },
     );
@@ -298,10 +298,4 @@ function withPolicy(inline: User['inlinePolicies'], policy: Rights): Pick<User, 
   const others = inline.filter(({ name }) => name.toLowerCase() !== ownPolicyName);
   if (typeof policy !== 'string') return { grants: policy, inlinePolicies: others };
   return { grants: [], inlinePolicies: [...others, { name: ownPolicyName, document: policy }] };
-}
-
-export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const all: T[] = [];
-  for await (const item of items) all.push(item);
-  return all;
 }

@@ -29,7 +29,6 @@ export async function answerQueryCall(exchange: Exchange, api: QueryApi): Promis
     client: exchange.remoteAddress,
     isSecure: exchange.scheme === 'https',
     body: exchange.body,
-    signal: exchange.signal,
     name: (operation) => {
       exchange.operation = operation;
     },

@@ -1,7 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { DistributedState } from '../../../backend/distributed/distributed_state.ts';
 import { memoryDirectory, testActor } from '../../../iam/testing/memory_directory.ts';
-import { collect } from '../../../iam/users/user_store.ts';
 import { PostgresServer } from '../../harness/postgres_server.ts';
 import { openDatabase } from './support.ts';
 
@@ -26,5 +25,5 @@ test('ten changes of identities on two gateways all succeed, and only one gets a
   expect(outcomes.filter(({ status }) => status === 'rejected')).toMatchObject([
     { reason: { code: 'AlreadyExists' } },
   ]);
-  expect(await collect(second.holders(accountId, { group: 'staff' }))).toHaveLength(11);
+  expect(await Array.fromAsync(second.holders(accountId, { group: 'staff' }))).toHaveLength(11);
 });
