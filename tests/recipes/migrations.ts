@@ -9,8 +9,6 @@ const page = 'docs/use/migrate.md';
 /** Headings of the steps that not every store needs. The names are those in drivers/old_store.py. */
 const extraHeadings = { tags: 'Tags', lifecycle: 'Lifecycle rules', policy: 'Bucket policy', cors: 'CORS' };
 
-const userHeadings = ['Keys of Garage or SeaweedFS', 'Describe the rights', 'Grant the rights'];
-
 interface OldStore {
   readonly name: string;
   readonly heading: string;
@@ -103,7 +101,7 @@ function withRclone(old: OldStore): Recipe {
   return {
     name: `from-${old.name}`,
     page,
-    headings: [old.heading, 'Copy', 'Verify', 'Cut over', ...extras, ...userHeadings],
+    headings: [old.heading, 'Copy', 'Verify', 'Cut over', ...extras, 'Keys of Garage or SeaweedFS'],
     needs: { debian: ['rclone'], conda: old.conda },
     version: old.version,
     async run(terminal, store) {
