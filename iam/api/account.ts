@@ -2,7 +2,6 @@
 import { QueryError } from '../query/errors.ts';
 import { limits } from '../store/checks.ts';
 import type { Kind } from '../store/entities.ts';
-import { maxKeys } from '../store/user_refusals.ts';
 import type { IamActions, IamCall } from './call.ts';
 
 export const accountActions: IamActions = {
@@ -19,7 +18,7 @@ export const accountActions: IamActions = {
       Policies: await countOf(call, 'policy'),
       PoliciesQuota: perAccount.policy,
       Providers: await countOf(call, 'provider'),
-      AccessKeysPerUserQuota: maxKeys.plain,
+      AccessKeysPerUserQuota: limits.keys.plain,
       GroupsPerUserQuota: limits.groupsPerUser,
       VersionsPerPolicyQuota: limits.policyVersions,
       AttachedPoliciesPerUserQuota: attachedPolicies,

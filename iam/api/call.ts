@@ -1,5 +1,6 @@
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess, principalArn, type ExplainAccess } from '../../auth/policy/access.ts';
+import { ownUser } from '../credentials/rights.ts';
 import type { Passwords } from '../login/passwords.ts';
 import type { Result, SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
@@ -89,14 +90,6 @@ export class IamCall {
     return entity;
   }
 
-  /** Returns the caller's own user. Roles, people of a provider and keys of the config have none. */
-  async self(view: DirectoryView = this.directory): Promise<User | undefined> {
-    const { accessKeyId, accountId, displayName: name, principal, temporary } = this.credential;
-    if (temporary === undefined) return view.userOfKey(accessKeyId);
-    if (principal !== undefined && principal.kind !== 'user') return undefined;
-    return view.find({ kind: 'user', accountId, name });
-  }
-
   change<T>(work: (change: DirectoryChange) => Promise<T>): Promise<T> {
     return this.directory.change(actorOf(this.signed), work);
   }
@@ -161,7 +154,7 @@ export class IamCall {
   }
 
   async #requireSelf(view: DirectoryView): Promise<User> {
-    const user = await this.self(view);
+    const user = await ownUser(view, this.credential);
     if (user !== undefined) return user;
     throw new QueryError(
       'ValidationError',

@@ -1,4 +1,5 @@
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
+import { tagValues } from '../credentials/rights.ts';
 import type { Entities, Kind, User } from '../store/entities.ts';
 
 /** The data that the condition keys of an action get their values from. An action passes only what it acts on. */
@@ -16,20 +17,15 @@ export interface Facts {
 }
 
 export function conditionValues({ entity, tags = [], tagKeys, boundary, policyArn }: Facts): ConditionValues {
-  const values = new Map<string, readonly string[]>();
-  const set = (key: string, value: string | undefined): void => {
-    if (value !== undefined) values.set(key.toLowerCase(), [value]);
-  };
-  set('iam:PolicyARN', policyArn);
-  set(
-    'iam:PermissionsBoundary',
-    boundary ?? (entity !== undefined && 'boundary' in entity ? entity.boundary : undefined),
-  );
-  for (const { key, value } of entity !== undefined && 'tags' in entity ? entity.tags : []) {
-    set(`aws:ResourceTag/${key}`, value);
-    set(`iam:ResourceTag/${key}`, value);
-  }
-  for (const { key, value } of tags) set(`aws:RequestTag/${key}`, value);
+  const own: Partial<Pick<User, 'name' | 'tags' | 'boundary'>> = entity ?? {};
+  const values = new Map<string, readonly string[]>([
+    ...tagValues('aws:resourcetag/', own.tags ?? []),
+    ...tagValues('iam:resourcetag/', own.tags ?? []),
+    ...tagValues('aws:requesttag/', tags),
+  ]);
+  const boundaryArn = boundary ?? own.boundary;
+  if (boundaryArn !== undefined) values.set('iam:permissionsboundary', [boundaryArn]);
+  if (policyArn !== undefined) values.set('iam:policyarn', [policyArn]);
   const keys = tagKeys ?? tags.map(({ key }) => key);
   if (keys.length > 0) values.set('aws:tagkeys', keys);
   return (key) => values.get(key);

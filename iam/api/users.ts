@@ -1,5 +1,6 @@
 import { principalArn } from '../../auth/policy/access.ts';
 import { given } from '../../base/given.ts';
+import { ownUser } from '../credentials/rights.ts';
 import type { Fields } from '../query/xml.ts';
 import type { User } from '../store/entities.ts';
 import type { IamActions, IamCall } from './call.ts';
@@ -49,7 +50,8 @@ function userOf(user: User): Fields {
 async function callerOf(call: IamCall): Promise<Fields> {
   const { accessKeyId, displayName, principal } = call.credential;
   const arn = principalArn(call.credential);
-  const isOfConfig = (principal?.kind ?? 'user') === 'user' && (await call.self()) === undefined;
+  const isOfConfig =
+    (principal?.kind ?? 'user') === 'user' && (await ownUser(call.directory, call.credential)) === undefined;
   if (!isOfConfig) return { ...userOf(await call.read('user', { orSelf: true })), Arn: arn };
   call.authorize(arn);
   return { Path: '/', UserName: displayName, UserId: accessKeyId, Arn: arn, CreateDate: new Date(0) };

@@ -97,6 +97,14 @@ export async function rightsOfExternal(
   };
 }
 
+/** Returns the user that a credential acts as. Roles, people of a provider and keys of the config have none. */
+export async function ownUser(view: DirectoryView, credential: Credential): Promise<User | undefined> {
+  const { accessKeyId, accountId, displayName: name, principal, temporary } = credential;
+  if (temporary === undefined) return view.userOfKey(accessKeyId);
+  if (principal !== undefined && principal.kind !== 'user') return undefined;
+  return view.find({ kind: 'user', accountId, name });
+}
+
 /** Returns the default version of a managed policy. */
 export function namedPolicy(policy: ManagedPolicy): NamedPolicy & { readonly rights: string } {
   return { source: arnOf('policy', policy), rights: defaultDocument(policy) ?? denyAll };

@@ -2,6 +2,7 @@ import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess } from '../../auth/policy/access.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import { given } from '../../base/given.ts';
+import { ownUser } from '../credentials/rights.ts';
 import { arnOf } from '../store/arns.ts';
 import { actorOf } from '../store/audit.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
@@ -43,7 +44,7 @@ interface Caller {
 }
 
 /**
- * What people do with their own keys and password.
+ * The operations of people on their own keys and password.
  *
  * After a login by password or at a provider, these actions need no `Allow`. A key needs one to change keys, because
  * disabling a leaked key must be the end of it. A `Deny` and all limits bind everybody.
@@ -147,9 +148,7 @@ export class OwnAccess {
   /** A key of the config has no user, and a provider's person has none before the first key. */
   #find(view: DirectoryView): Promise<User | undefined> {
     const { person, credential } = this.#caller;
-    if (person !== undefined) return findHolder(view, person);
-    if (credential.temporary === undefined) return view.userOfKey(credential.accessKeyId);
-    return view.find({ kind: 'user', accountId: credential.accountId, name: credential.displayName });
+    return person === undefined ? ownUser(view, credential) : findHolder(view, person);
   }
 
   #refusal(action: Action, user: User | undefined): string | undefined {

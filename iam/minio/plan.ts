@@ -8,7 +8,6 @@ import { isValidName, limits } from '../store/checks.ts';
 import type { KeyTerms } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
 import { importableKeyId, isDotSegment } from '../store/path_names.ts';
-import { maxKeys } from '../store/user_refusals.ts';
 import type { MinioExport, ServiceAccount } from './archive.ts';
 import { denyAll, translatePolicy, type Translation } from './policy.ts';
 
@@ -215,10 +214,10 @@ class Planner {
 
     const loneListings = loneListingsOf([...(policies ?? []), ...(groups ?? [])]);
     const serviceKeys = services.flatMap(([id, account]) => this.#serviceKey(id, { account, loneListings }));
-    for (const { accessKeyId } of serviceKeys.splice(maxKeys.service))
+    for (const { accessKeyId } of serviceKeys.splice(limits.keys.service))
       this.#note(
         { kind: 'key', name: accessKeyId },
-        `is left out, because a user has at most ${maxKeys.service} service-account keys`,
+        `is left out, because a user has at most ${limits.keys.service} service-account keys`,
       );
     const plainKeys =
       own === undefined

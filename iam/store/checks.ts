@@ -3,14 +3,16 @@ import { isDeepStrictEqual } from 'node:util';
 import { PolicyError } from '../../auth/errors.ts';
 import { checkDocument } from '../../auth/policy/access.ts';
 import type { Entities, Kind, ManagedPolicy, OidcProvider, User } from './entities.ts';
-import { importableKeyId } from './path_names.ts';
-import { checkNewName, maxKeys, UserRefusedError } from './user_refusals.ts';
+import { importableKeyId, isDotSegment } from './path_names.ts';
+import { UserRefusedError } from './user_refusals.ts';
 
 /** Limits of the directory; docs/reference/limits.md lists them. */
 export const limits = {
   /** Of users, only the extended ones count. */
   perAccount: { user: 5000, group: 1000, role: 1000, policy: 5000, provider: 100 },
   nameLength: { user: 64, group: 128, role: 64, policy: 128, provider: 255 },
+  /** Of one user. All its keys are in its row. */
+  keys: { plain: 4, service: 100 },
   groupsPerUser: 20,
   attachedPolicies: 20,
   /** Characters of all inline policies of one entity, without white space. */
@@ -116,7 +118,8 @@ function checkName(kind: Kind, name: string): void {
   } else if (!isValidName(kind, name)) {
     invalid(`the name of a ${kind} has 1 to ${max} letters, digits and _+=,.@-`);
   }
-  if (kind === 'user') checkNewName(name);
+  // Earlier versions accepted these names, so stored users may have them.
+  if (kind === 'user' && isDotSegment(name)) invalid(`a user can't be named '${name}'; choose another name`);
 }
 
 function checkTags(tags: User['tags']): void {
@@ -162,8 +165,8 @@ function checkKeys({ name, keys }: User, before: AnyEntity): void {
     invalid('an access key ID has 3 to 128 letters, digits and _.@+-');
   if (hasRepetition(ids)) throw new UserRefusedError('AlreadyExists', `user '${name}' has that key already`);
   for (const [max, noun, isService] of [
-    [maxKeys.plain, 'keys', false],
-    [maxKeys.service, 'service-account keys', true],
+    [limits.keys.plain, 'keys', false],
+    [limits.keys.service, 'service-account keys', true],
   ] as const) {
     const count = (all: User['keys'] = []): number =>
       all.filter(({ terms }) => (terms !== undefined) === isService).length;

@@ -41,7 +41,7 @@ export const accessKey = record({
   terms: keyTerms.optional(),
 });
 
-/** What a provider said about a person at a login, and the rights that the config gave for it. */
+/** A person as a provider described them at a login, with the rights that the config gave them. */
 export const externalIdentity = record({
   /** Name of the provider in the config. */
   provider: z.string(),

@@ -1,5 +1,3 @@
-import { isDotSegment } from './path_names.ts';
-
 /** A refused change, with a message for the administrator. */
 export class UserRefusedError extends Error {
   override readonly name = 'UserRefusedError';
@@ -30,15 +28,3 @@ export function listProblems<T>(problems: readonly T[], describe: (problem: T) =
   const shown = problems.slice(0, maxProblemsShown).map((problem) => describe(problem));
   return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
 }
-
-/**
- * Checks the name of a user that doesn't exist yet. Earlier versions accepted these names, so stored users may have them.
- * @throws UserRefusedError InvalidArgument
- */
-export function checkNewName(name: string): void {
-  if (!isDotSegment(name)) return;
-  throw new UserRefusedError('InvalidArgument', `a user can't be named '${name}'; choose another name`);
-}
-
-/** Limits for one user. All its keys are in its row, which a gateway reads whenever it looks one of them up. */
-export const maxKeys = { plain: 4, service: 100 } as const;

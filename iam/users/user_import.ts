@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { given } from '../../base/given.ts';
+import { limits } from '../store/checks.ts';
 import type { DirectoryChange } from '../store/directory.ts';
 import type { AccessKey, Entities, KeyTerms, Kind, User } from '../store/entities.ts';
 import { withVersion } from '../store/policy_versions.ts';
-import { listProblems, maxKeys, UserRefusedError } from '../store/user_refusals.ts';
+import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 import { widenedAccess } from './widened_access.ts';
 
 /** Fields that keep their stored value if they are undefined, and lose it if they are null. */
@@ -170,10 +171,10 @@ function mergedKeys(
     });
   }
   const plain = [...keys.values()].filter(({ terms }) => terms === undefined).length;
-  if (plain > maxKeys.plain || keys.size - plain > maxKeys.service) {
+  if (plain > limits.keys.plain || keys.size - plain > limits.keys.service) {
     throw new UserRefusedError(
       'TooManyKeys',
-      `user '${user.name}' would have more than ${maxKeys.plain} plain keys or ${maxKeys.service} ` +
+      `user '${user.name}' would have more than ${limits.keys.plain} plain keys or ${limits.keys.service} ` +
         'service-account keys, which are those with a description, an expiry or a policy',
     );
   }
