@@ -62,7 +62,7 @@ async function runLifeCycle(terminal: Terminal): Promise<void> {
 const byAddress: Recipe = {
   name: 'opentofu',
   page: 'docs/use/terraform.md',
-  headings: ['The provider', 'Resources'],
+  headings: ['A bucket, a user and a role'],
   needs: { conda: { tofu: 'opentofu terraform-provider-aws' } },
   version: 'tofu version',
   run: runLifeCycle,
