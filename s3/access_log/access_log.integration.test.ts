@@ -331,3 +331,14 @@ it.each(['X-Amz-Credential', 'AWSAccessKeyId'])(
     expect(line).not.toContain(alice.secretAccessKey);
   },
 );
+
+it.each(['LDAPPassword', 'WebIdentityToken', 'NewPassword'])(
+  'the %s of a call that was sent to a bucket by mistake is not logged',
+  async (name) => {
+    await configure('source', 'logs');
+    await s3.send({ target: `/source/k?${name}=hidden&continuation-token=shown`, as: null });
+    await log.close();
+    const [line] = await linesAbout('REST.GET.OBJECT');
+    expect(line).toContain(`${name}=REDACTED&continuation-token=shown`);
+  },
+);

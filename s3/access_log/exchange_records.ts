@@ -109,12 +109,13 @@ function refererOf({ headers }: Exchange): string | undefined {
 }
 
 const secretParameter =
-  /^(?:x-amz-)?(?:signature|security-token|(?:copy-source-)?server-side-encryption-customer-key)$/i;
+  /^(?:x-amz-)?(?:signature|security-token|(?:copy-source-)?server-side-encryption-customer-key)$|password$|^webidentitytoken$/i;
 const keyIdParameter = /^(?:x-amz-credential|awsaccesskeyid)$/i;
 
 /**
  * Hides the signature, the session token and the client's own encryption keys, so that readers of the log can neither
  * use a presigned URL nor decrypt anything. An access key ID that wasn't verified may be a misplaced secret.
+ * A call of IAM or STS reaches a bucket if the client's endpoint is wrong, so their secret parameters are hidden too.
  */
 function withoutSecrets(rawQuery: string, { isVerified }: { readonly isVerified: boolean }): string {
   return rawQuery
