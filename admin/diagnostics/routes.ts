@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context, Hono } from 'hono';
+import { awsActions } from '../../auth/policy/aws_actions.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { preflight } from '../../s3/cors/preflight.ts';
 import { controlOperations } from '../../s3/operations/bucket_settings/control_tags.ts';
@@ -26,6 +27,8 @@ const operations = [
     preflight,
     serveWebsite,
   ].map(({ name }) => name),
+  ...[...awsActions].flatMap((action) => /(?<=^(?:iam|sts):).*/.exec(action) ?? []),
+  'AssumeRoleWithLDAPIdentity',
 ];
 
 /** Routes that show what this process does: its requests, its log, and a report for whoever helps with a problem. */
@@ -96,7 +99,10 @@ export function diagnosticsRoutes(options: AdminOptions): Hono<AdminEnv> {
 /** Refuses a filter that can't match anything, because silence would look like an idle store. */
 function checked(filter: RequestFilter): RequestFilter {
   if (filter.operation === undefined || operations.includes(filter.operation)) return filter;
-  throw invalidParameter('operation', 'expected the name of an S3 operation, such as PutObject');
+  throw invalidParameter(
+    'operation',
+    'expected the name of an operation of S3, IAM or STS, such as PutObject',
+  );
 }
 
 /** Returns the last lines of all threads together. */

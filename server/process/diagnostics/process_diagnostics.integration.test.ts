@@ -81,6 +81,15 @@ it('sends or counts every request for a reader that falls behind', async () => {
   expect(seen.dropped).toBeGreaterThan(0);
 });
 
+it.each([
+  ['CreateUser', 200],
+  ['AssumeRoleWithLDAPIdentity', 200],
+  ['CreateUsers', 400],
+])('answers a filter for the operation %s with %i', async (operation, status) => {
+  const response = await open(`/diagnostics/top?interval_ms=100&operation=${operation}`);
+  expect(response.resume().statusCode).toBe(status);
+});
+
 it('refuses a 17th reader until one has left', async () => {
   const readers = await Promise.all(Array.from({ length: 16 }, () => open('/diagnostics/trace')));
   const status = async (): Promise<number | undefined> =>
