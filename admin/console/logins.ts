@@ -64,7 +64,7 @@ export class Logins {
     // A slash keeps these counts apart from those of access keys.
     const counter = `${user?.accountId ?? ''}/${(user?.name ?? name).toLowerCase()}`;
     const matches = await this.#throttled(counter, () =>
-      this.#options.passwords.verify(password, user?.loginProfile?.hash),
+      this.#options.passwords.verify(password, user?.loginProfile?.hash, this.#client),
     );
     if (user !== undefined && matches && !user.disabled) {
       this.#count(counter, 'succeeded');
@@ -218,6 +218,8 @@ export class Logins {
 
   #refusal(attempt: Attempt, reason: string): ConsoleError {
     auditRefusal(this.#options.logger, this.#c, { reason, client: this.#client, ...attempt });
+    // `reportFailedLogins` can't tell this status 403 from that for missing rights.
+    this.#options.onFailedLogin?.('refused');
     return new ConsoleError('AccessDenied', reason);
   }
 }

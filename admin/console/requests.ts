@@ -7,7 +7,8 @@ import { HttpError } from '../http/errors.ts';
 import { noSession } from '../http/session_proof.ts';
 import type { Session } from '../http/sessions.ts';
 
-export type RouteOptions = ConsoleOptions & Pick<AdminOptions, 'region' | 'logger' | 'view' | 'registry'>;
+export type RouteOptions = ConsoleOptions &
+  Pick<AdminOptions, 'region' | 'logger' | 'view' | 'registry' | 'onFailedLogin'>;
 
 const statuses = {
   InvalidArgument: 400,

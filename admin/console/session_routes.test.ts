@@ -78,6 +78,13 @@ describe('a password', () => {
   });
 });
 
+test('each kind of refused login is counted for the metric', async () => {
+  const key = { access_key_id: 'a', secret_access_key: 'b' };
+  for (const login of [ann, key, { ...ldap, password: 'wrong' }, { flow: '', query: '' }])
+    await gateway.signIn(login);
+  expect(gateway.failedLogins).toEqual(Array(4).fill('refused'));
+});
+
 describe("a provider's person", () => {
   test('comes back only to a configured address, with an unaltered and recent flow', async () => {
     const begin = (origin: string) => gateway.call('POST /login', {}, { provider: 'corp', origin });

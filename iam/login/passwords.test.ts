@@ -24,3 +24,11 @@ test('calls beyond the queue are refused, and later ones are served', async () =
   expect(results.at(-1)).toMatchObject({ reason: { code: 'Busy' } });
   expect(await cheap.verify('x', undefined)).toBe(false);
 });
+
+test('one client takes only a part of the queue', async () => {
+  const flood = Array.from({ length: 40 }, (_, at) => cheap.verify('x', undefined, `2001:db8::${at}`));
+  const results = await Promise.allSettled([...flood, cheap.verify('x', undefined, '192.0.2.1')]);
+  expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(9);
+  expect(results.at(-1)).toMatchObject({ status: 'fulfilled' });
+  expect(await cheap.verify('x', undefined, '2001:db8::1')).toBe(false);
+});

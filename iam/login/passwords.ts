@@ -1,10 +1,14 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { ClientCounts } from '../../base/client_counts.ts';
+import { clientNetwork } from '../../base/client_network.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 
 /** Lengths of a new password, in characters. The upper limit is AWS's. */
 export const passwordLength = { min: 8, max: 128 } as const;
 /** Calls that may wait for their turn. With the default cost, the last of them waits some seconds. */
 const maxWaiting = 32;
+/** Checks that one client may have in the queue. The throttle counts a wrong password only after its check. */
+const maxOfClient = 8;
 const saltBytes = 16;
 const hashBytes = 32;
 /** The PHC string format. It names the function and its cost, so that a later version can change both. */
@@ -27,6 +31,7 @@ export class Passwords {
   readonly #cost: Cost;
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
+  readonly #ofClients = new ClientCounts();
 
   /** @param cost of new hashes; only tests lower it. */
   constructor(cost = defaultCost) {
@@ -50,8 +55,16 @@ export class Passwords {
   /**
    * Returns whether the password has this hash. Without a hash, or with one of an unknown format, it does the same work and
    * returns false, so that the time of the answer doesn't tell which users exist.
+   * @param address of the client who has sent the password
    */
-  async verify(password: string, stored: string | undefined): Promise<boolean> {
+  async verify(password: string, stored: string | undefined, address?: string): Promise<boolean> {
+    if (address === undefined) return this.#matches(password, stored);
+    const client = clientNetwork(address);
+    if (this.#ofClients.of(client) >= maxOfClient) throw busy();
+    return this.#matches(password, stored).finally(this.#ofClients.add(client));
+  }
+
+  async #matches(password: string, stored: string | undefined): Promise<boolean> {
     if (password.length > passwordLength.max) return false;
     const [, ln, p, salt, hash] = hashText.exec(stored ?? '') ?? [];
     if (salt === undefined || hash === undefined) {
@@ -63,9 +76,7 @@ export class Passwords {
   }
 
   async #derive(password: string, { ln, p, salt }: Cost & { readonly salt: Buffer }): Promise<Buffer> {
-    if (this.#waiting > maxWaiting) {
-      throw new UserRefusedError('Busy', 'too many passwords are being checked; try again');
-    }
+    if (this.#waiting > maxWaiting) throw busy();
     this.#waiting += 1;
     const options = { N: 2 ** ln, r: 8, p, maxmem: 256 * 1024 ** 2 };
     const derived = this.#last.then(
@@ -85,6 +96,10 @@ export class Passwords {
       this.#waiting -= 1;
     }
   }
+}
+
+function busy(): UserRefusedError {
+  return new UserRefusedError('Busy', 'too many passwords are being checked; try again');
 }
 
 function unpadded(bytes: Buffer): string {

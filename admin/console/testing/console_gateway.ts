@@ -61,7 +61,9 @@ export function consoleGateway() {
   };
   const sessions = new Sessions({ clusterSecret, credentials, state, clock });
   const record = (fields: object): void => void log.push(fields);
+  const failedLogins: string[] = [];
   const options = {
+    onFailedLogin: (reason: string) => failedLogins.push(reason),
     logger: { info: record, warn: record, error: record },
     region: 'r',
     console: {
@@ -92,6 +94,7 @@ export function consoleGateway() {
   return {
     ...parts,
     world,
+    failedLogins,
     call,
     signIn: (login: object) => call('POST /session', {}, login),
     /** Adds a user who has `password`. */
