@@ -151,7 +151,7 @@ try {
       `${listener}: median ${median.cpuMs.toFixed(2)} ms, ${above} above ${targetMs} ms; the most expensive:`,
     );
     for (const { cpuMs, blockedMs, request } of results.slice(0, shown)) {
-      const start = JSON.stringify(request.toString('latin1', 0, 150));
+      const start = JSON.stringify(request.toString('latin1', 0, 200));
       print(
         `  ${cpuMs.toFixed(2)} ms, event loop blocked ${blockedMs.toFixed(1)} ms, ${request.length} bytes: ${start}`,
       );

@@ -133,6 +133,9 @@ const otherPaths: Readonly<Record<Exclude<Listener, 's3'>, readonly string[]>> =
     '/objects/b/',
     '/buckets',
     '/browse/b',
+    '/console/session',
+    '/console/login',
+    '/console/sts',
   ],
   database: [
     '/health',
@@ -205,7 +208,7 @@ const longHeader = 13_000;
 const longBody = 62_000;
 const customerKey = 'x-amz-server-side-encryption-customer';
 
-/** Requests that once kept a process busy for up to seconds. Random ones would rarely find such faults. */
+/** Requests that once kept a process busy, and those to IAM, STS and logins. Random ones would rarely get that far. */
 export function knownRequests(): readonly Buffer[] {
   const fill = (unit: string, length: number): string => unit.repeat(Math.floor(length / unit.length));
   const request = (line: string, headers: Readonly<Record<string, string>>, body = ''): Buffer => {
@@ -237,5 +240,43 @@ export function knownRequests(): readonly Buffer[] {
       { ...form, 'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER' },
       fill('1\r\na\r\n', longBody),
     ),
+    ...queryBodies(fill).map((body) => request('POST /', queryForm, body)),
+    ...['S3DAAAAAAAAAAAAAAAAA', 'S3TEMPAAAAAAAAAAAAAA'].map((id) =>
+      request('POST /', { ...queryForm, ...wrongSignature(id) }, `Action=ListUsers&a=${fill('a', longForm)}`),
+    ),
+    ...[
+      `{"flow":"${fill('A', 16_000)}","query":""}`,
+      `{"ldap_name":${fill('[', 8000)}${fill(']', 8000)}}`,
+      '{"user_name":"a","account_id":"1","password":"a"}',
+    ].map((body) => request('POST /console/session', {}, body)),
   ];
+}
+
+/** Calls of IAM and STS may be longer than the other requests here. */
+const longForm = 130_000;
+const queryForm = { 'content-type': 'application/x-www-form-urlencoded' };
+
+function queryBodies(fill: (unit: string, length: number) => string): string[] {
+  const web = 'Action=AssumeRoleWithWebIdentity&RoleSessionName=xx&RoleArn=arn:aws:iam::1:role/r';
+  const token = (claims: string): string => `e30.${Buffer.from(claims).toString('base64url')}.AA`;
+  return [
+    ...['&', 'a&', '+', '%41', '%C3%A9'].map((unit) => `Action=ListUsers&a=${fill(unit, longForm)}`),
+    `${web}&WebIdentityToken=${token(`{"iss":"https://a.invalid","a":${fill('[', 7000)}${fill(']', 7000)}}`)}`,
+    `${web}${fill('/r', 2000)}!&WebIdentityToken=a`,
+    `Action=AssumeRoleWithLDAPIdentity&LDAPUsername=a&LDAPPassword=${fill('a', longForm)}`,
+  ];
+}
+
+function wrongSignature(accessKeyId: string): Record<string, string> {
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+  const fields = [
+    `Credential=${accessKeyId}/${time.slice(0, 8)}/r/iam/aws4_request`,
+    'SignedHeaders=host;x-amz-date;x-amz-security-token',
+    `Signature=${'0'.repeat(64)}`,
+  ];
+  return {
+    authorization: `AWS4-HMAC-SHA256 ${fields.join(', ')}`,
+    'x-amz-date': time,
+    'x-amz-security-token': Buffer.alloc(4608, 1).toString('base64url'),
+  };
 }
