@@ -8,7 +8,7 @@ import {
   wrongScope,
 } from './signature_claim.ts';
 import { canonicalHeader, canonicalPath, canonicalQuery, queryParameters, wireBytes } from './canonical.ts';
-import type { Credential, CredentialStore } from './credentials.ts';
+import { currentCredentials, type Credential, type CredentialStore } from './credentials.ts';
 import { AuthError, missingDate, wrongSignature } from './errors.ts';
 import { payloadCheck } from './payload_check.ts';
 import type { Authenticated, SignedRequest } from './request.ts';
@@ -76,6 +76,21 @@ export async function authenticate(
   const caller = await identify(request, options);
   if (caller.kind === 'signed') options.credentials.noteUse?.(caller.credential, options.service);
   return caller;
+}
+
+/**
+ * Like `authenticate`, but returns the caller's rights as they are now. Reading them can take hundreds of rows, and access
+ * key IDs aren't secret. So the signature must first fit the cached key, if there is one.
+ */
+export async function authenticateCurrent(
+  request: SignedRequest,
+  options: AuthenticateOptions,
+): Promise<Authenticated> {
+  const current = currentCredentials(options.credentials);
+  const find: CredentialStore['find'] = async (...key) =>
+    (await options.credentials.find(...key)) ?? current.find(...key);
+  await identify(request, { ...options, credentials: { find } });
+  return authenticate(request, { ...options, credentials: current });
 }
 
 async function identify(request: SignedRequest, options: AuthenticateOptions): Promise<Authenticated> {

@@ -7,6 +7,8 @@ export interface QueryRequest extends SignedRequest {
   readonly client: string | undefined;
   /** Whether the client uses TLS, to this server or to a trusted proxy. */
   readonly isSecure: boolean;
+  /** Whether this process has signed the request, for the console. Nobody else has seen its headers then. */
+  readonly isSignedHere: boolean;
   readonly body: AsyncIterable<Uint8Array>;
   /** Names the request in logs and metrics. The name must come from a table, never from the client. */
   readonly name: (operation: string) => void;

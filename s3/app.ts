@@ -112,7 +112,7 @@ export function createS3App(options: S3AppOptions): S3App {
   app.all('/', async (c) => {
     const exchange = c.get('exchange');
     if (exchange.isQueryCall === true && options.queryApi !== undefined) {
-      return answerer.answer(c, await answerQueryCall(exchange, options.queryApi));
+      return answerer.answer(c, await answerQueryCall(exchange, options.queryApi, c.env));
     }
     const { method, resource, query = Query.empty, headers } = exchange;
     const operation =

@@ -202,6 +202,8 @@ export interface S3Env {
     /** Request target exactly as in the request line. */
     readonly target?: string;
     readonly translated?: TranslatedRequest;
+    /** Whether the console has signed the request in this process. */
+    readonly isSignedHere?: boolean;
     readonly expectsContinue?: boolean;
     /** Returns whether the server is shutting down. Then every answer closes its connection. */
     readonly draining?: () => boolean;

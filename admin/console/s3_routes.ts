@@ -90,6 +90,6 @@ async function forward(
   const signer = { credential: session.credential, region, service, nowMs: call.clock() };
   const method = incoming.method ?? 'GET';
   incoming.rawHeaders = Object.entries(signedHeaders({ method, target, headers }, signer)).flat();
-  await app.fetch(new Request(`http://${host}/`), { incoming, outgoing, target });
+  await app.fetch(new Request(`http://${host}/`), { incoming, outgoing, target, isSignedHere: true });
   return RESPONSE_ALREADY_SENT;
 }

@@ -66,6 +66,16 @@ it('answers expired, altered and missing tokens as S3 does', async () => {
   expect(await gateway.send(session, 'GET /data/a')).toMatchObject({ status: 400, outcome: 'ExpiredToken' });
 });
 
+it('stores nothing of an upload that outlasts its token', async () => {
+  const session = await gateway.assume(alice);
+  const find = gateway.credentials.find.bind(gateway.credentials);
+  vi.spyOn(gateway.credentials, 'find').mockImplementationOnce((...key) =>
+    find(...key).finally(() => (gateway.time.nowMs += session.lifetimeS * 1000)),
+  );
+  expect((await gateway.send(session, 'PUT /data/late', { body: 'text' })).outcome).toBe('ExpiredToken');
+  expect(await gateway.outcome(alice, 'GET /data/late')).toBe('NoSuchKey');
+});
+
 it('ignores a token beside a lasting key', async () => {
   for (const keys of [ann, alice]) expect(await get({ ...keys, temporary: { token: 'stray' } })).toBe('ok');
 });
@@ -206,6 +216,16 @@ describe('cost', () => {
     await expect(gateway.credentials.find(accessKeyId, token)).rejects.toMatchObject({
       code: 'InvalidToken',
     });
+    expect(reads).not.toHaveBeenCalled();
+  });
+
+  it('is no further read for wrong signatures where a right one needs the present rights', async () => {
+    const bea = await gateway.addUser('bea', inline(allow('s3:*')));
+    const forged = { ...bea, secretAccessKey: 'wrong' };
+    await gateway.find(bea);
+    const reads = vi.spyOn(gateway.state, 'get');
+    expect((await gateway.sts(forged, 'GetCallerIdentity')).outcome).toBe('SignatureDoesNotMatch');
+    expect(await gateway.outcome(forged, 'DELETE /data?policy')).toBe('SignatureDoesNotMatch');
     expect(reads).not.toHaveBeenCalled();
   });
 

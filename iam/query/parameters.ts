@@ -27,10 +27,11 @@ export class Parameters {
    * @throws QueryError MalformedQueryString
    */
   static parse(...encoded: readonly string[]): Parameters {
-    const pairs = encoded.flatMap((text) => text.split('&')).filter((pair) => pair !== '');
+    const pairs = encoded.flatMap((text) => (text === '' ? [] : text.split('&', maxParameters + 1)));
     if (pairs.length > maxParameters) throw malformed(`A request may have ${maxParameters} parameters.`);
     const values = new Map<string, string>();
     for (const pair of pairs) {
+      if (pair === '') continue;
       const at = pair.includes('=') ? pair.indexOf('=') : pair.length;
       const [name, value] = [decode(pair.slice(0, at)), decode(pair.slice(at + 1))];
       if ((values.get(name) ?? value) !== value) throw malformed('A parameter has two different values.');

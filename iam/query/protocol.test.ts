@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import type { S3AppOptions } from '../../s3/app.ts';
 import { alice, openHarness, region, textOf } from '../../s3/testing/harness.ts';
+import { QueryError } from './errors.ts';
 import { Parameters } from './parameters.ts';
 import { queryProtocol } from './protocol.ts';
 
@@ -15,7 +16,10 @@ async function open(options: Partial<S3AppOptions> = {}) {
       Echo: ({ parameters }) => ({ Text: parameters.optional('Text'), List: ['a'], Time: new Date(1500) }),
       Fail: () => Promise.reject(new Error('an inner detail')),
     },
-    sts: { Open: { unsigned: () => undefined } },
+    sts: {
+      Open: { unsigned: () => undefined },
+      Refuse: { unsigned: () => Promise.reject(new QueryError('InvalidIdentityToken', 'No.')) },
+    },
     credentials: {
       find: () => Promise.resolve(undefined),
       findCurrent: (id) => Promise.resolve(id === alice.accessKeyId ? alice : undefined),
@@ -26,7 +30,12 @@ async function open(options: Partial<S3AppOptions> = {}) {
   /** Signs a form, and sends it or `sent`. */
   const post = async (
     body: string,
-    { sent = body, key = alice, ...fields }: aws4.Request & { sent?: string; key?: typeof alice } = {},
+    {
+      sent = body,
+      key = alice,
+      isSignedHere = false,
+      ...fields
+    }: aws4.Request & { sent?: string; key?: typeof alice; isSignedHere?: boolean } = {},
   ) => {
     const signed = aws4.sign(
       {
@@ -40,7 +49,7 @@ async function open(options: Partial<S3AppOptions> = {}) {
       key,
     );
     const init = { method: 'POST', headers: { ...(signed.headers as Record<string, string>) }, body: sent };
-    return harness.app.request('https://s3.test/', init, { target: signed.path });
+    return harness.app.request('https://s3.test/', init, { target: signed.path, isSignedHere });
   };
   return { ...harness, post };
 }
@@ -88,11 +97,11 @@ it("refuses with AWS's codes", async () => {
   expect([failed.status, await failed.text()]).toEqual([500, expect.not.stringContaining('inner')]);
 });
 
-it('takes an unsigned payload, as the console sends it', async () => {
+it('takes an unsigned payload only from the console, because a copy of the headers would fit any action', async () => {
   const { post } = await open();
-  expect(
-    (await post('Action=Echo', { headers: { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' } })).status,
-  ).toBe(200);
+  const headers = { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
+  expect((await post('Action=Echo', { headers, isSignedHere: true })).status).toBe(200);
+  expect(await codeOf(post('Action=Echo', { headers, sent: 'Action=Fail' }))).toBe('400 IncompleteSignature');
 });
 
 it.each([undefined, 'UNSIGNED-PAYLOAD'])(
@@ -169,4 +178,19 @@ it.each([
 it('reads lists in the order of their numbers', () => {
   expect(Parameters.parse('L.member.2=b&L.member.1=a').list('L', { maxMembers: 2 })).toEqual(['a', 'b']);
   expect(Parameters.parse('L=').list('L', { maxMembers: 2 })).toEqual([]);
+});
+
+it('counts empty parameters too, so that a form of separators is cheap to refuse', () => {
+  expect(() => Parameters.parse('', 'a&'.repeat(999) + 'a')).not.toThrow();
+  expect(() => Parameters.parse('&'.repeat(2000))).toThrow('1000 parameters');
+});
+
+it.each([
+  ['Action=Echo', 'anonymous'],
+  ['Action=Refuse', 'unknown_key'],
+])('counts the refusal of %s among the failures of authentication', async (body, authFailure) => {
+  const metrics = { requestStarted: vi.fn(), requestFinished: vi.fn() };
+  const { send } = await open({ metrics });
+  await send({ method: 'POST', target: '/', headers: form, body, as: null });
+  expect(metrics.requestFinished).toHaveBeenCalledWith(expect.objectContaining({ authFailure }));
 });

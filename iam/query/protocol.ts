@@ -1,7 +1,7 @@
 /** AWS's Query protocol: https://smithy.io/2.0/aws/protocols/aws-query-protocol.html */
 import { createHash } from 'node:crypto';
-import { authenticate } from '../../auth/authenticate.ts';
-import { currentCredentials, type CredentialStore } from '../../auth/credentials.ts';
+import { authenticateCurrent } from '../../auth/authenticate.ts';
+import type { CredentialStore } from '../../auth/credentials.ts';
 import { wrongSignature } from '../../auth/errors.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import type { QueryAnswer, QueryApi, QueryRequest } from '../../auth/query_api.ts';
@@ -103,8 +103,8 @@ async function signerOf(
   options: QueryOptions,
 ): Promise<Extract<Authenticated, { kind: 'signed' }>> {
   const bodySha256 = createHash('sha256').update(body).digest('hex');
-  const caller = await authenticate(request, {
-    credentials: currentCredentials(options.credentials),
+  const caller = await authenticateCurrent(request, {
+    credentials: options.credentials,
     nowMs: options.clock(),
     region: options.region,
     anyRegion: true,
@@ -119,6 +119,11 @@ async function signerOf(
     throw wrongSignature();
   // The holder of a presigned URL could otherwise add parameters that the signer never saw.
   if (presigned && body.length > 0) throw wrongSignature();
+  // Whoever sees the headers of such a request could send them again with any other action.
+  const leavesBodyOut = payload.kind === 'unsigned' && request.headers.has('x-amz-content-sha256');
+  if (leavesBodyOut && body.length > 0 && !request.isSignedHere) {
+    throw new QueryError('IncompleteSignature', 'The signature must cover the body, not UNSIGNED-PAYLOAD.');
+  }
   return caller;
 }
 

@@ -222,3 +222,8 @@ describe('AssumeRole', () => {
     );
   });
 });
+
+it('refuses an account in RoleArn that is too long to be looked up', async () => {
+  const role = { RoleArn: `arn:aws:iam::${'\u00e9'.repeat(1000)}:role/r`, RoleSessionName: 'job' };
+  expect((await gateway.sts(alice, 'AssumeRole', role)).outcome).toBe('ValidationError');
+});

@@ -41,7 +41,7 @@ export interface RoleRequest {
  */
 export function parseRoleArn(arn: string): { accountId: string; path: string; name: string } {
   const [, accountId, path, name] =
-    /^arn:aws:iam::([^\s:]+):role(\/(?:[!-~]*\/)?)([\w+=,.@-]{1,64})$/.exec(arn) ?? [];
+    /^arn:aws:iam::([^\s:]{1,255}):role(\/(?:[!-~]*\/)?)([\w+=,.@-]{1,64})$/.exec(arn) ?? [];
   if (accountId !== undefined && path !== undefined && name !== undefined) return { accountId, path, name };
   throw new QueryError(
     'ValidationError',

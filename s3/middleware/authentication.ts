@@ -1,6 +1,5 @@
 import type { MiddlewareHandler } from 'hono';
-import { authenticate, type AuthenticateOptions } from '../../auth/authenticate.ts';
-import { currentCredentials } from '../../auth/credentials.ts';
+import { authenticate, authenticateCurrent, type AuthenticateOptions } from '../../auth/authenticate.ts';
 import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
 import type { Exchange, S3Env, Services } from '../exchange.ts';
@@ -27,7 +26,7 @@ export function authentication(options: AuthenticationOptions): MiddlewareHandle
       exchange.payload = { kind: 'unsigned' };
       return next();
     }
-    const authenticated = await authenticate(
+    const authenticated = await (changesAccess(exchange) ? authenticateCurrent : authenticate)(
       {
         method: exchange.method,
         rawPath: exchange.target.rawPath,
@@ -35,7 +34,7 @@ export function authentication(options: AuthenticationOptions): MiddlewareHandle
         headers: exchange.headers.map,
       },
       {
-        credentials: changesAccess(exchange) ? currentCredentials(options.credentials) : options.credentials,
+        credentials: options.credentials,
         nowMs: options.clock(),
         region: options.region,
         anyRegion: asksForRegion(exchange),

@@ -1,7 +1,7 @@
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Authenticated } from '../../auth/request.ts';
 import { S3Error } from '../errors.ts';
-import type { Caller, Exchange } from '../exchange.ts';
+import type { Caller, Exchange, S3Env } from '../exchange.ts';
 import type { Reply } from '../http/reply.ts';
 
 const formType = /^application\/x-www-form-urlencoded\b/i;
@@ -20,7 +20,11 @@ export function isQueryCall({ resource, method, query, headers }: Exchange): boo
 }
 
 /** Lets IAM or STS answer. Neither body is sampled, because both can hold secrets. */
-export async function answerQueryCall(exchange: Exchange, api: QueryApi): Promise<Reply> {
+export async function answerQueryCall(
+  exchange: Exchange,
+  api: QueryApi,
+  { isSignedHere = false }: S3Env['Bindings'],
+): Promise<Reply> {
   const { status, xml, errorCode, failure } = await api.answer({
     requestId: exchange.requestId,
     method: exchange.method,
@@ -28,6 +32,7 @@ export async function answerQueryCall(exchange: Exchange, api: QueryApi): Promis
     headers: exchange.headers.map,
     client: exchange.remoteAddress,
     isSecure: exchange.scheme === 'https',
+    isSignedHere,
     body: exchange.body,
     name: (operation) => {
       exchange.operation = operation;
