@@ -1,11 +1,20 @@
-import { makeRoom } from '../../base/make_room.ts';
+import { BoundedCache } from '../../base/bounded_cache.ts';
 import { PolicyError } from '../errors.ts';
 import { parsePolicy, type Policy } from './document.ts';
 
-const maxPolicies = 2048;
+const mebibyte = 1024 ** 2;
+
+/**
+ * Returns a cache of compiled policies by their text. It counts memory, because a policy takes from one kilobyte to
+ * megabytes, and anybody with a key can bring new session policies.
+ */
+export function policyCache(limitBytes: number): BoundedCache<Policy> {
+  // Each pattern becomes a function, and commas separate the patterns.
+  return new BoundedCache(limitBytes, (_, text) => 1024 + 6 * text.length + 250 * text.split(',').length);
+}
 
 /** The result of a pure function, so all callers of a thread can share it. */
-const compiled = { identity: new Map<string, Policy>(), trust: new Map<string, Policy>() };
+const compiled = { identity: policyCache(256 * mebibyte), trust: policyCache(32 * mebibyte) };
 
 const denyAll = JSON.stringify({
   Statement: { Sid: 'InvalidDocument', Effect: 'Deny', Action: '*', Resource: '*' },
@@ -25,7 +34,6 @@ export function compiledDocument(text: string, kind: 'identity' | 'trust'): Poli
     if (!(error instanceof PolicyError)) throw error;
     policy = parsePolicy(denyAll, 'identity');
   }
-  makeRoom(table, maxPolicies);
   table.set(text, policy);
   return policy;
 }

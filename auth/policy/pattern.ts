@@ -32,23 +32,44 @@ export function compilePattern(
   source: string,
   options: { readonly wildcards: boolean; readonly variables: boolean; readonly foldCase?: boolean },
 ): PatternTest {
-  const fold = options.foldCase === true ? (text: string) => text.toLowerCase() : (text: string) => text;
+  const fold = options.foldCase === true ? lowerCase : sameCase;
   const pieces = piecesOf(source, { ...options, fold });
-  const fixed = pieces.every((piece) => 'length' in piece) ? pieces.flat() : undefined;
-  if (fixed === undefined) {
-    return (text, context) => {
-      const tokens = resolvePieces(pieces, context, fold);
-      return tokens !== undefined && matchesTokens(tokens, fold(text), context.steps);
-    };
-  }
-  const tokens = fixed;
+  // Each kind of test is made by a function of its own, so that it keeps in memory only what it needs.
+  if (!pieces.every((piece) => 'length' in piece)) return variableTest(pieces, fold);
+  const tokens = pieces.flat();
   const star = tokens.findIndex((token) => token < 0);
   const prefix = String.fromCharCode(...(star < 0 ? tokens : tokens.slice(0, star)));
-  if (star < 0) return (text) => fold(text) === prefix;
-  if (tokens.slice(star).every((token) => token === anyRun)) return (text) => fold(text).startsWith(prefix);
+  if (star < 0) return exactTest(prefix, fold);
+  if (tokens.slice(star).every((token) => token === anyRun)) return prefixTest(prefix, fold);
+  return wildcardTest({ prefix, tokens }, fold);
+}
+
+type Fold = (text: string) => string;
+const lowerCase: Fold = (text) => text.toLowerCase();
+const sameCase: Fold = (text) => text;
+
+function exactTest(whole: string, fold: Fold): PatternTest {
+  return (text) => fold(text) === whole;
+}
+
+function prefixTest(prefix: string, fold: Fold): PatternTest {
+  return (text) => fold(text).startsWith(prefix);
+}
+
+function wildcardTest(
+  { prefix, tokens }: { readonly prefix: string; readonly tokens: WildcardTokens },
+  fold: Fold,
+): PatternTest {
   return (text, { steps }) => {
     const folded = fold(text);
     return folded.startsWith(prefix) && matchesTokens(tokens, folded, steps);
+  };
+}
+
+function variableTest(pieces: readonly Piece[], fold: Fold): PatternTest {
+  return (text, context) => {
+    const tokens = resolvePieces(pieces, context, fold);
+    return tokens !== undefined && matchesTokens(tokens, fold(text), context.steps);
   };
 }
 
@@ -57,7 +78,7 @@ function piecesOf(
   options: {
     readonly wildcards: boolean;
     readonly variables: boolean;
-    readonly fold: (text: string) => string;
+    readonly fold: Fold;
   },
 ): Piece[] {
   const pieces: Piece[] = [];
@@ -86,7 +107,7 @@ function variablePiece(inside: string): Piece {
 function resolvePieces(
   pieces: readonly Piece[],
   { resolve, steps }: PatternContext,
-  fold: (text: string) => string,
+  fold: Fold,
 ): number[] | undefined {
   const tokens: number[] = [];
   for (const piece of pieces) {
@@ -121,7 +142,7 @@ export function replaceVariables(source: string, replace: (variable: string) => 
  * @throws RangeError if a variable is malformed.
  */
 export function variablesOf(source: string): string[] {
-  return piecesOf(source, { wildcards: false, variables: true, fold: (text) => text }).flatMap((piece) =>
+  return piecesOf(source, { wildcards: false, variables: true, fold: sameCase }).flatMap((piece) =>
     'variable' in piece ? [piece.variable] : [],
   );
 }

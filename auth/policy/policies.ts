@@ -1,16 +1,13 @@
-import { makeRoom } from '../../base/make_room.ts';
+import { policyCache } from './compiled.ts';
 import { parsePolicy, type Policy, type PolicyRules } from './document.ts';
 import { checkNewPolicy } from './new_policy.ts';
 
-const maxPolicies = 512;
+const cacheBytes = 128 * 1024 ** 2;
 
-/**
- * Cache of compiled policies by their text, so that requests don't parse policies. The oldest entries are dropped
- * first.
- */
+/** Cache of compiled bucket policies, so that requests don't parse them. */
 export class Policies {
   readonly #rules: Omit<PolicyRules, 'bucket'>;
-  readonly #compiled = new Map<string, Policy>();
+  readonly #compiled = policyCache(cacheBytes);
 
   constructor(rules: Omit<PolicyRules, 'bucket'>) {
     this.#rules = rules;
@@ -35,7 +32,6 @@ export class Policies {
     const known = this.#compiled.get(text);
     if (known !== undefined) return known;
     const policy = this.#parse(text, bucket);
-    makeRoom(this.#compiled, maxPolicies);
     this.#compiled.set(text, policy);
     return policy;
   }
