@@ -91,6 +91,11 @@ export interface Simulation extends Omit<AccessRequest, 'credential' | 'federate
   readonly resourceAccount: string;
   /** Replaces the policy of the resource's bucket. */
   readonly bucketPolicy?: string | undefined;
+  /**
+   * True if the asker belongs to the credential's account and has no say in others. With policies and values of its choice,
+   * it could guess the tags and ACLs of their objects. So their tags aren't read, and `bucketPolicy` meets none of their buckets.
+   */
+  readonly isConfined?: boolean;
 }
 
 export interface Explanation extends AccessAnswer {

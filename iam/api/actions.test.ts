@@ -316,6 +316,15 @@ describe('escalation', () => {
     expect(await outcome(store.iam.createAccessKey(ann))).toBe('ok');
   });
 
+  it("lets only an administrator give a policy the name of one of AWS's, which it would replace", async () => {
+    const { iam, userWith } = await openIam();
+    const author = await userWith('author', allow('iam:CreatePolicy'));
+    const named = (PolicyName: string) => ({ PolicyName, PolicyDocument: documentOf(allow('*')) });
+    expect(await outcome(author.createPolicy(named('amazons3readonlyaccess')))).toBe(denied);
+    expect(await outcome(author.createPolicy(named('other')))).toBe('ok');
+    expect(await outcome(iam.createPolicy(named('AmazonS3ReadOnlyAccess')))).toBe('ok');
+  });
+
   it("leaves a provider's person only with what the provider gives", async () => {
     const store = await openIam();
     const external = {
@@ -397,6 +406,36 @@ describe('simulation', () => {
       },
       { EvalDecision: 'implicitDeny', MatchedStatements: [] },
     ]);
+  });
+
+  it("tells nothing about the tags of another account's objects", async () => {
+    const { iam, userWith, s3 } = await openIam();
+    await s3.send({ method: 'PUT', target: '/theirs', as: bob });
+    const headers = { 'x-amz-tagging': 'project=apollo' };
+    await s3.send({ method: 'PUT', target: '/theirs/k', body: 'x', headers, as: bob });
+    const decisionFor = async (guess: string) => {
+      const Condition = { StringLike: { 's3:ExistingObjectTag/project': guess } };
+      const { EvaluationResults } = await iam.simulateCustomPolicy({
+        PolicyInputList: [documentOf(allow('s3:*', '*', Condition))],
+        ResourcePolicy: documentOf({ ...allow('s3:*', 'arn:aws:s3:::theirs/*', Condition), Principal: '*' }),
+        ActionNames: ['s3:GetObject'],
+        ResourceArns: ['arn:aws:s3:::theirs/k'],
+      });
+      return EvaluationResults?.[0]?.EvalDecision;
+    };
+    expect([await decisionFor('a*'), await decisionFor('b*')]).toEqual(['implicitDeny', 'implicitDeny']);
+
+    const inOffice = allow('s3:*', 'arn:aws:s3:::theirs/*', { IpAddress: { 'aws:SourceIp': '10.0.0.7' } });
+    const body = documentOf({ ...inOffice, Principal: '*' });
+    expect((await s3.send({ method: 'PUT', target: '/theirs?policy', body, as: bob })).status).toBe(204);
+    await userWith('ann', allow('s3:*', '*', { StringLike: { 's3:ExistingObjectTag/project': 'a*' } }));
+    const { EvaluationResults } = await iam.simulatePrincipalPolicy({
+      PolicySourceArn: arn('user/ann'),
+      ActionNames: ['s3:GetObject'],
+      ResourceArns: ['arn:aws:s3:::theirs/k'],
+      ContextEntries: [{ ContextKeyName: 'aws:SourceIp', ContextKeyValues: ['10.0.0.7'] }],
+    });
+    expect(EvaluationResults).toMatchObject([{ EvalDecision: 'implicitDeny' }]);
   });
 
   it('evaluates given documents, boundaries and context', async () => {

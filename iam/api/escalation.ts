@@ -1,6 +1,8 @@
 /** Refusals that no policy overrides, because AWS's policies can't describe these parts of s3d. */
 import type { Credential } from '../../auth/credentials.ts';
 import { QueryError } from '../query/errors.ts';
+import { awsPolicies } from '../store/aws_policies.ts';
+import { isSameName } from '../store/checks.ts';
 import type { User } from '../store/entities.ts';
 
 /** A user that holds the keys of a provider's person has its rights from the provider, and its keys must expire. */
@@ -39,4 +41,13 @@ export function refuseWidening(credential: Credential, user: User): void {
     'AccessDenied',
     "A token, or a key with a policy or an expiry, can't give its own user a key, a password or another name.",
   );
+}
+
+/**
+ * Refuses a new policy the name of one of AWS's. The config and declarations name policies without an ARN, and the
+ * account's own comes first, so its author would replace the rights of all who have AWS's by name.
+ */
+export function refuseAwsName(credential: Credential, name: string): void {
+  if (credential.admin || !awsPolicies.some((policy) => isSameName(policy.name, name))) return;
+  throw new QueryError('AccessDenied', "Only an administrator may give a policy the name of one of AWS's.");
 }

@@ -7,6 +7,7 @@ import { awsAccount } from '../store/aws_policies.ts';
 import type { ManagedPolicy } from '../store/entities.ts';
 import { listEntitiesForPolicy, usagesOf, usesOf } from './attachments.ts';
 import type { IamActions, IamCall } from './call.ts';
+import { refuseAwsName } from './escalation.ts';
 import { pageOf, pathPrefixOf } from './paging.ts';
 import { detailsOf, documentOf, summaryOf } from './shapes.ts';
 import { newName, noSuchEntity } from './subjects.ts';
@@ -16,8 +17,10 @@ type Version = ManagedPolicy['versions'][number];
 export const policyActions: IamActions = {
   async CreatePolicy(call) {
     const { parameters } = call;
+    const named = newName(parameters, 'policy');
+    refuseAwsName(call.credential, named.name);
     const policy = await call.create('policy', {
-      ...newName(parameters, 'policy'),
+      ...named,
       ...given({ description: parameters.optional('Description', { min: 0, max: 1000 }) }),
       tags: parameters.tags(),
       lastVersion: 1,

@@ -109,6 +109,7 @@ async function simulate(
   const common = {
     credential: credentialOf(parameters, rights),
     bucketPolicy: parameters.optional('ResourcePolicy'),
+    isConfined: true,
     values: (key: string) =>
       context.get(key) ??
       (/^aws:(?:currenttime|epochtime|requestedregion)$/.test(key) ? signed.values(key) : undefined),

@@ -23,7 +23,9 @@ export function accessExplainer({ backend, region, clock }: ExplainerOptions): E
     const action = keyActions.find((known) => known.toLowerCase() === lower) ?? simulation.action;
     const isInBucket = name !== '' && knownActions.has(lower) && action !== 's3:CreateBucket';
     const [versionId] = simulation.values('s3:versionid') ?? [];
-    const found = isInBucket ? await find(backend, { bucket: name, key, versionId }) : undefined;
+    const real = isInBucket ? await find(backend, { bucket: name, key, versionId }) : undefined;
+    const isHidden = simulation.isConfined === true && real?.bucket.owner.id !== credential.accountId;
+    const found = isHidden && bucketPolicy !== undefined ? undefined : real;
     const bucketAccount = found?.bucket.owner.id;
     const account = bucketAccount ?? simulation.resourceAccount;
 
@@ -40,7 +42,7 @@ export function accessExplainer({ backend, region, clock }: ExplainerOptions): E
       const known =
         simulation.values(conditionKey) ??
         usual.get(conditionKey) ??
-        existingTagValues(found?.object, conditionKey) ??
+        existingTagValues(isHidden ? undefined : found?.object, conditionKey) ??
         credentialValues(credential)(conditionKey);
       if (known === undefined) missing.add(conditionKey);
       return known;
