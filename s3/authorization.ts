@@ -14,7 +14,9 @@ import type { CredentialStore } from '../auth/credentials.ts';
 import { evaluateAccess } from '../auth/policy/access.ts';
 import { isRoot } from '../auth/policy/identity.ts';
 import { s3Arn } from '../auth/policy/own_rights.ts';
-import { isUnrestricted } from '../auth/policy/reach.ts';
+import { hasDocuments, isUnrestricted } from '../auth/policy/reach.ts';
+import { grantsPermission } from './access/acl.ts';
+import { bucketAcl, hasAcls } from './access/bucket_access.ts';
 import { conditionValues } from './access/condition_keys.ts';
 import { decide, type Decision } from './access/decide.ts';
 import { policySteps } from './access/policy_steps.ts';
@@ -131,7 +133,13 @@ export function authorizeAnyPart(call: Call, action: string): Authorize {
   return (bucket) => {
     call.access.bucket = bucket;
     const own = caller.kind === 'signed' && caller.credential.accountId === bucket.owner.id;
-    if (!own && !bucket.settings.has('policy')) check(bucket);
+    // The check has no key, so it would refuse a caller whose documents allow only objects.
+    const dependsOnKey =
+      caller.kind === 'signed' &&
+      hasDocuments(caller.credential) &&
+      hasAcls(bucket) &&
+      grantsPermission(bucketAcl(bucket), caller.credential.accountId, 'WRITE');
+    if (!own && !dependsOnKey && !bucket.settings.has('policy')) check(bucket);
     const expectedOwner = call.headers.get('x-amz-expected-bucket-owner');
     if (expectedOwner !== undefined && expectedOwner !== bucket.owner.id) throw accessDenied();
   };

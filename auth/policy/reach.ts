@@ -25,6 +25,13 @@ export function isUnrestricted({ limits = [], policies = [] }: Credential): bool
   );
 }
 
+/** Returns whether one of the credential's policies or limits is a document, which unlike grants can tell objects apart. */
+export function hasDocuments({ limits = [], policies = [] }: Credential): boolean {
+  return [...policies, ...limits.flatMap((limit) => limit.policies)].some(
+    ({ rights }) => typeof rights === 'string',
+  );
+}
+
 /**
  * Returns whether the credential's grants or policies allow an action on some part of a bucket. Conditions and `Deny`
  * aren't evaluated, so the answer for a particular request may still be no.

@@ -101,6 +101,41 @@ describe('the policy for a prefix', () => {
     expect(deleted).toContain('<Deleted><Key>ann/k</Key>');
     expect(deleted).toContain('<Key>anna/k</Key><Code>AccessDenied');
   });
+
+  it("reaches no upload or key of another folder by an upload's ID, a part's source or a marker", async () => {
+    const { s3, send, expectStatuses } = await open(writing);
+    const idOf = async (started: Promise<Response>) => textOf(await (await started).text(), 'UploadId') ?? '';
+    const own = await idOf(send('POST /b/ann/big?uploads'));
+    const other = await idOf(s3.send({ method: 'POST', target: '/b/anna/big?uploads' }));
+    await expectStatuses({
+      [`GET /b/anna/big?uploadId=${other}`]: 403,
+      [`DELETE /b/anna/big?uploadId=${other}`]: 403,
+      [`GET /b/ann/big?uploadId=${other}`]: 404,
+      [`PUT /b/ann/big?partNumber=1&uploadId=${other}`]: 404,
+      [`DELETE /b/ann/big?uploadId=${other}`]: 404,
+    });
+    const copyPart = async (from: string): Promise<number> => {
+      const headers = { 'x-amz-copy-source': `/b/${from}` };
+      return (await send(`PUT /b/ann/big?partNumber=1&uploadId=${own}`, { headers })).status;
+    };
+    expect([await copyPart('ann/k'), await copyPart('anna/k')]).toEqual([200, 403]);
+    for (const query of ['marker', 'list-type=2&start-after', 'versions&key-marker', 'uploads&key-marker']) {
+      const listed = await send(`GET /b?${query}=ann0&prefix=ann%2F`);
+      expect([listed.status, textsOf(await listed.text(), 'Key')], query).toEqual([200, []]);
+    }
+  });
+
+  it('deletes several keys of a bucket whose ACL lets its account write', async () => {
+    const { s3, send } = await open(writing, { accountId: bob.accountId });
+    const body = '<Delete><Object><Key>ann/k</Key></Object><Object><Key>anna/k</Key></Object></Delete>';
+    const request = { body, headers: { 'content-md5': createHash('md5').update(body).digest('base64') } };
+    expect((await send('POST /b?delete', request)).status).toBe(403);
+    const headers = { 'x-amz-grant-write': `id=${bob.accountId}` };
+    expect((await s3.send({ method: 'PUT', target: '/b?acl', headers })).status).toBe(200);
+    const deleted = await (await send('POST /b?delete', request)).text();
+    expect(deleted).toContain('<Deleted><Key>ann/k</Key>');
+    expect(deleted).toContain('<Key>anna/k</Key><Code>AccessDenied');
+  });
 });
 
 describe('an identity policy', () => {
