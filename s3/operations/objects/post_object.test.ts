@@ -1,7 +1,9 @@
 import { createHmac } from 'node:crypto';
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { prefixPolicy } from '../../../auth/policy/prefix_policy.ts';
 import { deriveSigningKey } from '../../../auth/signature.ts';
+import { staticCredentials } from '../../../auth/static_credentials.ts';
 import { formatBasicIso } from '../../../auth/timestamp.ts';
 import { FormReader } from '../../http/multipart_form.ts';
 import { alice, bob, openHarness, type Harness, region, textOf } from '../../testing/harness.ts';
@@ -99,6 +101,23 @@ describe('uploads of forms', () => {
     expect(await send([...plain, file])).toBe('403 AccessDenied');
     expect(await stored('b', 'in/k')).toBe(undefined);
     expect((await s3.backend.ownershipOf('open', 'in/k'))?.owner.id).toBe(alice.accountId);
+  });
+
+  it("stay within the signer's prefix and obey its Deny, whatever the form allows", async () => {
+    const deny = { Effect: 'Deny', Action: 's3:PutObject', Resource: 'arn:aws:s3:::b/*.exe' };
+    const policies = [
+      { source: 'folder', rights: prefixPolicy({ bucket: 'b', prefix: 'in/ann', access: 'write' }) },
+      { source: 'no programs', rights: JSON.stringify({ Statement: deny }) },
+    ];
+    const ann = { ...alice, admin: false, policy: [], policies };
+    s3 = await openHarness({ credentials: staticCredentials([ann]) });
+    await s3.backend.addBucket('b', { owner: { id: alice.accountId, displayName: 'alice' } });
+    const upload = (key: string, filename = 'a.txt'): Promise<string> =>
+      send([['key', key], ...plain.slice(1), ...signed({}, ann), ['file', 'hello', filename]]);
+    expect(await upload('in/ann/${filename}')).toBe('204');
+    expect(await stored('b', 'in/ann/a.txt')).toBe('hello');
+    expect(await upload('in/anna/k')).toBe('403 AccessDenied');
+    expect(await upload('in/ann/${filename}', 'a.exe')).toBe('403 AccessDenied');
   });
 
   it('signed with version 4 write as the signer', async () => {
