@@ -137,6 +137,20 @@ it('gives up on a body that stalls', async () => {
   expect(await codeOf(answer)).toBe('408 RequestTimeout');
 });
 
+it('limits the memory of bodies that are still arriving', async () => {
+  const { app, post } = await open();
+  const senders: ReadableStreamDefaultController[] = [];
+  const stalled = Array.from({ length: 256 }, async () => {
+    const body = new ReadableStream({ pull: (sender) => void senders.push(sender) }, { highWaterMark: 0 });
+    return app.request('https://s3.test/', { method: 'POST', headers: form, body, duplex: 'half' }, {});
+  });
+  await expect.poll(() => senders.length).toBe(256);
+  expect(await codeOf(post('Action=Echo'))).toBe('400 Throttling');
+  for (const sender of senders) sender.close();
+  await Promise.all(stalled);
+  expect((await post('Action=Echo')).status).toBe(200);
+});
+
 it('counts among the requests in progress', async () => {
   const { post } = await open({ limits: { maxInFlight: 0 } });
   expect(await codeOf(post('Action=Echo'))).toBe('400 Throttling');

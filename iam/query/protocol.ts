@@ -8,6 +8,7 @@ import type { QueryAnswer, QueryApi, QueryRequest } from '../../auth/query_api.t
 import type { Authenticated } from '../../auth/request.ts';
 import type { Logger } from '../../base/logger.ts';
 import { readWhole } from '../../base/read_whole.ts';
+import { UnverifiedBodies } from '../../base/unverified_bodies.ts';
 import { withTimeout } from '../../base/waiting.ts';
 import type { Action, Actions, Result, UnsignedCall } from './actions.ts';
 import { QueryError, refusalOf } from './errors.ts';
@@ -35,12 +36,13 @@ interface QueryOptions extends Readonly<Record<Service, Actions>> {
 
 /** Returns the API that serves the actions of IAM and STS. */
 export function queryProtocol(options: QueryOptions): QueryApi {
+  const unverified = new UnverifiedBodies();
   return {
     async answer(request) {
       const { requestId } = request;
       let service: Service = 'iam';
       try {
-        const body = await readBody(request);
+        const body = await readBody(request, unverified);
         const parameters = Parameters.parse(request.rawQuery, body.toString());
         const name = parameters.optional('Action');
         if (name === undefined) throw new QueryError('MissingAction', 'The parameter Action is required.');
@@ -95,7 +97,11 @@ async function run(parsed: Parsed, options: QueryOptions): Promise<Result> {
 }
 
 function admit(request: QueryRequest, caller: Authenticated): void {
-  if (!request.admit(caller)) throw new QueryError('Throttling', 'Too many requests are in progress.');
+  if (!request.admit(caller)) throw tooMany();
+}
+
+function tooMany(): QueryError {
+  return new QueryError('Throttling', 'Too many requests are in progress.');
 }
 
 async function signerOf(
@@ -127,7 +133,15 @@ async function signerOf(
   return caller;
 }
 
-async function readBody({ body }: QueryRequest): Promise<Buffer> {
+async function readBody(request: QueryRequest, unverified: UnverifiedBodies): Promise<Buffer> {
+  const [contentLength] = request.headers.get('content-length') ?? [];
+  return unverified.within(
+    { address: request.client, contentLength, maxBytes: maxBodyBytes, refusal: tooMany },
+    () => readInTime(request),
+  );
+}
+
+async function readInTime({ body }: QueryRequest): Promise<Buffer> {
   const reading = readWhole(body, {
     bytes: maxBodyBytes,
     error: () => new QueryError('RequestEntityTooLarge', `A request may have ${maxBodyBytes} bytes.`),

@@ -23,7 +23,7 @@ import { binaryBatchType, binaryPageType, encodePage } from '../../wire/binary_p
 import { batchFromJson, fromHex, pageToJson } from '../../wire/json_batch.ts';
 import type { DatabaseService, ReadRequest } from '../database_service.ts';
 import { authenticatedBody, type Authenticator } from './signed_body.ts';
-import { UnverifiedBodies } from './unverified_bodies.ts';
+import { UnverifiedBodies } from '../../../base/unverified_bodies.ts';
 
 export interface AppOptions {
   readonly service: DatabaseService;

@@ -5,7 +5,7 @@ import type { Authenticated, SignedRequest } from '../../../auth/request.ts';
 import { emptySha256 } from '../../../auth/signature.ts';
 import { ApiError } from './api_error.ts';
 import { hasBody, readBody } from './request_body.ts';
-import type { UnverifiedBodies } from './unverified_bodies.ts';
+import type { UnverifiedBodies } from '../../../base/unverified_bodies.ts';
 
 /**
  * Checks the signature of a request: the function `authenticate` of auth/ with fixed credentials, region and service.
@@ -62,7 +62,17 @@ async function unverifiedBody(
     // The signature is checked last. It covers the real body and not an empty one, so only this error is expected.
     if (!(error instanceof AuthError) || error.code !== 'SignatureDoesNotMatch') throw error;
   }
-  return options.unverified.within(incoming, options, () => readBody(incoming, options));
+  const body = {
+    address: incoming.socket.remoteAddress,
+    contentLength: incoming.headers['content-length'],
+    maxBytes: options.maxBytes,
+    refusal: () =>
+      new ApiError(
+        'Unavailable',
+        'too many requests without the header x-amz-content-sha256 are in progress; with it, this limit does not apply',
+      ),
+  };
+  return options.unverified.within(body, () => readBody(incoming, options));
 }
 
 function signedRequest(incoming: IncomingMessage): SignedRequest {
