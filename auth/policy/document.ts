@@ -10,6 +10,8 @@ import { actionMistake, isIdentityKey, resourceMistake } from './vocabulary.ts';
 const maxPolicyBytes = 20 * 1024;
 const maxStatements = 500;
 const maxPatterns = 1000;
+/** In an IAM document. Each is compared with all of AWS's actions, and any key can send a session policy. */
+const maxWildcardActions = 256;
 /**
  * Steps for matching one pattern with an action or with the name of a bucket. Both are short, so a policy of the maximum
  * size needs far less.
@@ -86,6 +88,9 @@ export function parsePolicy(text: string, rules: PolicyRules | DocumentKind): Po
   if (listed.length === 0 || listed.length > maxStatements) {
     throw new PolicyError(`A policy must have 1 to ${maxStatements} statements`);
   }
+  if (typeof rules === 'string' && listed.flatMap(wildcardActionsOf).length > maxWildcardActions) {
+    throw new PolicyError(`A policy can have at most ${maxWildcardActions} actions with wildcards`);
+  }
   const variables = version === '2012-10-17';
   const spans = statementSpans(text);
   const statements = listed.map((item, at) => {
@@ -102,6 +107,11 @@ export function parsePolicy(text: string, rules: PolicyRules | DocumentKind): Po
     }
   });
   return { statements, variables, byAction: new Map() };
+}
+
+function wildcardActionsOf(item: unknown): unknown[] {
+  const { Action, NotAction } = (item ?? {}) as { readonly Action?: unknown; readonly NotAction?: unknown };
+  return listOf(Action ?? NotAction).filter((action) => typeof action === 'string' && /[*?]/.test(action));
 }
 
 function parseJson(text: string, options: { readonly withLine: boolean }): unknown {

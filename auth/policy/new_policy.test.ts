@@ -67,3 +67,11 @@ it('a trust policy has principals and actions of STS, and no resources', () => {
   expect(check({ Principal: undefined })).toThrow('Principal');
   expect(check({ Principal: { Federated: '*' } })).toThrow('Invalid principal');
 });
+
+it('a document has at most 256 actions with wildcards, in all its statements', () => {
+  const half = { ...plain, Action: Array(128).fill('s3:Get*') };
+  expect(() => checkDocument(documentOf(half, half, plain), 'session')).not.toThrow();
+  expect(() => checkDocument(documentOf(half, half, { ...plain, Action: '*' }), 'session')).toThrow(
+    'at most 256',
+  );
+});
