@@ -226,6 +226,23 @@ it('reads that must fit together are repeated after a change between them', asyn
   expect(denials).toEqual(inlinePolicies);
 });
 
+it.each([0, 1, 2, 3])('a key is found if its user changes its form after read %i', async (count) => {
+  const { addAnn, updateAnn, state } = gateway();
+  const { accessKeyId } = await addAnn();
+  const get = state.get.bind(state);
+  for (const tags of [[{ key: 'team', value: 'a' }], []]) {
+    let reads = 0;
+    const lagging = Object.assign(new MemoryState(), {
+      get: async (...args: Parameters<typeof get>) => {
+        if (reads++ > count) await updateAnn({ tags });
+        return get(...args);
+      },
+    });
+    expect(await gateway(lagging).credentials.find(accessKeyId)).toMatchObject({ accessKeyId });
+    await updateAnn({ tags });
+  }
+});
+
 it("a key's last use is written once in some minutes, and goes with the key", async () => {
   let nowMs = 1000;
   const { addAnn, directory, state, users } = gateway(undefined, () => nowMs);

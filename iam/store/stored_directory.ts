@@ -72,8 +72,9 @@ export class StoredDirectory implements Directory {
     return this.#reader().userOfKey(accessKeyId);
   }
 
-  keyHolder(accessKeyId: string): Promise<KeyHolder | undefined> {
-    return this.#reader().keyHolder(accessKeyId);
+  /** Looks twice, because a key moves to another row when its user turns from plain to extended, or back. */
+  async keyHolder(accessKeyId: string): Promise<KeyHolder | undefined> {
+    return (await this.#reader().keyHolder(accessKeyId)) ?? this.#reader().keyHolder(accessKeyId);
   }
 
   findPolicy(accountId: string, arnOrName: string): Promise<ManagedPolicy | undefined> {
