@@ -1,6 +1,6 @@
 import { AuthError, PolicyError, StepsExceededError } from '../../auth/errors.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { StorageFullError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { TokenTooLargeError } from '../credentials/tokens.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 
@@ -97,5 +97,13 @@ export function refusalOf(error: unknown): QueryError | undefined {
     error instanceof UnknownOutcomeError ||
     (error instanceof BackendError && (error.code === 'ServiceUnavailable' || error.code === 'SlowDown'));
   if (!isUnavailable) return undefined;
-  return new QueryError('ServiceUnavailable', 'The metadata database does not answer.', { cause: error });
+  return new QueryError('ServiceUnavailable', reasonOf(error), { cause: error });
+}
+
+function reasonOf(error: Error): string {
+  if (error instanceof StorageFullError)
+    return 'The disk of the metadata database is full, so nothing can be added.';
+  if (error instanceof UnknownOutcomeError)
+    return 'The metadata database does not answer. The change may have been made.';
+  return 'The metadata database does not answer.';
 }
