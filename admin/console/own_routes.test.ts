@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { holderName } from '../../iam/login/lasting_keys.ts';
 import { testActor } from '../../iam/testing/memory_directory.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
 import { accountId, consoleGateway, password, type Answer } from './testing/console_gateway.ts';
 
 type Session = Answer['session'];
@@ -134,5 +135,13 @@ describe("a key of a provider's person", () => {
     await expect(gateway.directory.change(testActor, (change) => change.create(name))).rejects.toThrow(
       'sso+',
     );
+  });
+});
+
+test("the console doesn't tell strangers where the database is that doesn't answer", async () => {
+  gateway.state.failure = new UnavailableError('connect ECONNREFUSED 10.0.0.7:5432');
+  expect(await gateway.signIn({ user_name: 'ann', password })).toMatchObject({
+    status: 503,
+    json: { message: 'the metadata database does not answer; try again' },
   });
 });

@@ -66,13 +66,17 @@ const table: readonly (readonly [
 /** Returns the handler that answers the errors of all routes. The reason for an unexpected one is only in the log. */
 export function answerErrors(logger: Pick<Logger, 'error'>): ErrorHandler<AdminEnv> {
   return (error, c) => {
-    const { status, code, message } = answerOf(error);
+    const { status, code, message } = answerOf(error, { isForAnybody: c.req.path.startsWith('/console/') });
     if (status === 500) logger.error({ err: error, path: loggedPath(c) }, 'admin request failed');
     return c.json({ error: code, message }, status);
   };
 }
 
-function answerOf(error: Error): Pick<HttpError, 'status' | 'code' | 'message'> {
+/** @param isForAnybody hides the reason of a database's failure, which can name its hosts */
+function answerOf(
+  error: Error,
+  { isForAnybody }: { readonly isForAnybody: boolean },
+): Pick<HttpError, 'status' | 'code' | 'message'> {
   const { message } = error;
   for (const [type, usual, others] of table) {
     if (error instanceof type) return { status: others[error.code] ?? usual, code: error.code, message };
@@ -83,7 +87,7 @@ function answerOf(error: Error): Pick<HttpError, 'status' | 'code' | 'message'> 
     return {
       status: 503,
       code: 'ServiceUnavailable',
-      message: `the metadata database does not answer: ${message}`,
+      message: `the metadata database does not answer${isForAnybody ? '; try again' : `: ${message}`}`,
     };
   return { status: 500, code: 'InternalError', message: 'the request failed; see the log for the reason' };
 }
