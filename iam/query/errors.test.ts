@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { StorageFullError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { refusalOf } from './errors.ts';
 
-test.each([
+test.each<[Error, string]>([
   [new UnavailableError('no leader'), 'does not answer.'],
   [new UnknownOutcomeError('no answer'), 'may have been made'],
   [new StorageFullError('nearly full'), 'disk of the metadata database is full'],
