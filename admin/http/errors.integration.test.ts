@@ -3,6 +3,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { staticCredentials } from '../../auth/static_credentials.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
+import { exportZip } from '../../iam/minio/testing/export_zip.ts';
+import { memoryDirectory } from '../../iam/testing/memory_directory.ts';
 import { createRegistry } from '../../server/metrics/registry.ts';
 import { createHarness } from '../../s3/testing/harness.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
@@ -37,10 +39,19 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'POST /nodes/{id}/locate': { json: { zone: 'z' } },
   'POST /users': { json: { name: 'ann', account_id: '111111111111' } },
   'POST /users/import': { json: { version: 1, users: [] } },
+  'POST /users/import/minio': { json: { zip: Buffer.from(exportZip({})).toString('base64') } },
+  'POST /access/explain': { json: { caller: 'ann', action: 's3:GetObject', resource: 'mine/k' } },
+  'POST /apply': { json: { declaration: { users: { ann: {} } } } },
   'POST /users/{name}/policy': { json: { policy: grants } },
   'POST /users/{name}/service-keys': { json: { description: 'd' } },
   'POST /v1/lock/{name}/renew': { json: { token: 1 } },
   'DELETE /v1/lock/{name}': { query: '?token=1' },
+};
+
+const largeBodiesMib: Readonly<Record<string, number>> = {
+  'POST /users/import': 4,
+  'POST /users/import/minio': 6,
+  'POST /apply': 4,
 };
 
 const routes = Object.entries(openApiDocument().paths).flatMap(([path, operations]) =>
@@ -63,6 +74,7 @@ function failing(error?: Error): never {
 
 beforeAll(async () => {
   const credentials = staticCredentials([admin]);
+  const { directory, users } = memoryDirectory({ state: failing() });
   const options: AdminOptions = {
     view: failing(),
     control: failing(),
@@ -72,7 +84,9 @@ beforeAll(async () => {
     s3: createHarness({ backend: failing(unavailable) }).app,
     config: failing(),
     jobs: failing(),
-    users: failing(),
+    users,
+    directory,
+    access: { configured: [], clock: Date.now },
     locks: failing(),
     maintenance: Object.create(failing(), { servedBuckets: { value: [] } }) as never,
     resetTagIndex: failing(),
@@ -114,7 +128,8 @@ describe.each(routes.filter(({ takesJson }) => takesJson))('$line', ({ line }) =
   });
 
   test('names its limit for a body that is too long', async () => {
-    const [limit, bytes] = line === 'POST /users/import' ? ['4 MiB', 4 * 1024 ** 2] : ['64 KiB', 64 * 1024];
+    const mib = largeBodiesMib[line];
+    const [limit, bytes] = mib === undefined ? ['64 KiB', 64 * 1024] : [`${mib} MiB`, mib * 1024 ** 2];
     expect(await send(line, ' '.repeat(bytes + 1))).toEqual({
       status: 400,
       text: expect.stringContaining(`the limit is ${limit} (${bytes} bytes)`) as string,
