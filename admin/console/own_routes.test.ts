@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { holderName } from '../../iam/login/lasting_keys.ts';
 import { testActor } from '../../iam/testing/memory_directory.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
@@ -139,7 +139,9 @@ describe("a key of a provider's person", () => {
 });
 
 test("the console doesn't tell strangers where the database is that doesn't answer", async () => {
-  gateway.state.failure = new UnavailableError('connect ECONNREFUSED 10.0.0.7:5432');
+  vi.spyOn(gateway.state, 'get').mockRejectedValue(
+    new UnavailableError('connect ECONNREFUSED 10.0.0.7:5432'),
+  );
   expect(await gateway.signIn({ user_name: 'ann', password })).toMatchObject({
     status: 503,
     json: { message: 'the metadata database does not answer; try again' },
