@@ -106,6 +106,42 @@ export function isKeyAction(pattern: string): boolean {
  */
 export function unknownAction(pattern: string): string | undefined {
   if (isKeyAction(pattern)) return undefined;
-  const near = nearest(pattern, keyActions);
-  return `'${pattern}' is not an action of S3${near === undefined ? '' : `; did you mean '${near}'?`}`;
+  return `'${pattern}' is not an action of S3${actionAdvice(pattern, keyActions)}`;
+}
+
+/** Operations of S3's API that aren't named like the action that they need, by that action. */
+const operations = {
+  GetObject: 'HeadObject SelectObjectContent',
+  PutObject: 'CompleteMultipartUpload CopyObject CreateMultipartUpload PostObject UploadPart UploadPartCopy',
+  DeleteObject: 'DeleteObjects',
+  ListAllMyBuckets: 'ListBuckets',
+  ListBucket: 'HeadBucket ListObjects ListObjectsV2',
+  ListBucketVersions: 'ListObjectVersions',
+  ListBucketMultipartUploads: 'ListMultipartUploads',
+  ListMultipartUploadParts: 'ListParts',
+  PutBucketCORS: 'DeleteBucketCors',
+  PutBucketTagging: 'DeleteBucketTagging',
+  PutBucketOwnershipControls: 'DeleteBucketOwnershipControls',
+  GetBucketNotification: 'GetBucketNotificationConfiguration',
+  PutBucketNotification: 'PutBucketNotificationConfiguration',
+  GetBucketObjectLockConfiguration: 'GetObjectLockConfiguration',
+  PutBucketObjectLockConfiguration: 'PutObjectLockConfiguration',
+  GetBucketPublicAccessBlock: 'GetPublicAccessBlock',
+  PutBucketPublicAccessBlock: 'PutPublicAccessBlock DeletePublicAccessBlock',
+  GetEncryptionConfiguration: 'GetBucketEncryption',
+  PutEncryptionConfiguration: 'PutBucketEncryption DeleteBucketEncryption',
+  GetLifecycleConfiguration: 'GetBucketLifecycle GetBucketLifecycleConfiguration',
+  PutLifecycleConfiguration: 'PutBucketLifecycle PutBucketLifecycleConfiguration DeleteBucketLifecycle',
+  GetReplicationConfiguration: 'GetBucketReplication',
+  PutReplicationConfiguration: 'PutBucketReplication DeleteBucketReplication',
+};
+
+/** Returns the end of a message about an unknown action. It names the action that such an operation needs, or a similar one. */
+export function actionAdvice(name: string, actions: readonly string[]): string {
+  const [needed] =
+    Object.entries(operations).find(([, names]) =>
+      namesIn([names.toLowerCase()]).includes(name.toLowerCase()),
+    ) ?? [];
+  const meant = needed === undefined ? nearest(name, actions) : `s3:${needed}`;
+  return meant === undefined ? '' : `; did you mean '${meant}'?`;
 }

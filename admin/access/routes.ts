@@ -37,7 +37,7 @@ export function accessRoutes({ access, directory, backend, region }: AdminOption
     );
     const resourceAccount = /^arn:aws:(?:iam|sts)::([^:]+):/.exec(resource)?.[1];
     const explanation = await explain({
-      ...{ credential, action, resource, trustPolicy },
+      ...{ credential, action, resource, trustPolicy, withUnmetConditions: true },
       resourceAccount:
         resourceAccount === undefined || resourceAccount === 'aws' ? credential.accountId : resourceAccount,
       values: (key) => values.get(key),
@@ -51,9 +51,12 @@ export function accessRoutes({ access, directory, backend, region }: AdminOption
       ...describe(explanation),
       principal: principalArn(credential),
       resource,
-      notes: lacksBucket
-        ? ["the bucket doesn't exist; this is the decision for a new one in the caller's account"]
-        : [],
+      notes: [
+        ...(explanation.unmetConditions ?? []),
+        ...(lacksBucket
+          ? ["the bucket doesn't exist; this is the decision for a new one in the caller's account"]
+          : []),
+      ],
     };
   });
   return router;

@@ -5,7 +5,12 @@ import type { NewKey } from '../../iam/store/key_pair.ts';
 import { listProblems, UserRefusedError } from '../../iam/store/user_refusals.ts';
 import type { ImportedUser, OtherEntities } from '../../iam/users/user_import.ts';
 import type { UserStore } from '../../iam/users/user_store.ts';
-import { grantWarnings, userWarnings, type AccountMember } from '../../iam/users/user_warnings.ts';
+import {
+  grantWarnings,
+  rightsWarnings,
+  userWarnings,
+  type AccountMember,
+} from '../../iam/users/user_warnings.ts';
 import { adminActor } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
@@ -38,7 +43,8 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
           "to limit it, give it one with 's3d admin user policy'",
       );
     }
-    return answerKey(c, await by(c, 'user add').add({ ...user, policy: document ?? user.policy }), warnings);
+    const key = await by(c, 'user add').add({ ...user, policy: document ?? user.policy });
+    return answerKey(c, key, [...warnings, ...rightsWarnings(document ?? [])]);
   });
   router.serve('POST /users/export', async ({ body: { secrets } }, c) => {
     c.set('subject', { secrets });
@@ -76,7 +82,7 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
     const others = await by(c, 'user policy').setPolicy(path.name, document ?? policy);
     return {
       status: 'done' as const,
-      ...warningsField(grantWarnings(policy)),
+      ...warningsField(rightsWarnings(document ?? policy)),
       ...(others.length > 0 && { other_policies: others }),
     };
   });
@@ -95,7 +101,11 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
     async ({ path, body: { expires, description, policy, document } }, c) => {
       const terms = given({ expiresMs: expires, description, policy: document ?? policy });
       c.set('subject', { terms });
-      return answerKey(c, await by(c, 'key add').addKey(path.name, terms), grantWarnings(policy ?? []));
+      return answerKey(
+        c,
+        await by(c, 'key add').addKey(path.name, terms),
+        rightsWarnings(terms.policy ?? []),
+      );
     },
   );
   router.serve('GET /keys', async () => ({

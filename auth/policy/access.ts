@@ -15,7 +15,7 @@ import type { Principal } from './principal.ts';
 
 export { describeAnswer } from './answer.ts';
 export { credentialValues, principalArn, principalId } from './identity.ts';
-export { checkDocument } from './new_policy.ts';
+export { checkDocument, documentWarnings } from './new_policy.ts';
 
 export interface AccessRequest {
   /** Undefined for a caller without one, whom only a trust policy can allow anything. */
@@ -96,11 +96,15 @@ export interface Simulation extends Omit<AccessRequest, 'credential' | 'federate
    * it could guess the tags and ACLs of their objects. So their tags aren't read, and `bucketPolicy` meets none of their buckets.
    */
   readonly isConfined?: boolean;
+  /** Asks for `unmetConditions`, which quote policies and values. */
+  readonly withUnmetConditions?: boolean;
 }
 
 export interface Explanation extends AccessAnswer {
   /** Condition keys that the decision has read and that had no value, in lower case. */
   readonly missingKeys: readonly string[];
+  /** If nothing allows the request, a sentence for each `Allow` that covers it but for a condition. */
+  readonly unmetConditions?: readonly string[];
   /** ID of the account that owns the resource's bucket. Undefined if there is no such bucket. */
   readonly bucketAccount: string | undefined;
 }

@@ -45,12 +45,14 @@ export interface Statement {
   readonly notPrincipals: boolean;
   /** Returns whether the statement applies to an action, given in lower case. */
   readonly coversAction: (action: string) => boolean;
+  /** The members of `Action` as the policy writes them. Empty if the statement has `NotAction`. */
+  readonly namedActions: readonly string[];
   readonly resources: readonly PatternTest[];
   /** The resources as the policy writes them. */
   readonly resourcePatterns: readonly string[];
   readonly notResources: boolean;
   readonly conditions: readonly Condition[];
-  /** Actions that apply to none of the resources, such as `s3:GetObject` where only a bucket is named. */
+  /** In a bucket policy, actions that apply to none of the resources, such as `s3:GetObject` where only a bucket is named. */
   readonly idleActions: readonly string[];
 }
 
@@ -72,6 +74,10 @@ export interface Policy {
 export function parsePolicy(text: string, rules: PolicyRules | DocumentKind): Policy {
   if (Buffer.byteLength(text) > maxPolicyBytes) {
     throw new PolicyError(`Policies must not be larger than ${maxPolicyBytes} bytes`);
+  }
+  // A client that reads the file as Windows-1252 sends the mark as three characters.
+  if (typeof rules === 'string' && /^(?:\uFEFF|ï»¿)/.test(text)) {
+    throw new PolicyError('The policy begins with a byte order mark; save its file as UTF-8 without BOM');
   }
   const document = objectOf(
     parseJson(text, { withLine: typeof rules === 'string' }),
@@ -147,7 +153,10 @@ function compileStatement(
   ]);
   const { Sid: sid, Effect: effect } = statement;
   if (sid !== undefined && typeof sid !== 'string') throw new PolicyError('Policy has an invalid Sid');
-  if (effect !== 'Allow' && effect !== 'Deny') throw new PolicyError('Invalid effect in policy');
+  if (effect !== 'Allow' && effect !== 'Deny') {
+    const rule = typeof rules === 'string' ? ': Effect must be "Allow" or "Deny", in this spelling' : '';
+    throw new PolicyError(`Invalid effect in policy${rule}`);
+  }
   const who = principalsOf(statement, rules);
   if (who.negated && effect === 'Allow') {
     // This would allow everybody except the named principals, even anonymous callers.
@@ -167,6 +176,7 @@ function compileStatement(
       who.value === undefined ? everybody : compilePrincipals(who.value, { isTrust: rules === 'trust' }),
     notPrincipals: who.negated,
     coversAction: (action) => actions.some((test) => test(action, noVariables())) !== what.negated,
+    namedActions: what.negated ? [] : actionPatterns,
     resources: resourcePatterns.map((pattern) => compileResource(pattern, { rules, variables })),
     resourcePatterns,
     notResources: where.negated,

@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { compiledDocument } from './compiled.ts';
 import { checkDocument } from './new_policy.ts';
 
 const plain = { Effect: 'Deny', Action: 's3:GetObject', Resource: '*' };
 const documentOf = (...statements: object[]): string =>
   JSON.stringify({ Version: '2012-10-17', Statement: statements }, undefined, 1);
+const bucket = 'arn:aws:s3:::b';
 const withKey = (key: string) => ({ Condition: { StringEquals: { [key]: 'x' } } });
 
 describe('an identity policy', () => {
@@ -19,6 +21,18 @@ describe('an identity policy', () => {
         'arn:aws:iam::*:user/${aws:username}',
       ],
     },
+    ...['*', '?k', '${aws:username}'].map((rest) => ({ Resource: bucket + rest })),
+    ...['s3:*', 's3:Get*', '*Object', 's3:TagResource', ['s3:GetObject', 'kms:Decrypt']].map((Action) => ({
+      Action,
+      Resource: bucket,
+    })),
+    { Action: ['s3:GetObject', 's3:ListBucket'], Resource: bucket },
+    { Action: 's3:ListBucket', Resource: 'arn:aws:s3:::${aws:PrincipalTag/team}' },
+    { Action: 's3:ListAllMyBuckets', Resource: 'arn:aws:s3:::*' },
+    { Action: undefined, NotAction: 's3:GetObject', Resource: bucket },
+    { Resource: undefined, NotResource: bucket },
+    { Resource: [bucket, 'arn:aws:s3:*'] },
+    { Effect: 'Allow', Resource: bucket },
     ...['kms:ViaService', 'iam:PolicyARN', 'aws:ResourceTag/a', 'jwt:email', 'localhost:8080/r:aud'].map(
       withKey,
     ),
@@ -42,6 +56,18 @@ describe('an identity policy', () => {
     [{ Resource: 'arn:aws:s3::b/*' }, 'or an ARN'],
     [{ Resource: 'arn:aws-cn:s3:::b/*' }, "must begin with 'arn:aws:'"],
     [{ Resource: undefined }, 'either Resource or NotResource'],
+    [
+      { Action: 's3:DeleteObject', Resource: bucket },
+      `never applies: s3:DeleteObject is for objects, so add the resource '${bucket}/*'`,
+    ],
+    [{ Action: ['s3:DeleteObject*', 's3:PutObject'], Resource: `${bucket}/` }, `'${bucket}/*'`],
+    [
+      { Action: 's3:ListBucket', Resource: `${bucket}/a/*` },
+      `is for buckets, so add the resource '${bucket}'`,
+    ],
+    [{ Action: 's3:ListObjectsV2' }, "did you mean 's3:ListBucket'?"],
+    [{ Action: 's3:uploadpart' }, "did you mean 's3:PutObject'?"],
+    [{ Effect: 'allow' }, 'must be "Allow" or "Deny"'],
     [{ Principal: '*' }, 'must not have a Principal'],
     [{ Sid: 'First' }, 'the same Sid'],
   ])('is refused for %j, with the place', (part, message) => {
@@ -55,7 +81,14 @@ describe('an identity policy', () => {
     const old = JSON.stringify({ Statement: { ...plain, Resource: 'arn:aws:s3:::b/${aws:username}' } });
     expect(() => checkDocument(old, 'session')).toThrow('"Version": "2012-10-17"');
     expect(() => checkDocument('{\n"a": 1\n"secret"}', 'identity')).toThrow(/invalid Json in line 3$/);
+    for (const mark of ['\uFEFF', 'ï»¿'])
+      expect(() => checkDocument(mark + documentOf(plain), 'identity')).toThrow('byte order mark');
   });
+});
+
+it('a stored Deny that never applies still compiles', () => {
+  const stored = documentOf({ ...plain, Sid: 'Idle', Resource: bucket });
+  expect(compiledDocument(stored, 'identity').statements[0]?.place.sid).toBe('Idle');
 });
 
 it('a trust policy has principals and actions of STS, and no resources', () => {

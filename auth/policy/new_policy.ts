@@ -2,9 +2,10 @@ import { parseDate } from '../../base/parse_date.ts';
 import { repeatedName } from '../../base/repeated_name.ts';
 import { PolicyError } from '../errors.ts';
 import { parsePolicy, type DocumentKind, type Policy, type Statement } from './document.ts';
+import { idleActionsOf } from './idle_actions.ts';
 import { variablesOf } from './pattern.ts';
-import { errorAt } from './places.ts';
-import { isIdentityKey } from './vocabulary.ts';
+import { describePlace, errorAt } from './places.ts';
+import { actionMistake, isIdentityKey } from './vocabulary.ts';
 
 /**
  * Checks a new bucket policy for parts that would have no effect, or another one than their author meant. Stored policies
@@ -35,10 +36,24 @@ export function checkDocument(text: string, kind: DocumentKind): void {
     if (!policy.variables && patternsOf(statement).some((pattern) => /\$\{[\w./-]+:/.test(pattern))) {
       throw errorAt(place, 'Policy variables need "Version": "2012-10-17"');
     }
+    const [idle, ...more] = statement.effect === 'Deny' ? idleActionsOf(statement) : [];
+    if (idle !== undefined && more.length + 1 === statement.namedActions.length) {
+      throw errorAt(place, `This Deny never applies: ${idle}`);
+    }
     if (place.sid === undefined) continue;
     if (sids.has(place.sid)) throw errorAt(place, 'An earlier statement has the same Sid');
     sids.add(place.sid);
   }
+}
+
+/** Returns a warning for each action without effect in an identity policy that `checkDocument` accepts. */
+export function documentWarnings(text: string): string[] {
+  return parsePolicy(text, 'identity').statements.flatMap((statement) =>
+    [
+      ...idleActionsOf(statement),
+      ...statement.namedActions.flatMap((action) => actionMistake(action, { isGranting: false }) ?? []),
+    ].map((reason) => `${describePlace(statement.place)} has an action without effect: ${reason}`),
+  );
 }
 
 function refuseRepeatedName(text: string): void {

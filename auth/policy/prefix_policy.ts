@@ -8,6 +8,8 @@ export interface PrefixAccess {
   readonly access: 'read' | 'write';
 }
 
+const patternSyntax = /\*|\$\{/;
+
 const read = {
   objects: [
     's3:GetObject',
@@ -33,17 +35,19 @@ const write = {
 };
 
 /**
- * Returns the identity policy that gives access to one bucket or one of its folders. `*`, `?` and `$` in the prefix stand
+ * Returns the identity policy that gives access to one bucket or one of its folders. `?` and `$` in the prefix stand
  * for themselves.
- * @throws PolicyError if the bucket is no name, or the prefix begins with a slash.
+ * @throws PolicyError if the bucket is no name, or the prefix begins with a slash or looks like a pattern.
  */
 export function prefixPolicy({ bucket, prefix = '', access }: PrefixAccess): string {
   if (!/^[\w.-]{1,255}$/.test(bucket)) {
     throw new PolicyError(`'${bucket.slice(0, 64)}' is not the name of one bucket`);
   }
-  if (prefix.startsWith('/')) throw new PolicyError("a prefix must not begin with '/'");
+  if (prefix.startsWith('/')) throw new PolicyError(`a prefix must not begin with '/'; ${fixOf(prefix)}`);
+  if (patternSyntax.test(prefix))
+    throw new PolicyError(`a prefix is a folder, without * or variables; ${fixOf(prefix)}`);
   const folder = prefix === '' || prefix.endsWith('/') ? prefix : `${prefix}/`;
-  const keys = `${folder.replace(/[*?$]/g, (character) => `\${${character}}`)}*`;
+  const keys = `${folder.replace(/[?$]/g, (character) => `\${${character}}`)}*`;
   const arn = `arn:aws:s3:::${bucket}`;
   const { objects, listings } = { read, write }[access];
   const inFolder = folder === '' ? {} : { Condition: { StringLike: { 's3:prefix': keys } } };
@@ -53,4 +57,10 @@ export function prefixPolicy({ bucket, prefix = '', access }: PrefixAccess): str
     { Sid: 'Location', Effect: 'Allow', Action: 's3:GetBucketLocation', Resource: arn },
   ];
   return JSON.stringify({ Version: '2012-10-17', Statement: statements }, undefined, 2);
+}
+
+function fixOf(prefix: string): string {
+  const folder = prefix.slice(0, 1024).replace(/^\/+|(?<![/*])[/*]+$/g, '');
+  if (patternSyntax.test(folder)) return 'only a policy document can have a pattern';
+  return folder === '' ? 'leave it out to give access to the whole bucket' : `write '${folder}/'`;
 }

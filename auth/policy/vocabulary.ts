@@ -1,5 +1,5 @@
 /** Names that policies may use. An unknown name is refused, because a `Deny` that depends on it would have no effect. */
-import { nearest } from '../../base/nearest.ts';
+import { actionAdvice } from '../actions.ts';
 import { awsActions, pseudoActions } from './aws_actions.ts';
 import { wildcardMatcher } from './grants.ts';
 
@@ -122,8 +122,7 @@ export function actionMistake(pattern: string, use: { readonly isGranting: boole
   if (lowerActions.has(lower) || (use.isGranting && lowerPseudoActions.has(lower))) return undefined;
   if (isOfOtherService(lower, ownServices)) return undefined;
   if (/[*?]/.test(lower) && [...lowerActions].some(wildcardMatcher(lower))) return undefined;
-  const near = nearest(pattern, awsActions);
-  return `'${pattern.slice(0, 64)}' is not an action of S3, IAM or STS${near === undefined ? '' : `; did you mean '${near}'?`}`;
+  return `'${pattern.slice(0, 64)}' is not an action of S3, IAM or STS${actionAdvice(pattern, awsActions)}`;
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Warnings about users that are valid, but probably not what was meant. Each names the fix. */
-import type { PolicyGrant } from '../../auth/credentials.ts';
+import type { PolicyGrant, Rights } from '../../auth/credentials.ts';
+import { documentWarnings } from '../../auth/policy/access.ts';
 import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { nearest } from '../../base/nearest.ts';
 
@@ -32,6 +33,11 @@ export function grantWarnings(policy: readonly PolicyGrant[]): string[] {
       .filter((action) => accountActions.has(action.toLowerCase()))
       .map((action) => `${action} has no effect on '${bucket}'; it needs a grant on '*'`);
   });
+}
+
+/** Returns the warnings about grants, or about a document that the directory has accepted. */
+export function rightsWarnings(rights: Rights): string[] {
+  return typeof rights === 'string' ? documentWarnings(rights) : grantWarnings(rights);
 }
 
 /**

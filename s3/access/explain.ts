@@ -1,6 +1,16 @@
 import { keyActions, knownActions } from '../../auth/actions.ts';
-import { credentialValues, evaluateAccess, type ExplainAccess } from '../../auth/policy/access.ts';
+import {
+  credentialValues,
+  evaluateAccess,
+  type ExplainAccess,
+  type Explanation,
+} from '../../auth/policy/access.ts';
+import type { AccessAnswer } from '../../auth/policy/answer.ts';
+import { compiledDocument } from '../../auth/policy/compiled.ts';
+import type { Policy } from '../../auth/policy/document.ts';
+import { principalOf } from '../../auth/policy/identity.ts';
 import { splitS3Arn } from '../../auth/policy/own_rights.ts';
+import { unmetConditions } from '../../auth/policy/unmet_conditions.ts';
 import type { Backend, Bucket, ExistingObject } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { accessPolicies, existingTagValues } from './condition_keys.ts';
@@ -17,8 +27,8 @@ interface ExplainerOptions {
 export function accessExplainer({ backend, region, clock }: ExplainerOptions): ExplainAccess {
   const policies = accessPolicies();
   return async (simulation) => {
-    const { credential, bucketPolicy } = simulation;
-    const { bucket: name, key } = splitS3Arn(simulation.resource);
+    const { credential, resource, bucketPolicy, trustPolicy } = simulation;
+    const { bucket: name, key } = splitS3Arn(resource);
     const lower = simulation.action.toLowerCase();
     const action = keyActions.find((known) => known.toLowerCase() === lower) ?? simulation.action;
     const isInBucket = name !== '' && knownActions.has(lower) && action !== 's3:CreateBucket';
@@ -47,8 +57,18 @@ export function accessExplainer({ backend, region, clock }: ExplainerOptions): E
       if (known === undefined) missing.add(conditionKey);
       return known;
     };
-    if (!isInBucket)
-      return { ...evaluateAccess({ ...simulation, values }), missingKeys: [...missing], bucketAccount };
+    const explained = (answer: AccessAnswer, source: string, policy: Policy | undefined): Explanation => {
+      const question = { credential, principal: principalOf(credential), action: lower, resource, values };
+      const isWanted = simulation.withUnmetConditions === true && answer.decision === 'implicitDeny';
+      return {
+        ...{ ...answer, missingKeys: [...missing], bucketAccount },
+        unmetConditions: isWanted ? unmetConditions(question, { source, policy }) : [],
+      };
+    };
+    if (!isInBucket) {
+      const trust = trustPolicy === undefined ? undefined : compiledDocument(trustPolicy, 'trust');
+      return explained(evaluateAccess({ ...simulation, values }), 'the trust policy', trust);
+    }
 
     const owner = { id: account, displayName: '' };
     const stored = found?.bucket ?? {
@@ -65,7 +85,8 @@ export function accessExplainer({ backend, region, clock }: ExplainerOptions): E
         ? stored
         : { ...stored, settings: new Map(stored.settings).set('policy', bucketPolicy) };
     const answer = answerOf({ credential, action, bucket, key, object: found?.object, values }, policies);
-    return { ...answer, missingKeys: [...missing], bucketAccount };
+    const text = bucket.settings.get('policy');
+    return explained(answer, 'the bucket policy', text === undefined ? undefined : policies.of(text, name));
   };
 }
 

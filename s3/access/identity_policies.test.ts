@@ -65,18 +65,24 @@ describe('the policy for a prefix', () => {
     });
   });
 
-  it('only reads if asked to, and takes wildcards and variables as they are', async () => {
-    const { expectStatuses } = await open(
-      prefixPolicy({ bucket: 'b', prefix: 'a*?${aws:username}/', access: 'read' }),
-    );
-    const folder = 'a%2A%3F%24%7Baws%3Ausername%7D';
+  it('only reads if asked to, and takes ? and $ as they are, and refuses stars and variables', async () => {
+    const { expectStatuses } = await open(prefixPolicy({ bucket: 'b', prefix: 'a?$b/', access: 'read' }));
+    const folder = 'a%3F%24b';
     await expectStatuses({
       [`GET /b/${folder}/k`]: 404,
       [`PUT /b/${folder}/k`]: 403,
-      'GET /b/axyann/k': 403,
+      'GET /b/ax%24b/k': 403,
     });
     expect(() => prefixPolicy({ bucket: 'b*', access: 'read' })).toThrow('one bucket');
     expect(() => prefixPolicy({ bucket: 'b', prefix: '/a', access: 'read' })).toThrow("begin with '/'");
+    for (const [prefix, fix] of [
+      ['ann/*', "write 'ann/'"],
+      ['/ann*', "write 'ann/'"],
+      ['*', 'leave it out'],
+      ['*/logs', 'a policy document'],
+      ['home/${aws:username}', 'a policy document'],
+    ])
+      expect(() => prefixPolicy({ bucket: 'b', prefix, access: 'read' })).toThrow(fix);
   });
 
   it('covers uploads in parts, and decides about both ends of a copy and each key of a deletion', async () => {

@@ -83,6 +83,7 @@ it('names the statement that decides for users, roles and keys', async () => {
     decision: 'explicitDeny',
     decided_by: { kind: 'statement', source: 'the bucket policy', statement: 1, sid: 'Lab', line: 1 },
   });
+  expect(await explain('ann s3:ListBucket other/ann')).not.toContain('its condition');
   for (const [line, text] of [
     ['ann s3:PutObject s3://shared/ann/k', 'denied, because no policy allows it'],
     [
@@ -100,6 +101,12 @@ it('names the statement that decides for users, roles and keys', async () => {
     [`${disabled} s3:GetObject shared/ann/k`, 'is disabled'],
     ['ann s3:GetObject shared/k -account 999', 'no such user'],
     ['ann s3:GetObjct shared/k', "did you mean 's3:GetObject'?"],
+    ['ann s3:ListObjectsV2 shared', "did you mean 's3:ListBucket'?"],
+    [
+      'ann s3:ListBucket shared/ann',
+      "note: statement 2 ('Listings', line 17) of inline policy 'folder' of user 'ann' covers the request, but its condition fails: s3:prefix is 'ann', which doesn't meet StringLike 'ann/*'\n",
+    ],
+    ['ann s3:ListBucket shared', 's3:prefix has no value'],
     ['ann s3:GetObject shared', 'needs an object'],
     ['ann s3:GetObject shared/k -context aws:SorceIp=1', 'is no condition key'],
   ] as const) {

@@ -3,7 +3,9 @@ import { PolicyError } from '../../../auth/errors.ts';
 import { prefixPolicy } from '../../../auth/policy/prefix_policy.ts';
 import { pastedInLine } from '../../../base/pasted_characters.ts';
 import { repeatedName } from '../../../base/repeated_name.ts';
+import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
+import { AdminClient } from '../client/admin_client.ts';
 import { readLimitedFile, textOfFile } from './files.ts';
 
 const filePrefix = 'file://';
@@ -13,7 +15,9 @@ export async function policyFields(call: Call): Promise<{ policy?: Policy; docum
   const flag = call.text('policy');
   if (['bucket', 'prefix', 'access'].some((name) => call.text(name) !== undefined)) {
     if (flag !== undefined) throw call.mistake("-policy can't be combined with -bucket, -prefix and -access");
-    return { document: documentForPrefix(call) };
+    const document = documentForPrefix(call);
+    await warnOfMissingBucket(call, call.text('bucket') ?? '');
+    return { document };
   }
   if (flag === undefined) return {};
   const file = flag.startsWith(filePrefix) ? flag.slice(filePrefix.length) : undefined;
@@ -47,5 +51,17 @@ function documentForPrefix(call: Call): string {
     return prefixPolicy({ bucket, prefix, access });
   } catch (error) {
     throw error instanceof PolicyError ? call.mistake(error.message) : error;
+  }
+}
+
+async function warnOfMissingBucket(call: Call, bucket: string): Promise<void> {
+  const client = await AdminClient.open(call);
+  try {
+    await client.call('GET /buckets/{bucket}/quota', { path: { bucket } });
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    // Any other failure either doesn't concern the command, or is reported by its own request.
+    if (error.kind === 'not_found')
+      call.output.warn(`there is no bucket '${bucket}' yet; check the name, or create it`);
   }
 }

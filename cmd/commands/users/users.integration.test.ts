@@ -9,6 +9,7 @@ import { serveAdmin } from '../../../admin/server.ts';
 import { encodeUser } from '../../../iam/store/entity_rows.ts';
 import { evaluateAccess } from '../../../auth/policy/access.ts';
 import { testActor } from '../../../iam/testing/memory_directory.ts';
+import { BackendError } from '../../../backend/errors.ts';
 import { LocalState } from '../../../backend/filesystem/local_state.ts';
 import { nearest } from '../../../base/nearest.ts';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
@@ -39,10 +40,22 @@ async function openStore() {
   const context = { config, identity: { secret }, clock, logger } as unknown as ProcessContext;
   const { users, credentials, directory: identities } = openUsers(context, state);
   const sessions = new Sessions({ clusterSecret: secret, credentials, state, clock });
+  const headBucket = ({ bucket }: { bucket: string }) =>
+    bucket === 'lgos'
+      ? Promise.reject(new BackendError('NoSuchBucket', 'no such bucket'))
+      : Promise.resolve({ name: bucket, settings: new Map() });
   const port = await freePortBlock();
   const server = await serveAdmin({
-    ...{ host: '127.0.0.1', port, users, region, console: { sessions, credentials, clock } },
+    ...{
+      host: '127.0.0.1',
+      port,
+      users,
+      region,
+      backend: { headBucket },
+      console: { sessions, credentials, clock },
+    },
     authenticate: administrators({ credentials, region, clock }),
+    usages: () => Promise.resolve([]),
     mayReadMetrics: () => false,
     logger,
   } as unknown as Parameters<typeof serveAdmin>[0]);
@@ -147,6 +160,31 @@ describe('warnings', () => {
     ]) {
       expect([code, stderr]).toEqual([0, expect.stringMatching(/'Logs' matches no bucket; write 'logs'\n$/)]);
     }
+  });
+
+  test('every command that takes a document names the actions that have no effect', async () => {
+    const Action = ['s3:ListBucket', 's3:GetObject', 's3:HeadObject'];
+    const flag = policyFlag({ Statement: { Effect: 'Allow', Action, Resource: 'arn:aws:s3:::logs' } });
+    for (const { code, stderr } of [
+      await admin('user', 'add', 'bob', '-account', account, ...flag),
+      await admin('user', 'policy', 'bob', ...flag),
+      await admin('key', 'add', 'bob', ...flag),
+    ]) {
+      expect([code, stderr]).toEqual([
+        0,
+        expect.stringMatching(/^.*s3:GetObject .*:::logs\/\*'\n.*s3:HeadObject.*'s3:GetObject'\?\n$/),
+      ]);
+    }
+  });
+
+  test('-bucket names a bucket that is missing', async () => {
+    const add = (name: string) =>
+      admin('user', 'add', name, '-account', account, '-bucket', name, '-access', 'read');
+    expect(await add('lgos')).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining("no bucket 'lgos'") as string,
+    });
+    expect(await add('logs')).toMatchObject({ code: 0, stderr: '' });
   });
 
   test('an account that nobody else has is named once', async () => {

@@ -1,0 +1,47 @@
+import type { Credential } from '../credentials.ts';
+import { compiledDocument } from './compiled.ts';
+import type { Policy, Statement } from './document.ts';
+import { evaluatePolicy, statementsAbout, type PolicyQuestion } from './evaluate.ts';
+import { describePlace } from './places.ts';
+
+const maxNamed = 10;
+
+/**
+ * Describes the `Allow` statements that cover a request but for a condition.
+ * @param ofResource the bucket policy or the trust policy. Those of the credential and its limits are added.
+ * @throws StepsExceededError
+ */
+export function unmetConditions(
+  question: PolicyQuestion & { readonly credential: Credential },
+  ofResource: { readonly source: string; readonly policy: Policy | undefined },
+): string[] {
+  const { policies = [], limits = [] } = question.credential;
+  const own = [...policies, ...limits.flatMap((limit) => limit.policies)].map(({ source, rights }) => ({
+    source,
+    policy: typeof rights === 'string' ? compiledDocument(rights, 'identity') : undefined,
+  }));
+  const allows = (statement: Statement): boolean =>
+    evaluatePolicy({ statements: [statement], variables: true, byAction: new Map() }, question).allowed !==
+    'none';
+  const lines: string[] = [];
+  for (const { source, policy } of [...own, ofResource]) {
+    for (const statement of policy === undefined ? [] : statementsAbout(policy, question.action)) {
+      if (lines.length === maxNamed || !allows({ ...statement, conditions: [] })) continue;
+      const anywhere = { ...statement, resources: [], notResources: true };
+      const unmet = statement.conditions.find((one) => !allows({ ...anywhere, conditions: [one] }));
+      if (unmet === undefined) continue;
+      const given = question.values(unmet.key) ?? [];
+      lines.push(
+        `${describePlace(statement.place)} of ${source} covers the request, but its condition fails: ` +
+          `${unmet.key} ${given.length === 0 ? 'has no value' : `is ${quoted(given)}`}, ` +
+          `which doesn't meet ${unmet.operator} ${quoted(unmet.values)}`,
+      );
+    }
+  }
+  return lines;
+}
+
+function quoted(values: readonly string[]): string {
+  const text = values.map((value) => `'${value}'`).join(', ');
+  return text.length > 256 ? `${text.slice(0, 256)}...` : text;
+}
