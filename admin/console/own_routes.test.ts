@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { holderName } from '../../iam/login/lasting_keys.ts';
+import { holderName } from '../../iam/store/people.ts';
 import { testActor } from '../../iam/testing/memory_directory.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { accountId, consoleGateway, password, type Answer } from './testing/console_gateway.ts';

@@ -44,6 +44,7 @@ export const minioUsers = {
         .describe("Everything that isn't carried over as it was, by its name in MinIO."),
       dry_run: z.boolean(),
       widened: z.array(text).describe('Each change that can give more access to something that exists.'),
+      kept: z.array(text).describe('Each revocation that stays, although MinIO lacks it.'),
       warnings: z.array(text),
     }),
   },

@@ -38,6 +38,7 @@ export function minioUserRoutes({ directory, accounts }: AdminOptions): Hono<Adm
       differences: outcome.differences,
       dry_run: isDryRun,
       widened: outcome.widened,
+      kept: outcome.kept,
       warnings,
     };
   });

@@ -9,7 +9,7 @@ export function Name({ text }: { readonly text: string }): VNode {
 
 export function Alert({ message }: { readonly message: string | undefined }): VNode | null {
   return message === undefined ? null : (
-    <p class="notice bad" role="alert">
+    <p class={/^\p{L}/u.test(message) ? 'notice bad sentence' : 'notice bad'} role="alert">
       {visibleText(message)}
     </p>
   );

@@ -1,5 +1,6 @@
 import type { Credential, CredentialStore, NamedPolicy } from '../../auth/credentials.ts';
 import type { Directory, DirectoryView } from '../store/directory.ts';
+import { isDisabled } from '../store/people.ts';
 import { ReadCache } from './read_cache.ts';
 import {
   namedPolicy,
@@ -77,7 +78,9 @@ export class Sources {
         return this.#password(source, freshness);
       case 'external':
         if (!this.#options.hasProvider(source.identity.provider, source.accountId)) return undefined;
-        return this.#read(['external', source], freshness, (view) => rightsOfExternal(view, source));
+        return this.#read(['external', source], freshness, async (view) =>
+          (await isDisabled(view, source)) ? undefined : rightsOfExternal(view, source),
+        );
       case 'role':
         if (!(await this.#exists(source.origin, freshness))) return undefined;
         for (const earlier of source.earlierRoles) {

@@ -2,27 +2,17 @@
  * Access keys of people who sign in through a provider. A user with `external` holds them, and gives them the rights that
  * the person had at the latest login.
  */
-import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { ProviderError } from '../providers/errors.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
-import type { EntityName, ExternalIdentity, User } from '../store/entities.ts';
+import type { ExternalIdentity, User } from '../store/entities.ts';
+import { holderName, isDisabled, type ExternalPerson } from '../store/people.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 
 /** Longest life of such a key, counted from the login. s3d doesn't learn when a provider removes a person. */
 export const lastingKeyDays = 30;
 /** Time after a login in which a key can be made. Otherwise a removed person could turn an open session into a key. */
 export const freshLoginMinutes = 15;
-
-export interface ExternalPerson {
-  readonly accountId: string;
-  readonly identity: ExternalIdentity;
-}
-
-/** Returns the name of the person's user. It depends on nothing that the person can choose, such as an email address. */
-export function holderName({ accountId, identity }: ExternalPerson): EntityName<'user'> {
-  const hash = createHash('sha256').update(JSON.stringify([accountId, identity.provider, identity.subject]));
-  return { kind: 'user', accountId, name: `sso+${hash.digest('hex').slice(0, 32)}` };
-}
 
 /** Finds the person's user. A user that merely has its name isn't it. */
 export async function findHolder(view: DirectoryView, person: ExternalPerson): Promise<User | undefined> {
@@ -47,11 +37,21 @@ export async function openHolder(change: DirectoryChange, person: ExternalPerson
   return user;
 }
 
-/** Gives the person's keys the rights of this login, or deletes the keys if it has none. Usually it only reads one user. */
+/**
+ * Gives the person's keys the rights of this login, or deletes the keys if it has none. Usually it only reads one user.
+ * @throws ProviderError NoRights if the person is disabled
+ */
 export async function refreshLastingKeys(directory: Directory, person: ExternalPerson): Promise<void> {
   const { identity: external } = person;
   const known = await findHolder(directory, person);
-  if (known === undefined || isDeepStrictEqual(known.external, external)) return;
+  if (known !== undefined && !isDeepStrictEqual(known.external, external))
+    await updateHolder(directory, person);
+  if (await isDisabled(directory, person))
+    throw new ProviderError('NoRights', `'${external.displayName}' is disabled here; ask an administrator`);
+}
+
+async function updateHolder(directory: Directory, person: ExternalPerson): Promise<void> {
+  const { identity: external } = person;
   await directory.change(
     { principal: `provider '${external.provider}'`, action: 'sign in' },
     async (change) => {

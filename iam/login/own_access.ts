@@ -8,15 +8,9 @@ import { actorOf } from '../store/audit.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
 import { nameOf, type AccessKey, type User } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
+import { holderName, type ExternalPerson } from '../store/people.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
-import {
-  findHolder,
-  freshLoginMinutes,
-  holderName,
-  lastingKeyDays,
-  openHolder,
-  type ExternalPerson,
-} from './lasting_keys.ts';
+import { findHolder, freshLoginMinutes, lastingKeyDays, openHolder } from './lasting_keys.ts';
 
 type Action = 'ListAccessKeys' | 'CreateAccessKey' | 'UpdateAccessKey' | 'DeleteAccessKey' | 'ChangePassword';
 

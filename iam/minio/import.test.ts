@@ -2,6 +2,7 @@ import { zipSync } from 'fflate';
 import { describe, expect, it } from 'vitest';
 import { evaluateAccess } from '../../auth/policy/access.ts';
 import { limits } from '../store/checks.ts';
+import { withVersion } from '../store/policy_versions.ts';
 import { memoryDirectory, testActor } from '../testing/memory_directory.ts';
 import { importMinio, type MinioImportOptions, type MinioOutcome } from './import.ts';
 import { exportZip, type ExportFiles } from './testing/export_zip.ts';
@@ -190,18 +191,56 @@ describe('importMinio', () => {
     const { run, reads } = setUp();
     await run({
       policies: { all: policy('Allow', 'app') },
-      svcaccts: { job: service('ann', { status: 'off' }) },
+      svcaccts: { job: service('ann', { expiration: '2031-01-01T00:00:00Z' }) },
     });
     const files = { users: { ann: user, bob: user }, svcaccts: { job: service('ann') } };
     await expect(run(files)).rejects.toThrow(
-      /policy 'all' exists and differs.*user 'ann' exists and differs/,
+      /policy 'all' exists and differs in its document.*user 'ann' exists and differs in key 'job'/,
     );
     expect([await reads('ann'), await reads('bob')]).toEqual(['app', undefined]);
     expect((await run(files, { overwrite: true })).widened).toEqual([
       "policy 'all' gets other rights, and so do all who have it",
-      "key 'job' of user 'ann' is enabled",
+      "key 'job' of user 'ann' expires later, or never",
     ]);
     expect(await reads('job')).toBe('app,hr');
+  });
+
+  it('undoes nothing that was revoked here, and lists it', async () => {
+    const { run, directory } = setUp();
+    const files = { groups: { staff: group('enabled', 'ann') } };
+    await run(files);
+    const named = <K extends string>(kind: K, name: string) => ({ kind, accountId, name });
+    const document = JSON.stringify(policy('Deny', 'app'));
+    const inlinePolicies = [{ name: 'stop', document }];
+    const ann = await directory.change(testActor, async (change) => {
+      await change.update(named('policy', 'all'), (old) => withVersion(old, { document, createdMs: nowMs }));
+      await change.update(named('group', 'staff'), () => ({ inlinePolicies }));
+      await change.create(named('group', 'barred'), { attachedPolicies: ['no-hr'] });
+      return change.update(named('user', 'ann'), ({ keys, attachedPolicies }) => ({
+        ...{ disabled: true, inlinePolicies, groups: ['barred', 'staff'], boundary: 'no-hr' },
+        attachedPolicies: ['no-hr', ...attachedPolicies],
+        keys: keys.map((key) => ({ ...key, disabled: true })),
+      }));
+    });
+    await directory.change(testActor, (change) =>
+      change.update(named('user', 'ann'), () => ({
+        attachedPolicies: [...ann.attachedPolicies, 'AmazonS3FullAccess'],
+      })),
+    );
+    await expect(run(files)).rejects.toThrow("user 'ann' exists and differs in its attached policies;");
+    const { kept } = await run(files, { overwrite: true });
+    expect(await directory.get(named('user', 'ann'))).toEqual(ann);
+    expect(kept).toEqual([
+      "policy 'all' keeps its document, which has a Deny that MinIO's lacks",
+      "group 'staff' keeps the inline policy 'stop', which has a Deny",
+      "user 'ann' stays disabled",
+      "user 'ann' keeps its permissions boundary",
+      "key 'ann' of user 'ann' stays disabled",
+      "user 'ann' keeps the inline policy 'stop', which has a Deny",
+      "user 'ann' keeps the policy 'arn:aws:iam::111:policy/no-hr', which has a Deny",
+      "user 'ann' keeps the group 'barred', which has a Deny",
+    ]);
+    expect(await run(files)).toMatchObject({ kept, widened: [], user: { unchanged: ['ann'] } });
   });
 
   it.each([

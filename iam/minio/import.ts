@@ -4,10 +4,11 @@ import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
 import type { Actor, Directory, DirectoryChange } from '../store/directory.ts';
 import type { AccessKey, Entities, ManagedPolicy, User } from '../store/entities.ts';
-import { withVersion } from '../store/policy_versions.ts';
+import { defaultDocument, withVersion } from '../store/policy_versions.ts';
 import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 import { readExport } from './archive.ts';
 import { planImport, type Difference, type Plan, type PlannedKey, type PlannedUser } from './plan.ts';
+import { losesDeny, Revocations } from './revocations.ts';
 
 export interface MinioImportOptions {
   readonly directory: Directory;
@@ -20,18 +21,22 @@ export interface MinioImportOptions {
 }
 
 type Effects = Record<'created' | 'replaced' | 'unchanged', string[]>;
+type Switched = Pick<User, 'disabled'>;
 type ImportedKind = 'policy' | 'group' | 'user';
 
 export interface MinioOutcome extends Record<ImportedKind, Effects> {
   /** A line for each change that can give more access to something that exists. */
   readonly widened: readonly string[];
+  /** A line for each revocation that stays, although MinIO lacks it. */
+  readonly kept: readonly string[];
   readonly differences: readonly Difference[];
   /** IDs of the keys that are left out. */
   readonly skippedKeys: readonly string[];
 }
 
 /**
- * Imports the zip of `mc admin cluster iam export`: all of it or nothing. It removes no entity and no key.
+ * Imports the zip of `mc admin cluster iam export`: all of it or nothing. It removes no entity, key, boundary or Deny, and
+ * enables nothing.
  * @throws UserRefusedError AlreadyExists, InvalidArgument, TooLarge, and the errors of `Directory.change`
  */
 export async function importMinio(zip: Uint8Array, options: MinioImportOptions): Promise<MinioOutcome> {
@@ -51,6 +56,7 @@ class Importer {
   readonly #options: MinioImportOptions;
   readonly #effects = { policy: noEffects(), group: noEffects(), user: noEffects() };
   readonly #widened: string[] = [];
+  readonly #revocations: Revocations;
   readonly #problems: string[] = [];
   readonly #arns = new Map<string, string>();
   readonly #groupNames = new Map<string, string>();
@@ -58,6 +64,7 @@ class Importer {
   constructor(change: DirectoryChange, options: MinioImportOptions) {
     this.#change = change;
     this.#options = options;
+    this.#revocations = new Revocations(change, options.accountId);
   }
 
   async run({ policies, groups, users, ...leftOut }: Plan): Promise<MinioOutcome> {
@@ -66,10 +73,12 @@ class Importer {
       this.#arns.set(name, arnOf('policy', policy));
     }
     for (const { name, policies: attached } of groups) {
-      const group = await this.#put({ kind: 'group', name }, () => ({
-        attachedPolicies: lookUp(attached, this.#arns),
-        inlinePolicies: [],
-      }));
+      const group = await this.#put({ kind: 'group', name }, (before) =>
+        this.#revocations.policies(`group '${name}'`, before, {
+          attachedPolicies: lookUp(attached, this.#arns),
+          inlinePolicies: [],
+        }),
+      );
       this.#groupNames.set(name, group.name);
     }
     for (const user of users)
@@ -77,16 +86,16 @@ class Importer {
         await this.#put({ kind: 'user', name: user.name }, (before) => this.#userFields(user, before));
     if (this.#problems.length > 0)
       throw new UserRefusedError('AlreadyExists', `nothing was imported: ${listProblems(this.#problems)}`);
-    return { ...this.#effects, widened: this.#widened, ...leftOut };
+    return { ...this.#effects, widened: this.#widened, kept: this.#revocations.kept, ...leftOut };
   }
 
   async #put<K extends ImportedKind>(
     { kind, name }: { readonly kind: K; readonly name: string },
-    fieldsOf: (before: Entities[K] | undefined) => Partial<Entities[K]>,
+    fieldsOf: (before: Entities[K] | undefined) => Partial<Entities[K]> | Promise<Partial<Entities[K]>>,
   ): Promise<Entities[K]> {
     const place = { kind, name, accountId: this.#options.accountId };
     const before = await this.#change.find(place);
-    const fields = fieldsOf(before);
+    const fields: Partial<Entities[K]> = await fieldsOf(before);
     const effects = this.#effects[kind];
     if (before === undefined) {
       effects.created.push(name);
@@ -98,7 +107,11 @@ class Importer {
     (changed.length === 0 ? effects.unchanged : effects.replaced).push(name);
     if (changed.length === 0) return before;
     if (!this.#options.overwrite) {
-      this.#problems.push(`${kind} '${name}' exists and differs; overwrite it, or rename one of the two`);
+      const parts =
+        kind === 'policy' ? ['its document'] : changed.flatMap((field) => partsOf(field, before, fields));
+      this.#problems.push(
+        `${kind} '${name}' exists and differs in ${parts.join(', ')}; overwrite it, or rename one of the two`,
+      );
       return before;
     }
     if (kind !== 'user') this.#widened.push(`${kind} '${name}' gets other rights, and so do all who have it`);
@@ -111,6 +124,13 @@ class Importer {
 
   /** The former default version stays, so that an overwritten policy can be restored. */
   #versions(document: string, before: ManagedPolicy | undefined): Partial<ManagedPolicy> {
+    const stored = defaultDocument(before);
+    if (before !== undefined && losesDeny(stored, document)) {
+      this.#revocations.kept.push(
+        `policy '${before.name}' keeps its document, which has a Deny that MinIO's lacks`,
+      );
+      return {};
+    }
     const versions = before?.versions.filter(({ number }) => number === before.defaultVersion) ?? [];
     return withVersion(before && { ...before, versions }, { document, createdMs: this.#change.nowMs });
   }
@@ -135,41 +155,68 @@ class Importer {
     return this.#problems.length === count;
   }
 
-  #userFields(user: PlannedUser, before: User | undefined): Partial<User> {
-    const { name, disabled, inlinePolicies } = user;
+  async #userFields(user: PlannedUser, before: User | undefined): Promise<Partial<User>> {
+    const subject = `user '${user.name}'`;
     const keys = new Map(before?.keys.map((key) => [key.accessKeyId, key]));
-    if (before?.disabled === true && !disabled) this.#widened.push(`user '${name}' is enabled`);
+    const disabled = this.#isDisabled(subject, before, user);
+    if (before?.boundary !== undefined)
+      this.#revocations.kept.push(`${subject} keeps its permissions boundary`);
     for (const planned of user.keys) {
       const stored = keys.get(planned.accessKeyId);
-      const key = this.#key(planned, stored);
+      const ofUser = `key '${planned.accessKeyId}' of ${subject}`;
+      const key = this.#key(ofUser, planned, stored);
       if (before !== undefined)
-        this.#widened.push(
-          ...widenedKey(stored, key).map((line) => `key '${key.accessKeyId}' of user '${name}' ${line}`),
-        );
+        this.#widened.push(...widenedKey(stored, key).map((line) => `${ofUser} ${line}`));
       keys.set(key.accessKeyId, key);
     }
     return {
       disabled,
       grants: [],
-      inlinePolicies,
-      attachedPolicies: lookUp(user.policies, this.#arns),
-      groups: lookUp(user.groups, this.#groupNames),
+      ...(await this.#revocations.policies(subject, before, {
+        inlinePolicies: user.inlinePolicies,
+        attachedPolicies: lookUp(user.policies, this.#arns),
+      })),
+      groups: await this.#revocations.groups(subject, before, lookUp(user.groups, this.#groupNames)),
       keys: [...keys.values()],
     };
   }
 
-  #key({ disabled, terms, ...pair }: PlannedKey, stored: AccessKey | undefined): AccessKey {
+  #key(subject: string, { disabled, terms, ...pair }: PlannedKey, stored: AccessKey | undefined): AccessKey {
     const keepsSecret = stored !== undefined && this.#change.hasSecret(stored, pair.secretAccessKey);
     const { accessKeyId, sealedSecret, createdMs } = keepsSecret ? stored : this.#change.makeKey(pair).key;
-    return { accessKeyId, sealedSecret, createdMs, disabled, ...given({ terms }) };
+    const [policy, next] = [stored?.terms?.policy, terms?.policy].map((one) =>
+      typeof one === 'string' ? one : undefined,
+    );
+    const keepsPolicy = losesDeny(policy, next);
+    if (keepsPolicy) this.#revocations.kept.push(`${subject} keeps its policy, which has a Deny`);
+    return {
+      ...{ accessKeyId, sealedSecret, createdMs },
+      disabled: this.#isDisabled(subject, stored, { disabled }),
+      ...given({ terms: keepsPolicy ? { ...terms, policy } : terms }),
+    };
   }
+
+  #isDisabled(subject: string, stored: Switched | undefined, { disabled }: Switched): boolean {
+    if (disabled || stored?.disabled !== true) return disabled;
+    this.#revocations.kept.push(`${subject} stays disabled`);
+    return true;
+  }
+}
+
+/** Names a field that differs, for a refusal. */
+function partsOf(field: string, before: object, after: object): string[] {
+  if (field === 'disabled') return ['being enabled'];
+  if (field !== 'keys') return [`its ${field.replace('Policies', ' policies')}`];
+  const [stored, planned] = [(before as User).keys, (after as User).keys];
+  return planned
+    .filter((key, at) => !isDeepStrictEqual(key, stored[at]))
+    .map(({ accessKeyId }) => `key '${accessKeyId}'`);
 }
 
 function widenedKey(before: AccessKey | undefined, after: AccessKey): string[] {
   if (before === undefined) return ['is new'];
   const { policy, expiresMs = Infinity } = before.terms ?? {};
   return [
-    ...(before.disabled && !after.disabled ? ['is enabled'] : []),
     ...((after.terms?.expiresMs ?? Infinity) > expiresMs ? ['expires later, or never'] : []),
     ...(policy !== undefined && policy !== after.terms?.policy ? ['gets another policy, or none'] : []),
   ];

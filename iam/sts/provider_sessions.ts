@@ -52,7 +52,6 @@ export async function personSession(call: UnsignedCall, request: SignedIn & StsS
     limits: await sessionLimitsOf(call.parameters, { directory, accountId }),
     actor: { principal: who.arn, client: call.client, action: call.action },
     notes: {
-      person: displayName,
       admin: identity.admin,
       policies: identity.policies,
       groups: identity.groups,

@@ -4,6 +4,7 @@ import type { KeySource, PasswordSource, Session, TokenContent, TokenSealer } fr
 import { QueryError } from '../query/errors.ts';
 import type { Actor } from '../store/directory.ts';
 import type { User } from '../store/entities.ts';
+import { holderName } from '../store/people.ts';
 
 /** The part of a token that says which rights it has. */
 export type SessionTerms = Pick<TokenContent, 'source' | 'limits' | 'tags' | 'context'>;
@@ -50,6 +51,10 @@ export class Sessions {
         issuedKeyId: session.accessKeyId,
         expires: new Date(expiresMs).toISOString(),
         hasSessionPolicy: limits.length > 0,
+        ...(source.kind === 'external' && {
+          person: source.identity.displayName,
+          user: `${source.accountId}:${holderName(source).name}`,
+        }),
         ...request.notes,
       },
       'temporary credentials issued',

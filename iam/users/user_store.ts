@@ -13,10 +13,11 @@ import type {
   User,
 } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
+import { parseHolderName, unknownPerson } from '../store/people.ts';
 import { nameInSlot } from '../store/reader.ts';
 import type { SecretSealer } from '../store/sealed_secret.ts';
 import type { StoredDirectory } from '../store/stored_directory.ts';
-import { UserRefusedError } from '../store/user_refusals.ts';
+import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 import {
   importEntities,
   type ImportedUser,
@@ -45,6 +46,8 @@ interface UserStoreOptions {
   readonly directory: StoredDirectory;
   /** Users of the config file. Default: none. */
   readonly configuredMembers?: readonly AccountMember[];
+  /** Whether people can sign in through a provider of the config. */
+  readonly hasProviders?: boolean;
   readonly sealer: SecretSealer;
   readonly clock: () => number;
   /** Default: s3d itself. */
@@ -142,7 +145,7 @@ export class UserStore {
    * @throws UserRefusedError NoSuchUser
    */
   remove(name: string): Promise<void> {
-    return this.#change(async (change) => change.delete(await userNamed(change, name)));
+    return this.#change(async (change) => change.delete(await this.#userNamed(change, name)));
   }
 
   /**
@@ -152,7 +155,7 @@ export class UserStore {
    */
   setPolicy(name: string, policy: Rights): Promise<string[]> {
     return this.#change(async (change) => {
-      const user = await change.update(await userNamed(change, name), ({ inlinePolicies }) =>
+      const user = await change.update(await this.#userNamed(change, name), ({ inlinePolicies }) =>
         withPolicy(inlinePolicies, policy),
       );
       const rights = await rightsOfUser(change, {
@@ -166,11 +169,20 @@ export class UserStore {
   }
 
   /**
-   * Disables or enables a user. Its keys keep their own state.
+   * Disables or enables a user. Its keys keep their own state. A person of a provider who has no user gets an empty one
+   * while disabled.
    * @throws UserRefusedError NoSuchUser
    */
   async setUserDisabled(name: string, disabled: boolean): Promise<void> {
-    await this.#change(async (change) => change.update(await userNamed(change, name), () => ({ disabled })));
+    await this.#change(async (change) => {
+      const person = parseHolderName(name);
+      if (disabled && person !== undefined && (await change.find(person)) === undefined)
+        await change.create(person, { external: unknownPerson });
+      const place = await this.#userNamed(change, name);
+      const user = await change.update(place, () => ({ disabled }));
+      // The empty user would keep the person from making keys.
+      if (!disabled && user.external?.subject === unknownPerson.subject) await change.delete(place);
+    });
   }
 
   /**
@@ -182,7 +194,7 @@ export class UserStore {
       throw new UserRefusedError('Expired', 'the time of expiry has passed already');
     return this.#change(async (change) => {
       const { pair, key } = change.makeKey();
-      await change.update(await userNamed(change, name), ({ keys }) => ({
+      await change.update(await this.#userNamed(change, name), ({ keys }) => ({
         keys: [...keys, { ...key, terms }],
       }));
       return pair;
@@ -227,6 +239,40 @@ export class UserStore {
     return this.#change((change) => replaceKey(change, accessKeyId, () => []));
   }
 
+  /**
+   * Finds the user that an administrator means by `NAME` or `ACCOUNT:NAME`.
+   * @throws UserRefusedError NoSuchUser, or InvalidArgument if several accounts have the name
+   */
+  async #userNamed(view: DirectoryView, text: string): Promise<EntityName<'user'>> {
+    const name = nameInSlot(text);
+    const users = (await view.usersNamed(name)).filter(({ accountId }) =>
+      [name, `${accountId}:${name}`].includes(text),
+    );
+    const [user, other] = users;
+    if (user === undefined) {
+      throw new UserRefusedError('NoSuchUser', await this.#noSuchUser(view, text));
+    }
+    if (other === undefined) return { kind: 'user', accountId: user.accountId, name };
+    throw new UserRefusedError(
+      'InvalidArgument',
+      `several accounts have a user '${name}'; add the account, as in '${user.accountId}:${name}' or '${other.accountId}:${name}'`,
+    );
+  }
+
+  async #noSuchUser(view: DirectoryView, text: string): Promise<string> {
+    const refusal = `no user '${text}' was created at run time; users in the config file must be changed there`;
+    if (this.#options.hasProviders !== true) return refusal;
+    const people: string[] = [];
+    for await (const { accountId, name, external } of view.allUsers()) {
+      if (external?.displayName.toLowerCase() === nameInSlot(text).toLowerCase())
+        people.push(`'${accountId}:${name}' of provider '${external.provider}'`);
+    }
+    // People may be able to choose their names, so the administrator decides who is meant.
+    return people.length > 0
+      ? `no user is named '${text}', but a person who signs in with that name has the user ${listProblems(people)}`
+      : `${refusal}. For a person of a provider, give the "user" of their session in the log`;
+  }
+
   #change<T>(work: (change: DirectoryChange) => Promise<T>, options?: ChangeOptions): Promise<T> {
     const { directory, actor = { principal: 's3d', action: 'change' } } = this.#options;
     return directory.change(actor, work, options);
@@ -250,29 +296,6 @@ export interface StoredOthers {
   readonly roles: Role[];
   readonly policies: ManagedPolicy[];
   readonly providers: OidcProvider[];
-}
-
-/**
- * Finds the user that an administrator means by `NAME` or `ACCOUNT:NAME`.
- * @throws UserRefusedError NoSuchUser, or InvalidArgument if several accounts have the name
- */
-async function userNamed(view: DirectoryView, text: string): Promise<EntityName<'user'>> {
-  const name = nameInSlot(text);
-  const users = (await view.usersNamed(name)).filter(({ accountId }) =>
-    [name, `${accountId}:${name}`].includes(text),
-  );
-  const [user, other] = users;
-  if (user === undefined) {
-    throw new UserRefusedError(
-      'NoSuchUser',
-      `no user '${text}' was created at run time; users in the config file must be changed there`,
-    );
-  }
-  if (other === undefined) return { kind: 'user', accountId: user.accountId, name };
-  throw new UserRefusedError(
-    'InvalidArgument',
-    `several accounts have a user '${name}'; add the account, as in '${user.accountId}:${name}' or '${other.accountId}:${name}'`,
-  );
 }
 
 /** Puts the first key that `edit` returns in the place of a key, and any other at the end. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { smallDirectory } from '../../iam/providers/testing/providers.ts';
-import { openProviders } from '../gateway/providers.ts';
+import { openProviders, warnOfUnreadableFiles } from '../gateway/providers.ts';
 import { PublicConfig } from '../process/diagnostics/public_config.ts';
 import type { Config } from './config.ts';
 import { loadConfig } from './load.ts';
@@ -47,4 +47,17 @@ test('a gateway refuses to start without the variable of a secret', async () => 
   const open = () =>
     openProviders({ config, logger: quietLogger, clock: Date.now }, { directory: smallDirectory() });
   expect(open).toThrow('S3D_TEST_UNSET_SECRET is not set');
+});
+
+test('a gateway names each file of a provider that it cannot read', async () => {
+  const config = await load(
+    `${oidc}client_id = "c"\nclient_secret_file = "oidc.secret"\nca_file = "c.toml"\n${ldap}ca_file = "."`,
+  );
+  const lines: unknown[] = [];
+  const warn = (_: unknown, line?: unknown): void => void lines.push(line);
+  await warnOfUnreadableFiles({ config, logger: { ...quietLogger, warn } });
+  expect(lines).toEqual([
+    expect.stringContaining(`'a': client_secret_file ${join(config.base_path, 'oidc.secret')} can't be read`),
+    expect.stringMatching(/'ldap': ca_file .*EISDIR/),
+  ]);
 });

@@ -11,7 +11,6 @@ import type { Engine } from '../../backend/engine/engine.ts';
 import { resetTagIndex } from '../../backend/engine/objects/tag_backfill.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { formatAddress } from '../../base/address.ts';
-import { Passwords } from '../../iam/login/passwords.ts';
 import type { S3App } from '../../s3/app.ts';
 import { LockService } from '../../s3db/locks/lock_service.ts';
 import { listenAny } from '../../transport/listen_any.ts';
@@ -27,6 +26,7 @@ import { readVersion } from '../version.ts';
 import { DeclaredState } from './declared_state.ts';
 import type { JobBoard } from './job_board.ts';
 import { metricsReaders } from './metrics_token.ts';
+import { warnOfUnreadableFiles } from './providers.ts';
 import { openPublicCertificates } from './public_certificates.ts';
 import { openQueryApi } from './query_api.ts';
 import type { ReadUsages } from './quotas.ts';
@@ -78,6 +78,7 @@ export async function startGateway(
   const isAdminSecure = adminUsesTls(config);
   const certificate = isAdminSecure ? await identity.certificate(host) : undefined;
   const certificateFor = await openPublicCertificates(context);
+  await warnOfUnreadableFiles(context);
   const identities = openUsers(context, state);
   const { directory, users, credentials } = identities;
   const locks = new LockService({ database: state, logger });
@@ -132,7 +133,7 @@ export async function startGateway(
       sessions: new Sessions({ clusterSecret: identity.secret, credentials, state, clock }),
       credentials,
       directory,
-      passwords: new Passwords(),
+      passwords: identities.passwords,
       providers: identities.providers,
       temporary: identities.sessions,
       sealer: identities.sealer,

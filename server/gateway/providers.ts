@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { systemClock } from '../../base/clock.ts';
 import { readTextFile } from '../../base/files/text_file.ts';
@@ -22,6 +23,26 @@ export function openProviders(
     logger,
     clock: { ...systemClock, nowMs: clock },
   });
+}
+
+/** Only warns, because the files are read when a login needs them, and may appear later. */
+export async function warnOfUnreadableFiles({
+  config,
+  logger,
+}: Pick<ProcessContext, 'config' | 'logger'>): Promise<void> {
+  for (const table of [...config.oidc, ...(config.ldap ? [{ ...config.ldap, name: 'ldap' }] : [])]) {
+    for (const [key, file] of Object.entries(table)) {
+      if (!key.endsWith('_file') || typeof file !== 'string') continue;
+      const path = resolve(config.base_path, file);
+      await readFile(path).catch((error: unknown) => {
+        const { code } = error as NodeJS.ErrnoException;
+        logger.warn(
+          { provider: table.name, path },
+          `provider '${table.name}': ${key} ${path} can't be read (${code}), so its logins fail; relative paths start at base_path`,
+        );
+      });
+    }
+  }
 }
 
 function oidcOptions(config: Config, table: Config['oidc'][number]): OidcOptions {

@@ -1,7 +1,6 @@
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
 import { iamActions } from '../../iam/api/actions.ts';
-import { Passwords } from '../../iam/login/passwords.ts';
 import { queryProtocol } from '../../iam/query/protocol.ts';
 import { stsActions } from '../../iam/sts/actions.ts';
 import { assumeRoleWithLdapIdentity } from '../../iam/sts/ldap_identity.ts';
@@ -17,7 +16,7 @@ export function openQueryApi(
 ): QueryApi {
   const { config, clock, logger } = context;
   const { identities } = gateway;
-  const { credentials, directory } = identities;
+  const { credentials, directory, passwords } = identities;
   const explain = accessExplainer({ backend: gateway.backend, region: config.region, clock });
   return queryProtocol({
     sts: {
@@ -25,7 +24,7 @@ export function openQueryApi(
       AssumeRoleWithWebIdentity: { unsigned: (call) => assumeRoleWithWebIdentity(call, identities) },
       AssumeRoleWithLDAPIdentity: { unsigned: (call) => assumeRoleWithLdapIdentity(call, identities) },
     },
-    iam: iamActions({ directory, passwords: new Passwords(), explain }),
+    iam: iamActions({ directory, passwords, explain }),
     credentials,
     region: config.region,
     clock,

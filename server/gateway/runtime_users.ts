@@ -3,6 +3,7 @@ import type { GlobalState } from '../../backend/global_state.ts';
 import { TokenSealer } from '../../iam/credentials/tokens.ts';
 import { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { refreshLastingKeys } from '../../iam/login/lasting_keys.ts';
+import { Passwords } from '../../iam/login/passwords.ts';
 import type { Providers } from '../../iam/providers/providers.ts';
 import type { Directory } from '../../iam/store/directory.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
@@ -24,6 +25,8 @@ export function openUsers(
   readonly sessions: Sessions;
   readonly providers: Providers;
   readonly sealer: SecretSealer;
+  /** The one queue of this thread for hashing passwords. */
+  readonly passwords: Passwords;
 } {
   const { config, identity, clock, threads, mainThread, logger } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
@@ -43,6 +46,7 @@ export function openUsers(
   });
   const users = new UserStore({
     configuredMembers: config.auth.map(({ account_id: accountId, email }) => ({ accountId, email })),
+    hasProviders: config.oidc.length > 0 || config.ldap !== undefined,
     ...{ directory, sealer, clock },
   });
   const providers = openProviders(context, {
@@ -65,6 +69,7 @@ export function openUsers(
     credentials,
     providers,
     sealer,
+    passwords: new Passwords(),
     sessions: new Sessions({ tokens, clock, logger }),
   };
 }

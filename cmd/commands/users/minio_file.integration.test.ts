@@ -53,6 +53,13 @@ test("user import takes MinIO's zip, and prints what it leaves out", async () =>
     secretAccessKey: key.secretKey,
   });
 
+  await writeFile(file, exportZip({ users: { ann: { ...key, status: 'disabled' } } }));
+  await run('-overwrite');
+  await writeFile(file, exportZip({ users: { ann: key }, svcaccts: { more: { ...key, parent: 'ann' } } }));
+  expect((await run('-overwrite')).stderr).toMatch(
+    /kept: user 'ann' stays disabled\n.*more access: key 'more' of user 'ann' is new\n$/s,
+  );
+
   await writeFile(file, '{"version": 1, "users": []}');
   expect((await run('-account', '222')).stderr).toContain("only for MinIO's zip");
 });

@@ -37,6 +37,7 @@ export async function importMinioUsers(call: Call, zip: Buffer): Promise<void> {
   ]);
   for (const { kind, name, reason } of answer.differences)
     call.output.warn(visibleLine(`${kind} '${name}': ${reason}`));
-  for (const line of answer.widened) call.output.warn(`${isDryRun ? 'would give ' : ''}more access: ${line}`);
   for (const line of answer.warnings) call.output.warn(line);
+  for (const line of answer.kept) call.output.warn(`kept: ${line}`);
+  for (const line of answer.widened) call.output.warn(`${isDryRun ? 'would give ' : ''}more access: ${line}`);
 }

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { administrators } from '../../../admin/http/authenticate.ts';
 import { Sessions } from '../../../admin/http/sessions.ts';
 import { serveAdmin } from '../../../admin/server.ts';
+import { openHolder, refreshLastingKeys } from '../../../iam/login/lasting_keys.ts';
 import { encodeUser } from '../../../iam/store/entity_rows.ts';
 import { evaluateAccess } from '../../../auth/policy/access.ts';
 import { testActor } from '../../../iam/testing/memory_directory.ts';
@@ -32,13 +33,14 @@ async function openStore() {
   const directory = await mkdtemp(join(tmpdir(), 's3d-users-'));
   const state = await LocalState.open(join(directory, 'state'));
   const owner = { name: 'main', account_id: account, email: 'main@example.com' };
-  const config = { auth: [{ ...main, ...owner, admin: true, policy: everything }], oidc: [] };
+  const oidc = [{ name: 'kc', issuer: 'https://127.0.0.1', account_id: account, audiences: [] }];
+  const config = { auth: [{ ...main, ...owner, admin: true, policy: everything }], oidc };
   const [secret, clock, region] = [Buffer.alloc(32, 7), Date.now, 'us-east-1'];
   const log: object[] = [];
   const note = (fields: object): void => void log.push(fields);
   const logger = { debug: note, info: note, warn: note, error: note };
   const context = { config, identity: { secret }, clock, logger } as unknown as ProcessContext;
-  const { users, credentials, directory: identities } = openUsers(context, state);
+  const { users, credentials, directory: identities, sessions: temporary } = openUsers(context, state);
   const sessions = new Sessions({ clusterSecret: secret, credentials, state, clock });
   const headBucket = ({ bucket }: { bucket: string }) =>
     bucket === 'lgos'
@@ -71,6 +73,7 @@ async function openStore() {
     users,
     credentials,
     sessions,
+    temporary,
     log,
     url: `http://127.0.0.1:${port}`,
     close,
@@ -379,7 +382,12 @@ describe('IAM documents', () => {
     ]);
     const file = join(store.directory, 'policy.json');
     await writeFile(file, allow);
-    await admin('user', 'policy', 'ann', '-policy', `file://${file}`);
+    expect((await admin('user', 'list')).stdout).toMatch(
+      /^ann .* rights below\n {2}inline policy {2}s3d-user-policy .*-json.*\n(.*\n)* {4}Allow .*s3:PutObject.* on shared\/ann\/\*\n/,
+    );
+    expect((await admin('user', 'policy', 'ann', '-policy', `file://${file}`)).stdout).toBe(
+      'the policy of user ann is set\n',
+    );
     const narrow = keyOf(await admin('key', 'add', 'ann', '-bucket', 'logs', '-access', 'write'));
     expect([
       await mayPut(key, 'other/a'),
@@ -394,7 +402,7 @@ describe('IAM documents', () => {
     );
     expect(await mayPut(key, 'other/a')).toBe(false);
     expect((await admin('user', 'list')).stdout).toMatch(
-      /^ann .* \[\]\n {2}attached policies .*IAMFullAccess\n.*\n.* only \{"Version"/,
+      /^ann .* rights below\n {2}attached policies .*IAMFullAccess\n.*\n.* only \{"Version"/,
     );
   });
 
@@ -488,4 +496,24 @@ describe('IAM documents', () => {
       "key 'job' loses its policy and gets all rights of user 'ann'",
     ]);
   });
+});
+
+test.each([true, false])('user disable ends the sessions of a person (with keys: %s)', async (hasKeys) => {
+  const rights = { admin: true, policies: [], groups: [], context: {} };
+  const identity = { provider: 'kc', subject: 'b1ba', displayName: 'alice', ...rights };
+  const source = { kind: 'external', accountId: account, identity } as const;
+  const { accessKeyId, token } = store.temporary.issue({ source, durationS: 900, actor: testActor });
+  const { user } = store.log.at(-1) as { user: string };
+  if (hasKeys) {
+    await store.identities.change(testActor, (change) => openHolder(change, source));
+    expect((await admin('user', 'list')).stdout).toContain('latest login\n  signs in through  kc as alice');
+  }
+  expect((await admin('user', 'disable', 'alice')).stderr).toContain(hasKeys ? `'${user}'` : 'in the log');
+  expect(await store.credentials.find(accessKeyId, token)).toBeDefined();
+  expect((await admin('user', 'disable', user)).stderr).toBe('');
+  expect(await store.credentials.find(accessKeyId, token)).toBeUndefined();
+  await expect(refreshLastingKeys(store.identities, source)).rejects.toThrow("'alice' is disabled");
+  await admin('user', 'enable', user);
+  expect(await store.credentials.find(accessKeyId, token)).toBeDefined();
+  await store.identities.change(testActor, (change) => openHolder(change, source));
 });

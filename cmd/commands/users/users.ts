@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import type { NewKeyAnswer, User, UserKey } from '../../../admin/users/api.ts';
 import { given } from '../../../base/given.ts';
+import { visibleLine } from '../../../base/visible_text.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { duration } from '../../../server/config/units.ts';
@@ -37,7 +38,12 @@ export async function setPolicy(call: Call): Promise<void> {
     path: { name: call.arg(0) },
     body,
   });
-  call.output.result(answer, `user ${call.arg(0)} has another policy`);
+  const name = call.arg(0);
+  // Scripts know the words for grants.
+  call.output.result(
+    answer,
+    body.document === undefined ? `user ${name} has another policy` : `the policy of user ${name} is set`,
+  );
   for (const other of answer.other_policies ?? []) call.output.warn(`${other} still applies to this user`);
   printWarnings(call, answer);
 }
@@ -145,16 +151,19 @@ function userLines(user: User): string[] {
   const details = {
     'signs in through': user.provider && `${user.provider} as ${user.display_name}`,
     groups: user.groups?.join(', '),
-    'inline policies': user.inline_policies?.map(({ name }) => name).join(', '),
     'attached policies': user.attached_policies?.join(', '),
     boundary: user.boundary,
   };
   return [
-    `${user.name}  account ${user.account_id}${user.admin ? '  admin' : ''}  ${JSON.stringify(user.policy)}` +
+    `${user.name}  account ${user.account_id}${user.admin ? '  admin' : ''}  ${rightsOf(user)}` +
       (user.disabled === true ? '  disabled' : ''),
     ...Object.entries(details).flatMap(([label, text]) =>
       typeof text === 'string' ? [`  ${label}  ${text}`] : [],
     ),
+    ...(user.inline_policies ?? []).flatMap(({ name, document }) => [
+      `  inline policy  ${name}  (-json shows the document)`,
+      ...statementLines(document),
+    ]),
     ...user.keys.map(
       (key) =>
         `  ${key.access_key_id}  made ${key.created}${key.disabled ? '  disabled' : ''}` +
@@ -162,6 +171,27 @@ function userLines(user: User): string[] {
         (limitOf(key) === undefined ? '' : `  only ${limitOf(key)}`),
     ),
   ];
+}
+
+/** Returns the grants, unless `[]` would hide that the user has other rights. */
+function rightsOf(user: User): string {
+  if (user.policy.length > 0) return JSON.stringify(user.policy);
+  if (user.provider !== undefined) return 'rights of the latest login';
+  return (user.inline_policies ?? user.attached_policies ?? user.groups) === undefined
+    ? '[]'
+    : 'rights below';
+}
+
+function statementLines(document: string): string[] {
+  type Statement = { Effect: string } & Partial<Record<string, string | string[]>>;
+  const { Statement: statements } = JSON.parse(document) as { Statement: Statement | Statement[] };
+  return [statements].flat().map((statement) => {
+    const listed = (field: string): string =>
+      (field in statement ? '' : 'all but ') +
+      [statement[field] ?? statement[`Not${field}`]].flat().join(', ').replaceAll('arn:aws:s3:::', '');
+    const condition = 'Condition' in statement ? ` if ${JSON.stringify(statement['Condition'])}` : '';
+    return visibleLine(`    ${statement.Effect} ${listed('Action')} on ${listed('Resource')}${condition}`);
+  });
 }
 
 /** Returns a key's own policy on one line. */

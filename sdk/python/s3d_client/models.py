@@ -397,6 +397,8 @@ MinioImport = TypedDict("MinioImport", {
     "dry_run": bool,
     # Each change that can give more access to something that exists.
     "widened": list[str],
+    # Each revocation that stays, although MinIO lacks it.
+    "kept": list[str],
     "warnings": list[str],
 })
 

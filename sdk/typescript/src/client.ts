@@ -398,6 +398,8 @@ export interface MinioImport {
   dry_run: boolean;
   /** Each change that can give more access to something that exists. */
   widened: string[];
+  /** Each revocation that stays, although MinIO lacks it. */
+  kept: string[];
   warnings: string[];
 }
 
