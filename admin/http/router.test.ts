@@ -55,7 +55,7 @@ test.each([
     { version: 1, users: [{ name: 'ann', account_id: '2' }] },
     'users.0.policy: the field is missing; expected a list',
   ],
-  [{ users: [] }, 'version: the field is missing; expected 1'],
+  [{ users: [] }, 'version: the field is missing; expected 1 or 2'],
   [undefined, 'body: the body is missing; expected an object'],
 ])('the body %j is told what it lacks', async (body, message) => {
   expect(await send('POST', '/users/import', body)).toEqual([400, { error: 'InvalidArgument', message }]);

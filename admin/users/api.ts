@@ -134,7 +134,7 @@ export type ParsedUser = z.output<typeof portableUser>;
 
 const userExport = named('UserExport', {
   version: z
-    .int()
+    .int('expected 1 or 2')
     .min(1)
     .max(2)
     .describe('2 if there is more than grants and keys. Its user names are unique only in their account.'),
