@@ -12,10 +12,10 @@ import { runInProcess } from '../testing/run_in_process.ts';
 
 test("s3d admin works with the token of an administrator's login, and not with that of a key", async () => {
   const store = memoryDirectory({ configured: [alice] });
-  const { credentials, sessions } = store;
+  const { credentials, sessions, users } = store;
   const [region, port, ignore] = ['us-east-1', await freePortBlock(), () => undefined];
   const server = await serveAdmin({
-    ...{ host: '127.0.0.1', port, region, users: { export: () => [] } },
+    ...{ host: '127.0.0.1', port, region, users },
     authenticate: administrators({ credentials, region, clock: Date.now }),
     mayReadMetrics: () => false,
     logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
