@@ -1,4 +1,4 @@
-/** Rows and tokens that 0.4.0 wrote must keep their meaning. Never write that file anew: a new format gets another. */
+/** Checks that the rows and tokens in testdata/0.4.0.json still open. Never regenerate that fixture; add one for a new format. */
 import { readFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { evaluateAccess } from '../auth/policy/access.ts';

@@ -9,7 +9,7 @@ import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { parseBytes } from '../../base/byte_sizes.ts';
 import { expectedIfMissing } from '../../base/missing_field.ts';
 import { pastedCharacter } from '../../base/pasted_characters.ts';
-import { importableKeyId } from '../../iam/store/path_names.ts';
+import { importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
 import { oneOf, text } from '../http/route.ts';
 import { below, DeclarationError, isTable, unknownKey, type Problem } from './problems.ts';
 
@@ -138,7 +138,7 @@ const holder = {
 const key = table({
   access_key_id: text.regex(importableKeyId, 'expected 3 to 128 letters, digits and _.@+-'),
   secret_access_key: text
-    .regex(/^[^\p{Cc}\p{Cs}]{8,256}$/u, 'expected 8 to 256 characters, and no control characters')
+    .regex(importableSecret, 'expected 8 to 256 characters, and no control characters')
     .superRefine((secret, context) => {
       const pasted = pastedCharacter(secret);
       if (pasted !== undefined) context.addIssue({ code: 'custom', message: `the secret has ${pasted}` });

@@ -14,6 +14,7 @@ import type {
   Role,
   User,
 } from '../../iam/store/entities.ts';
+import { usesOf } from '../../iam/store/entity_rows.ts';
 import { defaultDocument, withVersion } from '../../iam/store/policy_versions.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import { grantWarnings } from '../../iam/users/user_warnings.ts';
@@ -327,14 +328,7 @@ class Identities implements IdentityOutcome {
   }
 
   async #holderOf(kind: Kind, entity: Entities[Kind]): Promise<string | undefined> {
-    const arn = arnOf(kind, entity);
-    const uses = {
-      user: [],
-      role: [],
-      group: [{ group: entity.name }],
-      policy: [{ attached: arn }, { boundary: arn }],
-    };
-    for (const use of uses[kind]) {
+    for (const use of usesOf(kind, entity)) {
       for await (const holder of this.#change.holders(entity.accountId, use))
         return `${holder.kind} '${holder.name}' has it`;
     }

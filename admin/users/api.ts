@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { isKeyAction, unknownAction } from '../../auth/actions.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
-import { fromPathParameter, importableKeyId } from '../../iam/store/path_names.ts';
+import { fromPathParameter, importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
 import { named, outcome, text, type Json, type Routes } from '../http/route.ts';
 
 const action = text
@@ -101,7 +101,7 @@ const portableKey = z
   .strictObject({
     access_key_id: text.regex(importableKeyId, 'expected 3 to 128 letters, digits and _.@+-'),
     secret_access_key: text
-      .regex(/^[^\p{Cc}\p{Cs}]{8,256}$/u, 'expected 8 to 256 characters, and no control characters')
+      .regex(importableSecret, 'expected 8 to 256 characters, and no control characters')
       .optional(),
     disabled: z.boolean().optional(),
     created: time.optional(),

@@ -7,7 +7,7 @@ import { given } from '../../base/given.ts';
 import { isValidName, limits } from '../store/checks.ts';
 import type { KeyTerms } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
-import { importableKeyId, isDotSegment } from '../store/path_names.ts';
+import { importableKeyId, importableSecret, isDotSegment } from '../store/path_names.ts';
 import type { MinioExport, ServiceAccount } from './archive.ts';
 import { denyAll, translatePolicy, type Translation } from './policy.ts';
 
@@ -289,7 +289,7 @@ class Planner {
   #usable(key: PlannedKey): PlannedKey[] {
     let problem: string | undefined;
     if (!importableKeyId.test(key.accessKeyId)) problem = 'an ID has 3 to 128 letters, digits and _.@+-';
-    else if (!/^[^\p{Cc}\p{Cs}]{8,256}$/u.test(key.secretAccessKey))
+    else if (!importableSecret.test(key.secretAccessKey))
       problem = 'a secret has 8 to 256 characters, and no control characters';
     else if (isExampleKey(key)) problem = 'its secret is easy to guess';
     if (problem === undefined) return [key];

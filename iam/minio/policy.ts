@@ -49,7 +49,7 @@ export interface Translation {
   /** Undefined if the policy neither allows nor denies anything in S3. */
   readonly document: string | undefined;
   readonly hasDeny: boolean;
-  /** Those of `s3:ListBucket` and `s3:ListBucketVersions` that a statement allows without the other. */
+  /** Listing actions that some statement allows alone: `s3:ListBucket` without `s3:ListBucketVersions`, or the reverse. */
   readonly loneListings: ReadonlySet<string>;
   /** Everything that is not carried over, with the reason. */
   readonly notes: readonly string[];

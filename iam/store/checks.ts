@@ -8,10 +8,10 @@ import { UserRefusedError } from './user_refusals.ts';
 
 /** Limits of the directory; docs/reference/limits.md lists them. */
 export const limits = {
-  /** Of users, only the extended ones count. */
+  /** Maximum number of entities in an account. Users that have only grants (*plain* in ../FORMAT.md) aren't counted. */
   perAccount: { user: 5000, group: 1000, role: 1000, policy: 5000, provider: 100 },
   nameLength: { user: 64, group: 128, role: 64, policy: 128, provider: 255 },
-  /** Of one user. All its keys are in its row. */
+  /** Maximum number of keys of one user, because all of them are stored in the user's row. */
   keys: { plain: 4, service: 100 },
   groupsPerUser: 20,
   attachedPolicies: 20,
@@ -21,7 +21,7 @@ export const limits = {
   tags: 50,
   clientIds: 100,
   thumbprints: 5,
-  /** Of the stored entity. A gateway reads a user whenever it looks up one of its keys. */
+  /** Maximum size of a stored entity, because a gateway reads the whole user to look up one of its keys. */
   entityBytes: 1024 * 1024,
 } as const;
 

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
 import { given } from '../../base/given.ts';
+import { arnOf } from './arns.ts';
 import type { Holding } from './directory.ts';
 import {
   accessKey,
@@ -159,6 +160,13 @@ export function isPlain(user: { readonly keys: readonly Pick<AccessKey, 'terms'>
         fieldsOfPlainRows.has(field) || JSON.stringify(value) === JSON.stringify(plain[field]),
     ) && user.keys.every(({ terms }) => typeof terms?.policy !== 'string')
   );
+}
+
+/** Returns the ways in which other entities can refer to this one. */
+export function usesOf(kind: Kind, entity: Entities[Kind]): Holding[] {
+  if (kind === 'group') return [{ group: entity.name }];
+  const arn = arnOf(kind, entity);
+  return kind === 'policy' ? [{ attached: arn }, { boundary: arn }] : [];
 }
 
 /** Returns what an entity refers to. */

@@ -5,6 +5,8 @@
 
 /** Access key ids that can be imported. They have none of the characters that separate the fields of a signature. */
 export const importableKeyId = /^[\w.@+-]{3,128}$/;
+/** Secrets that can be imported or declared. */
+export const importableSecret = /^[^\p{Cc}\p{Cs}]{8,256}$/u;
 
 export function isDotSegment(name: string): boolean {
   return name === '.' || name === '..';

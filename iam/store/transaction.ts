@@ -5,7 +5,7 @@ import { arnOf } from './arns.ts';
 import type { EntityChange } from './audit.ts';
 import { awsAccount } from './aws_policies.ts';
 import { checkEntity, exceeded, invalid, limits } from './checks.ts';
-import type { DirectoryChange, Holding, NameRules } from './directory.ts';
+import type { DirectoryChange, NameRules } from './directory.ts';
 import { endAllSessions, forgetSessions, personId } from './ended_sessions.ts';
 import {
   entitySchemas,
@@ -23,6 +23,7 @@ import {
   plainFields,
   rowKeys,
   rowsOf,
+  usesOf,
   type Stored,
 } from './entity_rows.ts';
 import { isPossibleKeyId, makeKeyPair, type NewKey } from './key_pair.ts';
@@ -110,12 +111,7 @@ export class Transaction extends Reader implements DirectoryChange {
   async delete(name: EntityName): Promise<void> {
     const { kind, accountId } = name;
     const before = await this.#changeable(name);
-    const arn = arnOf(kind, before.entity);
-    const uses: Partial<Record<Kind, Holding[]>> = {
-      group: [{ group: before.entity.name }],
-      policy: [{ attached: arn }, { boundary: arn }],
-    };
-    for (const use of uses[kind] ?? []) {
+    for (const use of usesOf(kind, before.entity)) {
       const first = await this.holders(accountId, use).next();
       if (first.done === true) continue;
       const holder = `${first.value.kind} '${first.value.name}'`;

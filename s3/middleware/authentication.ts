@@ -1,8 +1,9 @@
 import type { MiddlewareHandler } from 'hono';
 import { authenticate, authenticateCurrent, type AuthenticateOptions } from '../../auth/authenticate.ts';
+import type { Authenticated } from '../../auth/request.ts';
 import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
-import type { Exchange, S3Env, Services } from '../exchange.ts';
+import type { Caller, Exchange, S3Env, Services } from '../exchange.ts';
 import type { Query } from '../http/query.ts';
 
 type AuthenticationOptions = Pick<Services, 'credentials' | 'region' | 'clock' | 'olderSignatures'>;
@@ -43,32 +44,25 @@ export function authentication(options: AuthenticationOptions): MiddlewareHandle
       },
     );
     exchange.payload = authenticated.payload;
-    if (authenticated.kind === 'anonymous') {
-      exchange.caller = { kind: 'anonymous' };
-    } else {
-      const { credential, presigned, signedAtMs, version } = authenticated;
-      const owner = { id: credential.accountId, displayName: credential.displayName };
-      const authType = presigned ? 'REST-QUERY-STRING' : 'REST-HEADER';
-      exchange.caller = {
-        kind: 'signed',
-        credential,
-        owner,
-        presigned,
-        authType,
-        signedAtMs,
-        ...given({ version }),
-      };
-      if (presigned && exchange.query !== undefined) {
-        exchange.headers = exchange.headers.withDefaults(hoistedHeaders(exchange.query, version));
-        // A hash that the signer didn't choose is verified, but doesn't meet the conditions of a policy.
-        const hash = 'x-amz-content-sha256';
-        if (exchange.query.get('X-Amz-SignedHeaders')?.split(';').includes(hash) === false) {
-          exchange.headers = exchange.headers.without([hash]);
-        }
+    exchange.caller = callerOf(authenticated);
+    if (authenticated.kind === 'signed' && authenticated.presigned && exchange.query !== undefined) {
+      exchange.headers = exchange.headers.withDefaults(hoistedHeaders(exchange.query, authenticated.version));
+      // A hash that the signer didn't choose is verified, but doesn't meet the conditions of a policy.
+      const hash = 'x-amz-content-sha256';
+      if (exchange.query.get('X-Amz-SignedHeaders')?.split(';').includes(hash) === false) {
+        exchange.headers = exchange.headers.without([hash]);
       }
     }
     await next();
   };
+}
+
+export function callerOf(authenticated: Authenticated): Caller {
+  if (authenticated.kind === 'anonymous') return { kind: 'anonymous' };
+  const { credential, presigned, signedAtMs, version } = authenticated;
+  const owner = { id: credential.accountId, displayName: credential.displayName };
+  const authType = presigned ? 'REST-QUERY-STRING' : 'REST-HEADER';
+  return { kind: 'signed', credential, owner, presigned, authType, signedAtMs, ...given({ version }) };
 }
 
 /**

@@ -1,8 +1,8 @@
 import type { QueryApi } from '../../auth/query_api.ts';
-import type { Authenticated } from '../../auth/request.ts';
 import { S3Error } from '../errors.ts';
 import type { Caller, Exchange, S3Env } from '../exchange.ts';
 import type { Reply } from '../http/reply.ts';
+import { callerOf } from './authentication.ts';
 
 const formType = /^application\/x-www-form-urlencoded\b/i;
 const queryScope = /\/(?:iam|sts)\/aws4_request/;
@@ -58,12 +58,4 @@ function admit(exchange: Exchange, caller: Caller): boolean {
     if (error instanceof S3Error && error.code === 'SlowDown') return false;
     throw error;
   }
-}
-
-function callerOf(authenticated: Authenticated): Caller {
-  if (authenticated.kind === 'anonymous') return { kind: 'anonymous' };
-  const { credential, presigned, signedAtMs } = authenticated;
-  const owner = { id: credential.accountId, displayName: credential.displayName };
-  const authType = presigned ? 'REST-QUERY-STRING' : 'REST-HEADER';
-  return { kind: 'signed', credential, owner, presigned, authType, signedAtMs };
 }
