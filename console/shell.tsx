@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Session } from './api/session.ts';
-import { rooms } from './rooms/rooms.tsx';
+import { rooms } from './rooms.tsx';
 import { useAction } from './ui/hooks.ts';
 import { Icon, IconButton } from './ui/icon.tsx';
 import { Alert, Name } from './ui/parts.tsx';
@@ -15,7 +15,7 @@ export function Shell({ session }: { readonly session: Session }): VNode {
   const [queue] = useState(() => new UploadQueue(session));
   const route = useRoute();
   const leaving = useAction();
-  const allowed = rooms.filter(({ needsAdmin }) => person.admin || !needsAdmin);
+  const allowed = rooms.filter(({ needsAdmin }) => person.admin || needsAdmin !== true);
   const room = allowed.find(({ id }) => id === route.room) ?? rooms[0];
   useLayoutEffect(() => queue.start(), []);
   useLayoutEffect(() => {
@@ -47,7 +47,7 @@ export function Shell({ session }: { readonly session: Session }): VNode {
       <div class="content">
         <main>
           <Alert message={leaving.error} />
-          <room.View session={session} queue={queue} parameters={route.parameters} />
+          <room.View session={session} queue={queue} route={{ ...route, room: room.id }} />
         </main>
         <UploadPanel queue={queue} />
       </div>

@@ -1,13 +1,21 @@
-import { readFile } from 'node:fs/promises';
-import { Hono } from 'hono';
+import { readdir, readFile } from 'node:fs/promises';
+import { extname } from 'node:path';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
+import { Hono, type Context } from 'hono';
 import type { AdminEnv } from '../options.ts';
 
-const assetTypes = {
-  'index.html': 'text/html',
-  'main.js': 'text/javascript',
-  'style.css': 'text/css',
-  'icon.svg': 'image/svg+xml',
+const contentTypes: Readonly<Record<string, string>> = {
+  '.html': 'text/html',
+  '.js': 'text/javascript',
+  '.css': 'text/css',
+  '.svg': 'image/svg+xml',
 };
+
+interface Asset {
+  readonly text: string;
+  readonly gzipped: Uint8Array<ArrayBuffer>;
+}
 
 /** Allows no inline code, no other origin, no frames, and no conversion of text to markup. */
 const applicationPolicy = [
@@ -21,33 +29,46 @@ const applicationPolicy = [
 /** Routes for the files of the browser application. They need no login, and are loaded at the first request. */
 export function assetRoutes(): Hono<AdminEnv> {
   const app = new Hono<AdminEnv>();
-  let loading: Promise<Map<string, string>> | undefined;
-  app.get('/console', (c) => c.redirect('/console/'));
-  for (const [name, type] of Object.entries(assetTypes)) {
-    const paths = name === 'index.html' ? ['/console/', '/console/callback'] : [`/console/${name}`];
-    app.on('GET', paths, async (c) => {
-      loading ??= loadAssets().catch((error: unknown) => {
-        loading = undefined;
-        throw error;
-      });
-      const text = (await loading).get(name);
-      if (text === undefined) throw new Error(`the console was built without ${name}`);
-      return c.body(text, 200, {
-        'Content-Type': `${type}; charset=utf-8`,
-        'Content-Security-Policy': applicationPolicy,
-        'Cross-Origin-Opener-Policy': 'same-origin',
-      });
+  let loading: Promise<Map<string, Asset>> | undefined;
+  const serve = async (c: Context<AdminEnv>, name: string): Promise<Response> => {
+    loading ??= loadAssets().catch((error: unknown) => {
+      loading = undefined;
+      throw error;
     });
-  }
+    const asset = (await loading).get(name);
+    if (asset === undefined) return c.notFound();
+    const headers = {
+      'Content-Type': `${contentTypes[extname(name)] ?? 'text/plain'}; charset=utf-8`,
+      'Content-Security-Policy': applicationPolicy,
+      'Cross-Origin-Opener-Policy': 'same-origin',
+      // The name of a part has the hash of its content.
+      ...(name.startsWith('part-') && {
+        'Cache-Control': 'max-age=31536000, immutable',
+        Vary: 'Accept-Encoding',
+      }),
+    };
+    return /\bgzip\b/.test(c.req.header('accept-encoding') ?? '')
+      ? c.body(asset.gzipped, 200, { ...headers, 'Content-Encoding': 'gzip' })
+      : c.body(asset.text, 200, headers);
+  };
+  app.get('/console', (c) => c.redirect('/console/'));
+  app.on('GET', ['/console/', '/console/callback'], (c) => serve(c, 'index.html'));
+  app.get('/console/:name{[\\w-]+\\.\\w+}', (c) => serve(c, c.req.param('name')));
   return app;
 }
 
-/** Compiles the sources in a checkout. The package holds the compiled files instead. */
-async function loadAssets(): Promise<Map<string, string>> {
-  if (import.meta.url.endsWith('.ts')) return (await import('./bundle.ts')).bundleConsole();
-  const assets = new Map<string, string>();
-  for (const name of Object.keys(assetTypes)) {
-    assets.set(name, await readFile(new URL(`../../console/${name}`, import.meta.url), 'utf8'));
-  }
+async function loadAssets(): Promise<Map<string, Asset>> {
+  const assets = new Map<string, Asset>();
+  for (const [name, text] of await readFiles())
+    assets.set(name, { text, gzipped: await promisify(gzip)(text) });
   return assets;
+}
+
+/** Compiles the sources in a checkout. The package holds the compiled files instead. */
+async function readFiles(): Promise<Map<string, string>> {
+  if (import.meta.url.endsWith('.ts')) return (await import('./bundle.ts')).bundleConsole();
+  const folder = new URL('../../console/', import.meta.url);
+  const files = new Map<string, string>();
+  for (const name of await readdir(folder)) files.set(name, await readFile(new URL(name, folder), 'utf8'));
+  return files;
 }

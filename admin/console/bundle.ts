@@ -2,25 +2,35 @@ import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { build, stop } from 'esbuild';
 
+/** Packages that the compiled files contain. */
+const libraries = ['preact', 'papaparse'];
+
 /** Compiles the browser application, and returns its files by name. Works only in a checkout. */
 export async function bundleConsole(): Promise<Map<string, string>> {
-  const license = await readFile(new URL('LICENSE', import.meta.resolve('preact/package.json')), 'utf8');
   try {
     const { outputFiles } = await build({
       absWorkingDir: join(import.meta.dirname, '../../console'),
       entryPoints: { index: 'index.html', icon: 'icon.svg', main: 'main.tsx', style: 'styles/all.css' },
       loader: { '.html': 'copy', '.svg': 'copy' },
-      footer: { js: `/* Contains Preact.\n${license}*/` },
+      banner: { js: '/* Licenses of the libraries in this file: licenses.txt */' },
       bundle: true,
+      splitting: true,
+      chunkNames: 'part-[hash]',
       minify: true,
       format: 'esm',
       outdir: 'out',
       write: false,
       logLevel: 'silent',
     });
-    return new Map(outputFiles.map(({ path, text }) => [basename(path), text]));
+    const files = new Map(outputFiles.map(({ path, text }) => [basename(path), text]));
+    return files.set('licenses.txt', (await Promise.all(libraries.map(licenseOf))).join('\n'));
   } finally {
     // The compiler's process would otherwise live as long as the gateway.
     await stop();
   }
+}
+
+async function licenseOf(library: string): Promise<string> {
+  const text = await readFile(new URL('LICENSE', import.meta.resolve(`${library}/package.json`)), 'utf8');
+  return `${library}\n\n${text}`;
 }

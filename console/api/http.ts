@@ -32,6 +32,10 @@ export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
   return error instanceof ApiError && codes.includes(error.code);
 }
 
+export function isDenial(error: unknown): boolean {
+  return error instanceof ApiError && error.status === 403;
+}
+
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,5 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+import { visibleText } from '../../base/visible_text.ts';
 import { useAction } from './hooks.ts';
 import { IconButton } from './icon.tsx';
 import { Alert, Name } from './parts.tsx';
@@ -35,7 +36,8 @@ export function Dialog(props: {
   );
 }
 
-/** Form with one button, which shows the error of `onSubmit`. That function reads the fields by their names. */
+/** Form with one button, which shows the error of `onSubmit`. That function reads the fields by their names;
+ * a box that isn't checked is empty. */
 export function Form(props: {
   readonly verb: string;
   readonly isDestructive?: boolean;
@@ -48,7 +50,8 @@ export function Form(props: {
       onSubmit={(event) => {
         event.preventDefault();
         const data = new FormData(event.currentTarget);
-        if (!action.isBusy) action.run(() => props.onSubmit((name) => data.get(name) as string));
+        if (!action.isBusy)
+          action.run(() => props.onSubmit((name) => (data.get(name) as string | null) ?? ''));
       }}
     >
       {props.children}
@@ -57,5 +60,34 @@ export function Form(props: {
         {props.verb}
       </button>
     </form>
+  );
+}
+
+/** Form for everything that destroys data. Its children say how much, and the person confirms by typing `name`. */
+export function DestroyForm(props: {
+  readonly verb: string;
+  readonly name: string;
+  readonly onConfirmed: (field: (name: string) => string) => Promise<void>;
+  readonly children: ComponentChildren;
+}): VNode {
+  const name = visibleText(props.name);
+  const submit = async (field: (name: string) => string): Promise<void> => {
+    if (![name, props.name].includes(field('confirmation'))) throw new Error(`Type ${name} to confirm.`);
+    await props.onConfirmed(field);
+  };
+  return (
+    <Form verb={props.verb} isDestructive onSubmit={submit}>
+      {props.children}
+      <label>
+        <span class="grow">
+          Type{' '}
+          <code>
+            <Name text={props.name} />
+          </code>{' '}
+          to confirm
+        </span>
+        <input name="confirmation" required autofocus autocomplete="off" autocapitalize="off" />
+      </label>
+    </Form>
   );
 }

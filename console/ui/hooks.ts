@@ -1,5 +1,5 @@
-import { useLayoutEffect, useState } from 'preact/hooks';
-import { messageOf } from '../api/http.ts';
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import { isDenial, messageOf } from '../api/http.ts';
 
 /** Renders the component again whenever `source` dispatches the event. */
 export function useEvent(source: EventTarget, type = 'change'): void {
@@ -11,28 +11,56 @@ export function useEvent(source: EventTarget, type = 'change'): void {
   }, [source, type]);
 }
 
-interface Loaded<T> {
+interface Outcome<T> {
+  readonly isLoaded: boolean;
+  readonly isDenied: boolean;
   readonly value?: T;
   readonly error?: string;
 }
 
-/** Loads a value, and again when an input changes. Results for earlier inputs are dropped. */
-export function useLoaded<T>(load: () => Promise<T>, inputs: readonly unknown[]): Loaded<T> {
-  const [loaded, setLoaded] = useState<Loaded<T>>({});
+export interface Loaded<T> extends Outcome<T> {
+  /** Loads the value again. The old one stays until then. */
+  readonly reload: () => void;
+}
+
+const pending = { isLoaded: false, isDenied: false };
+
+/**
+ * Loads a value, and again when an input changes. Results for earlier inputs are dropped.
+ * @param everyMs pause after which it is loaded again, as long as the tab is visible
+ */
+export function useLoaded<T>(
+  load: (signal: AbortSignal) => Promise<T>,
+  inputs: readonly unknown[],
+  everyMs?: number,
+): Loaded<T> {
+  const subject = useMemo(() => ({}), inputs);
+  const [round, setRound] = useState(0);
+  const [last, setLast] = useState<{ readonly subject: object; readonly outcome: Outcome<T> }>();
+  const reload = (): void => setRound((count) => count + 1);
   useLayoutEffect(() => {
-    let isCurrent = true;
-    const finish = (result: Loaded<T>): void => {
-      if (isCurrent) setLoaded(result);
+    const end = new AbortController();
+    const { signal } = end;
+    let timer: number | undefined;
+    const repeat = (): void => {
+      if (document.hidden) document.addEventListener('visibilitychange', reload, { signal });
+      else reload();
     };
-    load().then(
-      (value) => finish({ value }),
-      (error: unknown) => finish({ error: messageOf(error) }),
+    const finish = (outcome: Outcome<T>): void => {
+      if (signal.aborted) return;
+      setLast({ subject, outcome });
+      if (everyMs !== undefined && !outcome.isDenied) timer = setTimeout(repeat, everyMs);
+    };
+    load(signal).then(
+      (value) => finish({ ...pending, isLoaded: true, value }),
+      (error: unknown) => finish({ ...pending, isDenied: isDenial(error), error: messageOf(error) }),
     );
     return () => {
-      isCurrent = false;
+      end.abort();
+      clearTimeout(timer);
     };
-  }, inputs);
-  return loaded;
+  }, [subject, round]);
+  return { ...(last?.subject === subject ? last.outcome : pending), reload };
 }
 
 interface Action {

@@ -2,7 +2,14 @@ import type { VNode } from 'preact';
 
 const paths = {
   bucket: 'M4 7a8 3 0 0 0 16 0A8 3 0 0 0 4 7l2 11a6 2.5 0 0 0 12 0l2-11',
-  cluster: 'M3 12h4l3-7 4 14 3-7h4',
+  activity: 'M3 12h4l3-7 4 14 3-7h4',
+  disks: 'M4 4h16v7H4zM4 13h16v7H4zM8 7.5h.01M8 16.5h.01',
+  lock: 'M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4',
+  globe: 'M3 12a9 9 0 0 0 18 0 9 9 0 0 0-18 0h18M12 3q-7 9 0 18 7-9 0-18',
+  history: 'M5 8a8 8 0 1 1-1 5M4 3v5h5M12 8v5l3 2',
+  edit: 'M4 20l1-5L16 4l4 4L9 19z',
+  copy: 'M9 9h11v11H9zM5 15H4V4h11v1',
+  check: 'M5 12l5 5 9-10',
   people: 'M8 8a4 4 0 0 0 8 0 4 4 0 0 0-8 0M4 21a8 6 0 0 1 16 0',
   key: 'M4 16a4 4 0 0 0 8 0 4 4 0 0 0-8 0M11 13l9-9M16 8l3 3',
   policy: 'M12 3l8 3v6q0 6-8 9-8-3-8-9V6zM9 12l2 2 4-4',

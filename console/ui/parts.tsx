@@ -7,6 +7,12 @@ export function Name({ text }: { readonly text: string }): VNode {
   return <bdi>{visibleText(text)}</bdi>;
 }
 
+export type Tone = 'good' | 'warn' | 'bad' | 'quiet';
+
+export function Badge(props: { readonly tone: Tone; readonly children: ComponentChildren }): VNode {
+  return <span class={`badge ${props.tone}`}>{props.children}</span>;
+}
+
 export function Alert({ message }: { readonly message: string | undefined }): VNode | null {
   return message === undefined ? null : (
     <p class={/^\p{L}/u.test(message) ? 'notice bad sentence' : 'notice bad'} role="alert">
@@ -19,12 +25,15 @@ export function Empty(props: {
   readonly icon: IconName;
   readonly title: string;
   readonly hint: string;
+  /** Buttons that lead out of the empty state. */
+  readonly children?: ComponentChildren;
 }): VNode {
   return (
     <div class="empty">
       <Icon name={props.icon} />
       <h2>{props.title}</h2>
       <p>{props.hint}</p>
+      {props.children !== undefined && <div class="bar">{props.children}</div>}
     </div>
   );
 }
@@ -37,7 +46,9 @@ export function Heading(props: {
   return (
     <header class="bar">
       <div class="grow">
-        <h1>{props.title}</h1>
+        <h1>
+          <Name text={props.title} />
+        </h1>
         <p class="quiet">{props.hint}</p>
       </div>
       {props.children}
@@ -66,16 +77,21 @@ export function Table(props: {
   readonly title: string;
   readonly columns: readonly string[];
   readonly rows: readonly (readonly ComponentChildren[])[];
+  /** Buttons beside the title. */
+  readonly children?: ComponentChildren;
 }): VNode {
   return (
     <section class="card">
-      <h2>{props.title}</h2>
-      <div class="wide">
+      <div class="bar">
+        <h2 class="grow">{props.title}</h2>
+        {props.children}
+      </div>
+      <div class="wide" role="group" aria-label={props.title} tabIndex={0}>
         <table aria-label={props.title}>
           <thead>
             <tr>
               {props.columns.map((column) => (
-                <th>{column}</th>
+                <th>{column === '' ? <span class="unseen">Actions</span> : column}</th>
               ))}
             </tr>
           </thead>

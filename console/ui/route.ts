@@ -1,13 +1,21 @@
 import { useEvent } from './hooks.ts';
 
-/** Returns the link to a room. The route is in the fragment, so that reloads and bookmarks keep it. */
-export function hrefOf(room: string, parameters: Readonly<Record<string, string>> = {}): string {
-  const query = new URLSearchParams(parameters).toString();
-  return `#/${room}${query === '' ? '' : '?'}${query}`;
+/** The address `#/ROOM/PAGE?PARAMETERS`. It is in the fragment, so that reloads and bookmarks keep it. */
+export interface Route {
+  readonly room: string;
+  readonly page: string;
+  readonly parameters: URLSearchParams;
 }
 
-export function useRoute(): { readonly room: string; readonly parameters: URLSearchParams } {
+/** Returns the link to `ROOM` or `ROOM/PAGE`. */
+export function hrefOf(path: string, parameters: Readonly<Record<string, string>> = {}): string {
+  const query = new URLSearchParams(parameters).toString();
+  return `#/${path}${query === '' ? '' : '?'}${query}`;
+}
+
+export function useRoute(): Route {
   useEvent(window, 'hashchange');
-  const [room = '', ...query] = location.hash.slice(2).split('?');
-  return { room, parameters: new URLSearchParams(query.join('?')) };
+  const [path = '', ...query] = location.hash.slice(2).split('?');
+  const [room = '', page = ''] = path.split('/');
+  return { room, page, parameters: new URLSearchParams(query.join('?')) };
 }

@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
-import type { Session } from '../api/session.ts';
-import { readableTime } from '../ui/format.ts';
-import { Facts, Heading } from '../ui/parts.tsx';
-import { currentTheme, setTheme } from '../ui/theme.ts';
+import type { Session } from './api/session.ts';
+import { readableTime } from './ui/format.ts';
+import { Facts, Heading } from './ui/parts.tsx';
+import { currentTheme, setTheme } from './ui/theme.ts';
 
 /** Shows the settings of this browser, the session, and the keyboard commands. */
-export function Settings({ session: { person } }: { readonly session: Session }): VNode {
+export function Preferences({ session: { person } }: { readonly session: Session }): VNode {
   return (
     <>
       <Heading title="Settings" hint="These apply to this browser." />

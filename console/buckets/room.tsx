@@ -1,0 +1,17 @@
+import type { VNode } from 'preact';
+import { lazy } from '../ui/lazy.tsx';
+import type { PageProps } from '../ui/pages.tsx';
+import { Buckets } from './bucket_list.tsx';
+
+const Browser = lazy(async () => (await import('../objects/browser.tsx')).Browser);
+
+/** Shows the list of buckets, or the bucket that the address names. */
+export function BucketsRoom({ session, queue, route: { parameters } }: PageProps): VNode {
+  const bucket = parameters.get('bucket') ?? '';
+  if (bucket === '') return <Buckets session={session} />;
+  const prefix = parameters.get('prefix') ?? '';
+  const folder = prefix === '' || prefix.endsWith('/') ? prefix : `${prefix}/`;
+  return (
+    <Browser key={`${bucket}/${folder}`} session={session} queue={queue} bucket={bucket} prefix={folder} />
+  );
+}

@@ -1,0 +1,11 @@
+import type { VNode } from 'preact';
+import { lazy } from '../ui/lazy.tsx';
+import { Pages, type Page, type PageProps } from '../ui/pages.tsx';
+
+const pages: readonly [Page, ...Page[]] = [
+  { id: '', title: 'Overview', View: lazy(async () => (await import('./cluster.tsx')).Cluster) },
+];
+
+export function ClusterRoom(props: PageProps): VNode {
+  return <Pages {...props} pages={pages} />;
+}

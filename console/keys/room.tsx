@@ -1,0 +1,12 @@
+import type { VNode } from 'preact';
+import { lazy } from '../ui/lazy.tsx';
+import { Pages, type Page, type PageProps } from '../ui/pages.tsx';
+
+const pages: readonly [Page, ...Page[]] = [
+  { id: '', title: 'Keys', View: lazy(async () => (await import('./own_keys.tsx')).Keys) },
+  { id: 'rights', title: 'My rights', View: lazy(async () => (await import('./own_rights.tsx')).Policies) },
+];
+
+export function KeysRoom(props: PageProps): VNode {
+  return <Pages {...props} pages={pages} />;
+}

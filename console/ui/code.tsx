@@ -1,0 +1,31 @@
+import type { VNode } from 'preact';
+import { useAction } from './hooks.ts';
+import { useState } from 'preact/hooks';
+import { Icon } from './icon.tsx';
+import { Alert } from './parts.tsx';
+
+/** Shows a document or a command, with a button that copies it. */
+export function Code({ label, text }: { readonly label: string; readonly text: string }): VNode {
+  const copying = useAction();
+  const [copied, setCopied] = useState<string>();
+  const copy = async (): Promise<void> => {
+    if (!isSecureContext) throw new Error('The browser copies only over HTTPS. Select the text instead.');
+    await navigator.clipboard.writeText(text);
+    setCopied(text);
+  };
+  return (
+    <div class="code">
+      <div class="bar">
+        <small class="grow">{label}</small>
+        <button type="button" class="plain" aria-label={`Copy ${label}`} onClick={() => copying.run(copy)}>
+          <Icon name={copied === text ? 'check' : 'copy'} />
+          <span aria-live="polite">{copied === text ? 'Copied' : 'Copy'}</span>
+        </button>
+      </div>
+      <pre role="region" aria-label={label} tabIndex={0}>
+        {text}
+      </pre>
+      <Alert message={copying.error} />
+    </div>
+  );
+}
