@@ -6,6 +6,8 @@ const pageSize = 1000;
 export interface ObjectName {
   readonly bucket: string;
   readonly key: string;
+  /** Names one version. Without it, the name stands for the current version. */
+  readonly versionId?: string;
 }
 
 export interface Folder {
@@ -30,7 +32,8 @@ export type S3Request = RequestOptions &
 
 /** Sends a request to the S3 API. */
 export function s3(session: Session, request: S3Request): Promise<XMLHttpRequest> {
-  const { bucket = '', key, query = {} } = request;
+  const { bucket = '', key, versionId } = request;
+  const query = { ...request.query, ...(versionId !== undefined && { versionId }) };
   const path = (key === undefined ? [bucket] : [bucket, key]).map(encodeURIComponent).join('/');
   const parameters = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
   return session.send(
