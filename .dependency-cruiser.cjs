@@ -42,6 +42,7 @@ const floors = {
     'locks',
     'users',
     'access',
+    'account',
     'apply',
     'maintenance',
     'jobs',

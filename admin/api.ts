@@ -1,5 +1,6 @@
 /** All routes of the admin listener. Commands import only the types, so that they load no schema. */
 import { access } from './access/api.ts';
+import { account } from './account/api.ts';
 import { apply } from './apply/api.ts';
 import { objects, usage } from './buckets/api.ts';
 import { cluster, health } from './cluster/api.ts';
@@ -19,6 +20,7 @@ const document = {
 /** Routes by their tag in the OpenAPI document. */
 export const subjects = {
   objects,
+  account,
   locks,
   users: { ...users, ...minioUsers, ...access },
   cluster,

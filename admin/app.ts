@@ -1,5 +1,6 @@
 import { Hono } from 'hono';
 import { accessRoutes } from './access/routes.ts';
+import { accountRoutes } from './account/routes.ts';
 import { applyRoutes } from './apply/routes.ts';
 import { bucketRoutes } from './buckets/bucket_routes.ts';
 import { uploadRoutes } from './buckets/upload_routes.ts';
@@ -27,8 +28,8 @@ import { minioUserRoutes } from './users/minio_routes.ts';
 import { userRoutes } from './users/routes.ts';
 
 /**
- * Creates the app of the admin listener. Health checks are open to everybody; all other routes need an administrator.
- * The listener has its own port, because `health` and `metrics` are valid bucket names.
+ * Creates the app of the admin listener. Health checks are open to everybody, and routes under `/account/` to every valid
+ * key; all others need an administrator. The listener has its own port, because `health` and `metrics` are valid bucket names.
  */
 export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   const app = new Hono<AdminEnv>({ getPath: routePath });
@@ -42,6 +43,9 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   // A joining host has no administrator's key, so this route authenticates it by the cluster secret instead.
   app.route('/', joinRoutes(options.join, options.logger));
   app.route('/', consoleApplication(options, loginThrottle));
+  // A request that none of these routes answers goes on to the administrators' login.
+  app.use('/account/*', adminLogin({ ...options, loginThrottle }, 'anybody'));
+  app.route('/', accountRoutes(options));
   app.use('*', login);
 
   app.route('/', metricsRoutes(options));

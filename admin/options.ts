@@ -58,9 +58,10 @@ export interface AdminOptions {
   readonly region: string;
   readonly logger: Logger;
   /**
-   * Authenticates an administrator. If the credentials aren't an administrator's, returns the reason for the refusal.
+   * Authenticates a caller, or returns the reason for the refusal.
+   * @param audience default: `administrators`
    */
-  readonly authenticate: (request: IncomingMessage) => Promise<Administrator>;
+  readonly authenticate: (request: IncomingMessage, audience?: Audience) => Promise<Login>;
   /** Slows down clients that send wrong secrets. Default: a new one with the clock of this process. */
   readonly loginThrottle?: LoginThrottle;
   /** Names in `Host` headers that stand for the listener behind a proxy, as HOST or HOST:PORT. */
@@ -71,7 +72,10 @@ export interface AdminOptions {
   readonly onFailedLogin?: (reason: 'refused' | 'throttled') => void;
 }
 
-export type Administrator =
+/** Who may call a route. `anybody` means every valid access key and session. */
+export type Audience = 'administrators' | 'anybody';
+
+export type Login =
   | {
       readonly owner: Owner;
       readonly accessKeyId: string;
@@ -79,7 +83,7 @@ export type Administrator =
       /** Time of the request's signature. Undefined for Basic credentials and sessions. */
       readonly signedAtMs?: number | undefined;
       readonly payload: PayloadCheck;
-      /** Throws an AuthError if the key is no longer that of an administrator. */
+      /** Throws an AuthError if the key is no longer valid, or no longer that of an administrator where it must be. */
       readonly confirmKey: () => Promise<void>;
     }
   | {

@@ -21,7 +21,7 @@ import { conditionValues } from './access/condition_keys.ts';
 import { decide, type Decision } from './access/decide.ts';
 import { policySteps } from './access/policy_steps.ts';
 import { S3Error } from './errors.ts';
-import type { Call } from './exchange.ts';
+import type { AccessCall, Call } from './exchange.ts';
 
 const sourceOwnerHeader = 'x-amz-source-expected-bucket-owner';
 
@@ -46,7 +46,7 @@ export interface AccessSubject {
 }
 
 function decisionOn(
-  call: Call,
+  call: AccessCall,
   action: string,
   where: {
     readonly bucket: Bucket;
@@ -86,7 +86,7 @@ function decisionOn(
  * Returns the permission check for a call. The backend runs it with the bucket and the object that the call will act
  * on.
  */
-export function authorize(call: Call, action: string, subject: AccessSubject = {}): Authorize {
+export function authorize(call: AccessCall, action: string, subject: AccessSubject = {}): Authorize {
   return authorizing(call, { action, subject, ownerHeader: 'x-amz-expected-bucket-owner' });
 }
 
@@ -150,7 +150,7 @@ export function authorizeAnyPart(call: Call, action: string): Authorize {
  * permission of their own.
  */
 export function isPermitted(
-  call: Call,
+  call: AccessCall,
   action: string,
   found: Parameters<Authorize>,
   subject: AccessSubject = {},
@@ -186,7 +186,7 @@ export function authorizeSource(call: Call, action: string, subject: AccessSubje
 }
 
 function authorizing(
-  call: Call,
+  call: AccessCall,
   asked: { readonly action: string; readonly subject: AccessSubject; readonly ownerHeader: string },
 ): Authorize {
   const { action, subject } = asked;
@@ -280,7 +280,7 @@ async function endBody(answer: object): Promise<void> {
  * @returns the caller's account.
  * @throws S3Error AccessDenied
  */
-export function requireGrant(call: Call, action: string, bucket: string): Owner {
+export function requireGrant(call: AccessCall, action: string, bucket: string): Owner {
   const owner = signedOwner(call);
   const { decision } = evaluateAccess({
     credential: call.caller.kind === 'signed' ? call.caller.credential : undefined,
@@ -308,7 +308,7 @@ export function requireGrant(call: Call, action: string, bucket: string): Owner 
  * Returns the caller's account, for operations that anonymous callers can't use.
  * @throws S3Error AccessDenied
  */
-export function signedOwner(call: Call): Owner {
+export function signedOwner(call: AccessCall): Owner {
   if (call.caller.kind === 'anonymous') throw accessDenied();
   return call.caller.owner;
 }

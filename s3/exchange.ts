@@ -100,6 +100,21 @@ export interface Call {
   readonly signal: AbortSignal;
 }
 
+/** The parts of a call that access checks read. */
+export type AccessCall = Pick<
+  Call,
+  | 'operation'
+  | 'method'
+  | 'scheme'
+  | 'tls'
+  | 'remoteAddress'
+  | 'headers'
+  | 'query'
+  | 'key'
+  | 'caller'
+  | 'access'
+> & { readonly services: Pick<Services, 'policies' | 'region' | 'clock'> };
+
 /** Data that becomes known only while the operation runs, most of it for the access logs. */
 export interface AccessNotes {
   /** Steps that the request may still spend on evaluating policies. */

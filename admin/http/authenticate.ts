@@ -13,7 +13,7 @@ import type { PayloadCheck, SignedRequest } from '../../auth/request.ts';
 import { parseAuthorizationHeader, querySignatureVersion } from '../../auth/signature_claim.ts';
 import type { Logger } from '../../base/logger.ts';
 import { isListenersHost } from './listener_host.ts';
-import type { Administrator } from '../options.ts';
+import type { AdminOptions, Audience } from '../options.ts';
 
 /**
  * Service name in SigV4 signatures for the admin listener. It differs from that of S3, so that a signature that was made
@@ -32,14 +32,12 @@ interface AdministratorsOptions {
 
 /**
  * Returns a function that authenticates administrators. It accepts SigV4 headers and Basic credentials of keys with
- * `admin = true`.
+ * `admin = true`, and of all other keys for the audience `anybody`.
  *
  * Applications sign URLs for S3 with names that their users choose, such as the key of an object. So presigned URLs are
  * refused, and headers that were signed for another host or port are too.
  */
-export function administrators(
-  options: AdministratorsOptions,
-): (request: IncomingMessage) => Promise<Administrator> {
+export function administrators(options: AdministratorsOptions): AdminOptions['authenticate'] {
   const warned = new Set<string>();
   const warn = (accessKeyId: string): void => {
     if (warned.has(accessKeyId) || warned.size >= maxWarnedKeys) return;
@@ -49,7 +47,7 @@ export function administrators(
       `a program signs requests to the admin listener for the service 's3'; it should use '${adminService}'`,
     );
   };
-  return async (request) => {
+  return async (request, audience = 'administrators') => {
     try {
       const isReading = request.method === 'GET' || request.method === 'HEAD';
       const credentials = isReading ? options.credentials : currentCredentials(options.credentials);
@@ -58,7 +56,7 @@ export function administrators(
         return { refusal: 'this request needs credentials: SigV4 or Basic', isWrongSecret: false };
       }
       const { credential, signedAtMs, payload } = found;
-      if (!credential.admin) {
+      if (!belongsTo(audience, credential)) {
         return {
           refusal: 'the access key is not an administrator key',
           isWrongSecret: false,
@@ -67,8 +65,9 @@ export function administrators(
       }
       const { accountId: id, displayName, accessKeyId } = credential;
       const confirmKey = async (): Promise<void> => {
-        if ((await findAgain(credentials, credential))?.admin === true) return;
-        throw new AuthError('InvalidAccessKeyId', 'the access key is no longer an administrator key');
+        if (belongsTo(audience, await findAgain(credentials, credential))) return;
+        const lost = audience === 'anybody' ? 'valid' : 'an administrator key';
+        throw new AuthError('InvalidAccessKeyId', `the access key is no longer ${lost}`);
       };
       return { owner: { id, displayName }, accessKeyId, credential, signedAtMs, payload, confirmKey };
     } catch (error) {
@@ -79,6 +78,10 @@ export function administrators(
       throw error;
     }
   };
+}
+
+export function belongsTo(audience: Audience, credential: Credential | undefined): boolean {
+  return credential !== undefined && (audience === 'anybody' || credential.admin);
 }
 
 const maxWarnedKeys = 1000;

@@ -66,7 +66,9 @@ const table: readonly (readonly [
 /** Returns the handler that answers the errors of all routes. The reason for an unexpected one is only in the log. */
 export function answerErrors(logger: Pick<Logger, 'error'>): ErrorHandler<AdminEnv> {
   return (error, c) => {
-    const { status, code, message } = answerOf(error, { isForAnybody: c.req.path.startsWith('/console/') });
+    const { status, code, message } = answerOf(error, {
+      isForAnybody: /^\/(?:console|account)\//.test(c.req.path),
+    });
     if (status === 500) logger.error({ err: error, path: loggedPath(c) }, 'admin request failed');
     return c.json({ error: code, message }, status);
   };

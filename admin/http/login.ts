@@ -7,9 +7,9 @@ import type { Logger } from '../../base/logger.ts';
 import { LoginThrottle } from '../../base/login_throttle.ts';
 import { requestClient } from '../../base/request_client.ts';
 import { isPossibleKeyId } from '../../iam/store/key_pair.ts';
-import type { AdminEnv, AdminOptions } from '../options.ts';
+import type { AdminEnv, AdminOptions, Audience } from '../options.ts';
 import { claimedKey } from './authenticate.ts';
-import { claimsSession, sessionAdministrator } from './session_proof.ts';
+import { claimsSession, sessionLogin } from './session_proof.ts';
 
 /** Stands in the log for an access key ID that may be a secret which was typed into the wrong field. */
 const unknownKey = '[unknown]';
@@ -23,10 +23,13 @@ interface Client {
 }
 
 /**
- * Lets only administrators pass, and writes the audit log: each failed login, and each request of an administrator that
+ * Lets only the audience pass, and writes the audit log: each failed login, and each request that
  * changes something, reads an object or names its subject. Clients that send wrong secrets have to wait between attempts.
  */
-export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
+export function adminLogin(
+  options: AdminOptions,
+  audience: Audience = 'administrators',
+): MiddlewareHandler<AdminEnv> {
   const { logger } = options;
   const throttle = options.loginThrottle ?? new LoginThrottle(() => performance.now());
   return async (c, next) => {
@@ -40,17 +43,17 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
       throttle.succeeded(login);
       return next();
     }
-    const administrator = await (sessions === undefined
-      ? options.authenticate(incoming)
-      : sessionAdministrator(sessions, incoming));
+    const caller = await (sessions === undefined
+      ? options.authenticate(incoming, audience)
+      : sessionLogin(sessions, incoming, audience));
     // Other attempts may have failed in the meantime. Without this check, many guesses at once would all be answered.
     if (accessKeyId !== undefined && throttle.waitMs(login) > 0) return askToWait(c, throttle.waitMs(login));
-    if ('refusal' in administrator) {
-      const { refusal, isWrongSecret } = administrator;
+    if ('refusal' in caller) {
+      const { refusal, isWrongSecret } = caller;
       if (isWrongSecret) throttle.failed(login);
       // Browsers send their first request without credentials, which is no attempt to log in.
       if (accessKeyId !== undefined) {
-        const exists = administrator.keyExists === true;
+        const exists = caller.keyExists === true;
         auditRefusal(logger, c, {
           reason: refusal,
           client,
@@ -63,13 +66,13 @@ export function adminLogin(options: AdminOptions): MiddlewareHandler<AdminEnv> {
     }
     // A session doesn't prove the secret of a key that the same request names.
     if (sessions === undefined) throttle.succeeded(login);
-    c.set('owner', administrator.owner);
-    c.set('credential', administrator.credential);
-    c.set('signedAtMs', administrator.signedAtMs);
-    c.set('payload', administrator.payload);
-    c.set('confirmKey', administrator.confirmKey);
+    c.set('owner', caller.owner);
+    c.set('credential', caller.credential);
+    c.set('signedAtMs', caller.signedAtMs);
+    c.set('payload', caller.payload);
+    c.set('confirmKey', caller.confirmKey);
     await next();
-    if (isAction(c)) auditAction(logger, c, { client, ...auditedAs(administrator.credential) });
+    if (isAction(c)) auditAction(logger, c, { client, ...auditedAs(caller.credential) });
     return undefined;
   };
 }

@@ -53,7 +53,7 @@ function textOf(bytes: Buffer): string {
 }
 
 /**
- * Yields the body of an administrator's request. Nothing may be changed before it has ended without an error.
+ * Yields the body of a request. Nothing may be changed before it has ended without an error.
  * @throws AuthError if the body doesn't match the signature, or if the key lost its rights while the body arrived
  */
 async function* verifiedBody(c: Context<AdminEnv>): AsyncGenerator<Uint8Array> {

@@ -9,7 +9,7 @@ export interface Route {
   /** Name of the method in the SDKs. */
   readonly id: string;
   readonly summary: string;
-  /** Default: an administrator's key. */
+  /** Default: an administrator's key, or under `/account/` any key. */
   readonly security?: Security;
   /** Actions that the key's own policy must grant. This is for routes that cover the buckets of all accounts. */
   readonly grants?: readonly string[];

@@ -1,7 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import { AuthError } from '../../auth/errors.ts';
 import { requestClient } from '../../base/request_client.ts';
-import type { Administrator } from '../options.ts';
+import type { Audience, Login } from '../options.ts';
+import { belongsTo } from './authenticate.ts';
 import type { SessionProof, Sessions } from './sessions.ts';
 
 const cookiePrefix = 's3d_session_';
@@ -41,22 +42,24 @@ export function claimsSession(request: IncomingMessage): boolean {
 }
 
 /** Authenticates a request to the admin API by its session. */
-export async function sessionAdministrator(
+export async function sessionLogin(
   sessions: Sessions,
   request: IncomingMessage,
-): Promise<Administrator> {
+  audience: Audience,
+): Promise<Login> {
   const proof = proofOf(request);
   const session = await sessions.verify(proof);
   if (session === undefined) return { refusal: noSession, isWrongSecret: false };
-  const { admin, accountId, displayName, accessKeyId } = session.credential;
-  if (!admin) return { refusal: 'the access key is not an administrator key', isWrongSecret: false };
+  const { accountId, displayName, accessKeyId } = session.credential;
+  if (!belongsTo(audience, session.credential))
+    return { refusal: 'the access key is not an administrator key', isWrongSecret: false };
   return {
     owner: { id: accountId, displayName },
     accessKeyId,
     credential: session.credential,
     payload: { kind: 'unsigned' },
     confirmKey: async () => {
-      if ((await sessions.verify(proof))?.credential.admin === true) return;
+      if (belongsTo(audience, (await sessions.verify(proof))?.credential)) return;
       throw new AuthError('InvalidAccessKeyId', noSession);
     },
   };

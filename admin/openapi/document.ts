@@ -12,8 +12,15 @@ const errorBody = named('ErrorBody', {
 
 const signature = { type: 'apiKey', in: 'header', name: 'Authorization' };
 const securitySchemes = {
-  basic: { type: 'http', scheme: 'basic', description: "An administrator's access key ID and secret." },
-  sigv4: { ...signature, description: "SigV4 with an administrator's key, for the service s3d-admin." },
+  basic: {
+    type: 'http',
+    scheme: 'basic',
+    description: 'Access key ID and secret. Outside /account/, those of an administrator.',
+  },
+  sigv4: {
+    ...signature,
+    description: "SigV4 for the service s3d-admin. Outside /account/, with an administrator's key.",
+  },
   metricsToken: { type: 'http', scheme: 'bearer', description: 'The token that may only read metrics.' },
   clusterSecret: {
     ...signature,

@@ -3,11 +3,11 @@ import { splitCopySource } from './copy_source_path.ts';
 import { Policies } from '../../auth/policy/policies.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import type { Bucket, ExistingObject, ExistingUpload, ObjectLock, Tags } from '../../backend/backend.ts';
-import type { Call } from '../exchange.ts';
+import type { AccessCall } from '../exchange.ts';
 import { credentialValues } from '../../auth/policy/identity.ts';
 import { isBucketKey } from '../../auth/policy/vocabulary.ts';
 
-/** Data that a policy's condition keys get their values from, in addition to the `Call`. */
+/** Data that a policy's condition keys get their values from, in addition to the `AccessCall`. */
 export interface ConditionSubject {
   readonly action: string;
   readonly bucket: Pick<Bucket, 'owner'>;
@@ -31,7 +31,7 @@ export interface ConditionSubject {
   readonly upload: ExistingUpload | undefined;
 }
 
-type Read = (call: Call, subject: ConditionSubject) => string | readonly string[] | undefined;
+type Read = (call: AccessCall, subject: ConditionSubject) => string | readonly string[] | undefined;
 
 const header =
   (name: string): Read =>
@@ -87,7 +87,7 @@ const newObjectHeaders: ReadonlyMap<string, Read> = new Map([
 ]);
 
 /** Returns the headers that an upload keeps for the access checks of its later requests. */
-export function newObjectFacts({ headers }: Call): Record<string, string> {
+export function newObjectFacts({ headers }: AccessCall): Record<string, string> {
   const facts: Record<string, string> = {};
   for (const name of newObjectHeaders.keys()) {
     const value = headers.get(name);
@@ -142,7 +142,7 @@ const requestTag = 's3:requestobjecttag/';
 const requestTagKeys = 's3:requestobjecttagkeys';
 
 /** Returns a function that looks up the request's values for a condition key. */
-export function conditionValues(call: Call, subject: ConditionSubject): ConditionValues {
+export function conditionValues(call: AccessCall, subject: ConditionSubject): ConditionValues {
   return (key) => {
     const read = single.get(key);
     if (read !== undefined) return listed(read(call, subject));
@@ -178,18 +178,18 @@ function tagsCalled(
   return values.length === 0 ? undefined : values;
 }
 
-function signed(call: Call): Extract<Call['caller'], { kind: 'signed' }> | undefined {
+function signed(call: AccessCall): Extract<AccessCall['caller'], { kind: 'signed' }> | undefined {
   return call.caller.kind === 'signed' ? call.caller : undefined;
 }
 
-function signatureVersion(call: Call): string | undefined {
+function signatureVersion(call: AccessCall): string | undefined {
   const caller = signed(call);
   if (caller === undefined) return undefined;
   return caller.version === 2 ? 'AWS' : 'AWS4-HMAC-SHA256';
 }
 
 /** Returns the milliseconds since the request was signed. */
-function signatureAgeMs(call: Call): string | undefined {
+function signatureAgeMs(call: AccessCall): string | undefined {
   const caller = signed(call);
   return caller === undefined
     ? undefined
@@ -197,7 +197,7 @@ function signatureAgeMs(call: Call): string | undefined {
 }
 
 /** Returns the source of a copy as `bucket/key`, decoded and without the version. */
-function copySourcePath(call: Call): string | undefined {
+function copySourcePath(call: AccessCall): string | undefined {
   if (call.operation !== 'CopyObject' && call.operation !== 'UploadPartCopy') return undefined;
   const text = call.headers.get('x-amz-copy-source');
   return text === undefined ? undefined : splitCopySource(text).path;
@@ -207,7 +207,7 @@ function copySourcePath(call: Call): string | undefined {
  * Returns whether a write creates an object, or only prepares a multipart upload. Policies that require conditional
  * writes use this, because the requests of an upload before the last one have no conditions.
  */
-function createsObject({ query }: Call, { action }: ConditionSubject): string | undefined {
+function createsObject({ query }: AccessCall, { action }: ConditionSubject): string | undefined {
   if (action !== 's3:PutObject') return undefined;
   return String(!query.has('uploads') && !query.has('partNumber'));
 }
@@ -222,7 +222,7 @@ function legalHold(lock: ObjectLock | undefined): string | undefined {
   return lock.legalHold ? 'ON' : 'OFF';
 }
 
-function remainingDays(call: Call, lock: ObjectLock | undefined): string | undefined {
+function remainingDays(call: AccessCall, lock: ObjectLock | undefined): string | undefined {
   const untilMs = lock?.retention?.untilMs;
   return untilMs === undefined
     ? undefined
@@ -230,7 +230,7 @@ function remainingDays(call: Call, lock: ObjectLock | undefined): string | undef
 }
 
 /** Policies require this key so that no object is overwritten. In a write, only `*` ensures that. */
-function ifNoneMatch({ method, headers }: Call, { action }: ConditionSubject): string | undefined {
+function ifNoneMatch({ method, headers }: AccessCall, { action }: ConditionSubject): string | undefined {
   const value = headers.get('if-none-match');
   if (method === 'GET' || method === 'HEAD') return value;
   return action === 's3:PutObject' && value === '*' ? value : undefined;

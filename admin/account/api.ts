@@ -1,0 +1,4 @@
+import type { Routes } from '../http/route.ts';
+
+/** Routes that every valid key or session may call. Their paths begin with `/account/`, and each checks the caller's rights. */
+export const account = {} satisfies Routes;

@@ -1,0 +1,15 @@
+import { Hono } from 'hono';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+
+/** Returns the routes under `/account/`. Their callers need not be administrators, so each route asks `CallerRights`. */
+export function accountRoutes(options: AdminOptions): Hono<AdminEnv> {
+  const app = new Hono<AdminEnv>();
+  app.use('/account/*', (c, next) => {
+    c.header('Cache-Control', 'no-store');
+    return next();
+  });
+  void options;
+  // The administrators' login would answer 401, which ends a console's session.
+  app.all('/account/*', (c) => c.notFound());
+  return app;
+}
