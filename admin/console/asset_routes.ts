@@ -17,12 +17,14 @@ interface Asset {
   readonly gzipped: Uint8Array<ArrayBuffer>;
 }
 
-/** Allows no inline code, no other origin, no frames, and no conversion of text to markup. */
+/** Allows no inline code, no other origin, and no conversion of text to markup. Of our own answers, only a PDF may be in a frame. */
 const applicationPolicy = [
   ...['default-src', 'base-uri', 'form-action', 'frame-ancestors', 'trusted-types'].map(
     (name) => `${name} 'none'`,
   ),
-  ...['script-src', 'style-src', 'img-src', 'media-src', 'connect-src'].map((name) => `${name} 'self'`),
+  ...['script-src', 'style-src', 'img-src', 'media-src', 'frame-src', 'connect-src'].map(
+    (name) => `${name} 'self'`,
+  ),
   "require-trusted-types-for 'script'",
 ].join('; ');
 

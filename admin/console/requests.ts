@@ -45,6 +45,12 @@ export const objectFields = {
     ),
 };
 
+/** Schema of the optional field `version_id`. */
+export const versionId = z
+  .string()
+  .regex(/^[\x21-\x7e]{1,1024}$/, 'expected the ID of a version')
+  .optional();
+
 export const origin = z.string().refine((text) => {
   const url = URL.parse(text);
   return url !== null && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`;

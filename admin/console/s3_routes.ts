@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { BackendError } from '../../backend/errors.ts';
 import type { AdminEnv } from '../options.ts';
 import { forwardedHeaders } from '../http/s3_entrance.ts';
-import { objectFields, required, validated, type RouteOptions } from './requests.ts';
+import { objectFields, required, validated, versionId, type RouteOptions } from './requests.ts';
 import { proofOf } from '../http/session_proof.ts';
 import type { Session } from '../http/sessions.ts';
 import { signedHeaders } from '../../s3/client/signing.ts';
@@ -18,14 +18,19 @@ const s3Query = z.object({
 });
 const contentQuery = z.object({
   ...objectFields,
+  version_id: versionId,
   type: z
     .string()
     .regex(
-      /^(?:(?:image|audio|video)\/[\w.+-]{1,64}|text\/plain)$/,
-      'expected text/plain or an image, audio or video type',
+      /^(?:(?:image|audio|video)\/[\w.+-]{1,64}|text\/plain|application\/pdf)$/,
+      'expected text/plain, application/pdf, or an image, audio or video type',
     )
     .optional(),
 });
+
+const pdf = 'application/pdf';
+/** A browser's PDF viewer doesn't start in a sandbox. The forced type and `nosniff` keep the content from being a page. */
+const pdfPolicy = "default-src 'none'; frame-ancestors 'self'";
 
 /** Routes that pass requests of a session to the APIs of S3, IAM and STS. */
 export function s3Routes(options: RouteOptions): Hono<AdminEnv> {
@@ -35,6 +40,8 @@ export function s3Routes(options: RouteOptions): Hono<AdminEnv> {
   // Only scripts can send the CSRF header, so a browser never renders these answers.
   app.on(['GET', 'PUT', 'POST', 'DELETE'], '/s3', async (c) => {
     const session = required(await sessions.verify(proofOf(c.env.incoming)));
+    // The page would take the default for a header of the object, and store it in a copy. `Vary: *` still prevents caching.
+    if (c.env.incoming.method === 'HEAD') c.env.outgoing.removeHeader('Cache-Control');
     return forward(c, { ...options, session, target: validated(c.req.query(), s3Query).target });
   });
 
@@ -47,25 +54,34 @@ export function s3Routes(options: RouteOptions): Hono<AdminEnv> {
 
   app.get('/content', async (c) => {
     const session = required(await sessions.verify(proofOf(c.env.incoming, c.req.query('token'))));
-    return forward(c, { ...options, session, target: contentTarget(validated(c.req.query(), contentQuery)) });
+    const query = validated(c.req.query(), contentQuery);
+    if (query.type === pdf) c.env.outgoing.setHeader('Content-Security-Policy', pdfPolicy);
+    return forward(c, { ...options, session, target: contentTarget(query) });
   });
   return app;
 }
 
-/** Returns the target of a GetObject whose answer is an attachment, whatever headers the object was stored with. */
-function contentTarget({ bucket, key, type }: z.output<typeof contentQuery>): string {
-  const name = encodeURIComponent(key.slice(key.lastIndexOf('/') + 1)).replace(
-    /['()*]/g,
-    (character) => `%${character.charCodeAt(0).toString(16)}`,
-  );
+/** Returns the target of a GetObject whose answer is an attachment or a PDF, whatever headers the object was stored with. */
+function contentTarget({ bucket, key, type, version_id }: z.output<typeof contentQuery>): string {
+  const name = key.slice(key.lastIndexOf('/') + 1);
   const query = new URLSearchParams({
     'response-content-type': type ?? 'application/octet-stream',
-    'response-content-disposition': `attachment;filename*=UTF-8''${name}`,
+    'response-content-disposition': disposition(type === pdf ? 'inline' : 'attachment', name),
     'response-cache-control': 'no-store',
   });
+  if (version_id !== undefined) query.set('versionId', version_id);
   // A download saves the stored bytes, which the browser would otherwise decompress.
   if (type === undefined) query.set('response-content-encoding', 'identity');
   return `/${bucket}/${encodeURIComponent(key)}?${query.toString()}`;
+}
+
+/** Returns a value of `Content-Disposition`. */
+function disposition(kind: 'inline' | 'attachment', fileName: string): string {
+  const encoded = encodeURIComponent(fileName).replace(
+    /['()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16)}`,
+  );
+  return `${kind};filename*=UTF-8''${encoded}`;
 }
 
 /**

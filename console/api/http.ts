@@ -75,7 +75,7 @@ export async function send(url: string, options: RequestOptions = {}): Promise<X
   signal?.removeEventListener('abort', abort);
   signal?.throwIfAborted();
   // A slow S3 operation sends status 200 first, and may then send an error.
-  const hasFailed = method === 'POST' && request.responseText.trimEnd().endsWith('</Error>');
+  const hasFailed = method !== 'GET' && request.responseText.trimEnd().endsWith('</Error>');
   if (request.status < 200 || request.status > 299 || hasFailed) throw errorOf(request);
   return request;
 }

@@ -24,7 +24,7 @@ export function Preview(props: PreviewProps): VNode {
   if (hasFailed || (kind === 'image' && props.sizeBytes > maxImageBytes)) return <NoPreview />;
   const media = {
     class: 'preview',
-    src: props.session.link('content', { ...props.object, type }),
+    src: props.session.link('content', { ...contentQuery(props.object), type }),
     onError: () => setFailed(true),
   };
   if (kind === 'image') return <img {...media} alt="Preview" draggable={false} />;
@@ -37,10 +37,10 @@ export function Preview(props: PreviewProps): VNode {
 
 function TextPreview({ session, object, contentType, sizeBytes }: PreviewProps): VNode {
   const { value, error } = useLoaded(async () => {
-    const url = session.link('content', { ...object, type: 'text/plain' });
+    const url = session.link('content', { ...contentQuery(object), type: 'text/plain' });
     const answer = await session.send(url, { headers: { range: `bytes=0-${maxTextBytes - 1}` } });
     return answer.responseText.slice(0, maxTextBytes);
-  }, [object.key]);
+  }, [object.key, object.versionId]);
   if (value === undefined) return <Alert message={error} />;
   if (value.includes('\0') || contentType === 'application/pdf') return <NoPreview />;
   return (
@@ -51,6 +51,10 @@ function TextPreview({ session, object, contentType, sizeBytes }: PreviewProps):
       {sizeBytes > maxTextBytes && <small>Only the first {readableBytes(maxTextBytes)} are shown.</small>}
     </>
   );
+}
+
+function contentQuery({ bucket, key, versionId }: ObjectName): Record<string, string> {
+  return { bucket, key, ...(versionId !== undefined && { version_id: versionId }) };
 }
 
 function NoPreview(): VNode {

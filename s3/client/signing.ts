@@ -52,9 +52,10 @@ export function signedHeaders(request: UnsignedRequest, signer: Signer): Record<
   return { ...headers, authorization: `${algorithm} ${fields.join(', ')}` };
 }
 
-/** Returns a presigned URL that reads `url`, which has no query. */
+/** Returns a presigned URL that reads `url`. */
 export function presignedUrl(url: URL, signer: Signer & { readonly expiresSeconds: number }): string {
   const query = new URLSearchParams({
+    ...Object.fromEntries(url.searchParams),
     'X-Amz-Algorithm': algorithm,
     'X-Amz-Credential': credentialText(signer),
     'X-Amz-Date': formatBasicIso(signer.nowMs),
