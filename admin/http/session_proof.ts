@@ -7,6 +7,8 @@ import type { SessionProof, Sessions } from './sessions.ts';
 
 const cookiePrefix = 's3d_session_';
 const maxCookies = 16;
+/** Routes that only show the state of the store. Operators need them most while the database has no quorum. */
+const statusPaths = new Set(['/findings', '/cluster', '/disks', '/info', '/diagnostics/report']);
 /** Browsers drop a cookie of more than 4096 bytes without a word. The rest is for its name and the session's claims. */
 export const maxTokenInCookie = 3600;
 export const noSession = 'the session has ended, or its cookie or token is missing; sign in again';
@@ -48,7 +50,8 @@ export async function sessionLogin(
   audience: Audience,
 ): Promise<Login> {
   const proof = proofOf(request);
-  const session = await sessions.verify(proof);
+  const allowStale = request.method === 'GET' && statusPaths.has(request.url ?? '');
+  const session = await sessions.verify(proof, { allowStale });
   if (session === undefined) return { refusal: noSession, isWrongSecret: false };
   const { accountId, displayName, accessKeyId } = session.credential;
   if (!belongsTo(audience, session.credential))
