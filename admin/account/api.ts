@@ -1,4 +1,5 @@
 import type { Routes } from '../http/route.ts';
+import { accountBuckets } from './buckets_api.ts';
 
 /** Routes that every valid key or session may call. Their paths begin with `/account/`, and each checks the caller's rights. */
-export const account = {} satisfies Routes;
+export const account = { ...accountBuckets } satisfies Routes;

@@ -21,7 +21,12 @@ const folderQuery = Query.parse('delimiter=%2F&max-keys=1000');
 export class CallerRights {
   readonly #call: AccessCall;
 
-  constructor(c: Context<AdminEnv>, { region, access }: Pick<AdminOptions, 'region' | 'access'>) {
+  /** @param options.isAnonymous decides as if the same client had sent no credentials */
+  constructor(
+    c: Context<AdminEnv>,
+    options: Pick<AdminOptions, 'region' | 'access'> & { readonly isAnonymous?: true },
+  ) {
+    const { region, access, isAnonymous = false } = options;
     const clock = access?.clock ?? Date.now;
     const { credential, owner, signedAtMs = clock() } = c.var;
     const { address, scheme, tls } = requestClient(c.env.incoming);
@@ -33,7 +38,9 @@ export class CallerRights {
     this.#call = {
       ...{ operation: '', method: c.req.method, key: '', query: Query.empty, access: {} },
       ...{ scheme, tls, remoteAddress: address, headers: RequestHeaders.fromRaw(headers) },
-      caller: { kind: 'signed', credential, owner, presigned: false, authType: 'REST-HEADER', signedAtMs },
+      caller: isAnonymous
+        ? { kind: 'anonymous' }
+        : { kind: 'signed', credential, owner, presigned: false, authType: 'REST-HEADER', signedAtMs },
       services: { policies: bucketPolicies, region, clock },
     };
   }

@@ -1,5 +1,6 @@
 import { Hono } from 'hono';
 import type { AdminEnv, AdminOptions } from '../options.ts';
+import { accountBucketRoutes } from './bucket_routes.ts';
 
 /** Returns the routes under `/account/`. Their callers need not be administrators, so each route asks `CallerRights`. */
 export function accountRoutes(options: AdminOptions): Hono<AdminEnv> {
@@ -8,7 +9,7 @@ export function accountRoutes(options: AdminOptions): Hono<AdminEnv> {
     c.header('Cache-Control', 'no-store');
     return next();
   });
-  void options;
+  app.route('/', accountBucketRoutes(options));
   // The administrators' login would answer 401, which ends a console's session.
   app.all('/account/*', (c) => c.notFound());
   return app;

@@ -93,7 +93,7 @@ function readOnce(read: ConditionValues): ConditionValues {
   };
 }
 
-function matchOf(statement: Statement, principal: Principal): PrincipalMatch {
+export function matchOf(statement: Statement, principal: Principal): PrincipalMatch {
   const match = statement.principals.match(principal);
   if (!statement.notPrincipals) return match;
   return match === 'none' ? 'everyone' : 'none';

@@ -124,6 +124,32 @@ function resolvePieces(
   return tokens;
 }
 
+/**
+ * Returns the texts between the wildcards of a pattern, with the values of its variables. There are none if a variable
+ * has no value.
+ * @throws RangeError if a variable is malformed.
+ */
+export function literalParts(
+  source: string,
+  { variables, resolve }: { readonly variables: boolean; readonly resolve: ResolveVariable },
+): string[] {
+  const parts: string[] = [];
+  let part = '';
+  for (const piece of piecesOf(source, { wildcards: true, variables, fold: sameCase })) {
+    if ('variable' in piece) {
+      const value = resolve(piece.variable) ?? piece.fallback;
+      if (value === undefined) return [];
+      part += value;
+      continue;
+    }
+    for (const token of piece) {
+      if (token < 0) parts.push(part);
+      part = token < 0 ? '' : part + String.fromCharCode(token);
+    }
+  }
+  return [...parts, part];
+}
+
 /** Replaces each `${...}` of a pattern. `replace` gets it with its brackets. */
 export function replaceVariables(source: string, replace: (variable: string) => string): string {
   let result = '';

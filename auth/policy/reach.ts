@@ -42,6 +42,15 @@ export function mayBeGranted(credential: Credential, scope: Scope): boolean {
   );
 }
 
+/** Like `mayBeGranted`, for a bucket of any name. */
+export function mayBeGrantedAnywhere(credential: Credential, action: string): boolean {
+  return identityOf(credential).some((rights) =>
+    typeof rights === 'string'
+      ? statementsOf(rights, action).some(({ effect }) => effect === 'Allow')
+      : rights.some((grant) => isGranted([{ ...grant, bucket: '*' }], action, '')),
+  );
+}
+
 /**
  * Returns whether the credential's grants, policies and limits allow an action on all of a bucket under all conditions.
  * This is for work on many objects that checks none of them.

@@ -144,13 +144,15 @@ export interface ListBucketsRequest {
   readonly owner: Owner;
   /** Whether the buckets of other accounts are listed too. Default: false. */
   readonly ofAllOwners?: boolean;
+  /** Whether each bucket comes with its settings. Default: false. */
+  readonly withSettings?: boolean;
   readonly prefix?: string;
   readonly startAfter?: string;
   readonly maxBuckets: number;
 }
 
 export interface BucketPage {
-  readonly buckets: readonly BucketInfo[];
+  readonly buckets: readonly (BucketInfo & Partial<Pick<Bucket, 'settings'>>)[];
   readonly next?: string;
 }
 

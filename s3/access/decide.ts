@@ -122,6 +122,17 @@ export function answerOf(question: AccessQuestion, policies: Policies): AccessAn
   return refusedBy(obstacle);
 }
 
+/** Returns whether a bucket's policy, its ACL or the configuration lets everybody in, and nothing blocks that. */
+export function isPublicBucket(bucket: Bucket, policies: Policies): boolean {
+  const text = bucket.settings.get('policy');
+  const byPolicy = text !== undefined && isPublicPolicy(policies.of(text, bucket.name));
+  const byGrant = bucket.public || (hasAcls(bucket) && bucketAcl(bucket).some(isPublicGrant));
+  return (
+    (byPolicy && !isBlocked(bucket, 'RestrictPublicBuckets')) ||
+    (byGrant && !isBlocked(bucket, 'IgnorePublicAcls'))
+  );
+}
+
 /** Actions that everybody may perform on a bucket that the server's configuration makes public. */
 const publicActions: ReadonlySet<string> = new Set([
   's3:GetObject',

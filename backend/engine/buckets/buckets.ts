@@ -10,7 +10,7 @@ import type {
   Owner,
 } from '../../backend.ts';
 import type { Condition } from '../../../s3db/database.ts';
-import { changeSettings } from '../bucket_settings.ts';
+import { changeSettings, loadSettings } from '../bucket_settings.ts';
 import { isEncryptedAtRest } from '../content/protection.ts';
 import { checkBucketName } from './bucket_names.ts';
 import { commit } from '../commit.ts';
@@ -239,7 +239,7 @@ function everySettingGone(bucket: BucketRow): [BucketSetting, undefined][] {
 export async function listBuckets(context: EngineContext, request: ListBucketsRequest): Promise<BucketPage> {
   if (request.maxBuckets < 1) return { buckets: [] };
   const prefix = bucketKey(request.prefix ?? '');
-  const buckets: BucketInfo[] = [];
+  const buckets: BucketPage['buckets'][number][] = [];
   let startAfter = request.startAfter === undefined ? undefined : bucketKey(request.startAfter);
   for (;;) {
     const page = await context.state.scan({
@@ -253,7 +253,14 @@ export async function listBuckets(context: EngineContext, request: ListBucketsRe
       if (row.owner.id !== request.owner.id && request.ofAllOwners !== true) continue;
       const last = buckets.at(-1);
       if (last !== undefined && buckets.length >= request.maxBuckets) return { buckets, next: last.name };
-      buckets.push(infoOf(row));
+      if (request.withSettings !== true) {
+        buckets.push(infoOf(row));
+        continue;
+      }
+      const settings = await loadSettings(context, row);
+      // If a setting has changed since the scan, the bucket is read again. It may be gone by then.
+      const now = settings === undefined ? (await findBucket(context, row.name))?.row : { ...row, settings };
+      if (now !== undefined) buckets.push({ ...infoOf(now), settings: now.settings });
     }
     if (page.next === undefined) return { buckets };
     startAfter = page.next;

@@ -189,6 +189,22 @@ class Client(Transport):
             headers={"If-Match": if_match},
         )
 
+    def list_account_buckets(
+        self,
+        *,
+        marker: str | None = None,
+        max_buckets: int | None = None,
+    ) -> models.AccountBucketPage:
+        """Lists the buckets that the caller can reach, with their usage and the prefixes that are open to it.
+
+        :param marker: next_marker of the previous page.
+        """
+        return self._json("GET", "/account/buckets", query={"marker": marker, "max_buckets": max_buckets})
+
+    def get_account_bucket(self, bucket: str) -> models.AccountBucket:
+        """Describes one bucket that the caller can reach."""
+        return self._json("GET", "/account/buckets/{bucket}", path={"bucket": bucket})
+
     def list_locks(
         self,
         *,

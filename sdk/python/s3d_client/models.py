@@ -37,6 +37,40 @@ AccessKey = TypedDict("AccessKey", {
     "document": NotRequired[str],
 })
 
+AccountBucket = TypedDict("AccountBucket", {
+    "name": str,
+    "created": str,
+    # Whether another account owns the bucket.
+    "shared": bool,
+    # Prefixes below which the caller may list, read or write objects.
+    "places": "list[BucketPlace]",
+    "may_delete": bool,
+    # Null, like the next two fields, for a caller without rights in the bucket.
+    "versioning": Literal["Off", "Enabled", "Suspended"] | None,
+    "object_lock": bool | None,
+    # Whether the bucket's policy, its ACL or the config lets everybody in, and nothing blocks that.
+    "public": bool | None,
+    "serves_directory": bool,
+    # Null unless the caller may list the whole bucket, and for a served directory.
+    "usage": "AccountBucketUsage | None",
+})
+
+AccountBucketPage = TypedDict("AccountBucketPage", {
+    "buckets": "list[AccountBucket]",
+    # Whether the caller's policies allow s3:CreateBucket for some name.
+    "may_create": bool,
+    # A page may be short or empty and still have a next one.
+    "next_marker": str | None,
+})
+
+AccountBucketUsage = TypedDict("AccountBucketUsage", {
+    "bytes": int,
+    # Objects and their old versions, without delete markers.
+    "versions": int,
+    "max_bytes": int | None,
+    "max_objects": int | None,
+})
+
 Applied = TypedDict("Applied", {
     "account_id": str,
     "dry_run": bool,
@@ -93,6 +127,14 @@ BucketPage = TypedDict("BucketPage", {
     "buckets": "list[Bucket]",
     # Marker of the next page; null on the last one.
     "next_marker": str | None,
+})
+
+BucketPlace = TypedDict("BucketPlace", {
+    # Empty for the whole bucket.
+    "prefix": str,
+    "list": bool,
+    "read": bool,
+    "write": bool,
 })
 
 BucketUsage = TypedDict("BucketUsage", {

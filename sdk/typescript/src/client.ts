@@ -38,6 +38,40 @@ export interface AccessKey {
   document?: string | undefined;
 }
 
+export interface AccountBucket {
+  name: string;
+  created: string;
+  /** Whether another account owns the bucket. */
+  shared: boolean;
+  /** Prefixes below which the caller may list, read or write objects. */
+  places: BucketPlace[];
+  may_delete: boolean;
+  /** Null, like the next two fields, for a caller without rights in the bucket. */
+  versioning: 'Off' | 'Enabled' | 'Suspended' | null;
+  object_lock: boolean | null;
+  /** Whether the bucket's policy, its ACL or the config lets everybody in, and nothing blocks that. */
+  public: boolean | null;
+  serves_directory: boolean;
+  /** Null unless the caller may list the whole bucket, and for a served directory. */
+  usage: AccountBucketUsage | null;
+}
+
+export interface AccountBucketPage {
+  buckets: AccountBucket[];
+  /** Whether the caller's policies allow s3:CreateBucket for some name. */
+  may_create: boolean;
+  /** A page may be short or empty and still have a next one. */
+  next_marker: string | null;
+}
+
+export interface AccountBucketUsage {
+  bytes: number;
+  /** Objects and their old versions, without delete markers. */
+  versions: number;
+  max_bytes: number | null;
+  max_objects: number | null;
+}
+
 export interface Applied {
   account_id: string;
   dry_run: boolean;
@@ -94,6 +128,14 @@ export interface BucketPage {
   buckets: Bucket[];
   /** Marker of the next page; null on the last one. */
   next_marker: string | null;
+}
+
+export interface BucketPlace {
+  /** Empty for the whole bucket. */
+  prefix: string;
+  list: boolean;
+  read: boolean;
+  write: boolean;
 }
 
 export interface BucketUsage {
@@ -1126,6 +1168,33 @@ export class Client {
       route: '/objects/{bucket}/{key}',
       path: { bucket: request.bucket, key: request.key },
       headers: { 'If-Match': request.if_match },
+      options,
+    });
+  }
+
+  /** Lists the buckets that the caller can reach, with their usage and the prefixes that are open to it. */
+  listAccountBuckets(
+    request: {
+      /** next_marker of the previous page. */
+      marker?: string | undefined;
+      max_buckets?: number | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<AccountBucketPage> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/account/buckets',
+      query: { marker: request.marker, max_buckets: request.max_buckets },
+      options,
+    });
+  }
+
+  /** Describes one bucket that the caller can reach. */
+  getAccountBucket(request: { bucket: string }, options?: CallOptions): Promise<AccountBucket> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/account/buckets/{bucket}',
+      path: { bucket: request.bucket },
       options,
     });
   }

@@ -1,0 +1,102 @@
+import { setImmediate } from 'node:timers/promises';
+import type { Hono } from 'hono';
+import { mayBeGrantedAnywhere } from '../../auth/policy/reach.ts';
+import type { Backend, Bucket, Owner } from '../../backend/backend.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { given } from '../../base/given.ts';
+import { readMarker, writeMarker } from '../buckets/markers.ts';
+import { Router } from '../http/router.ts';
+import { invalidParameter } from '../http/validation.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { BucketView, type Amounts } from './bucket_view.ts';
+import { accountBuckets as api, type AccountBucket } from './buckets_api.ts';
+
+const bucketsPerListing = 1000;
+/** No further bucket is examined after this time. */
+const pageMs = 3000;
+/** Other requests get their turn after this time. */
+const turnMs = 10;
+/** The counters of this many buckets or more are expensive to read, so they are reused for a while. */
+const manyBuckets = 1000;
+const reuseMs = 10_000;
+
+/** Routes that tell callers which buckets and prefixes are theirs. */
+export function accountBucketRoutes(options: AdminOptions): Hono<AdminEnv> {
+  const { backend } = options;
+  const router = new Router(api);
+  const readAmounts = amountReader(options);
+
+  router.serve('GET /account/buckets', async ({ query }, c) => {
+    // A marker names the last bucket that was shown and counts those after it, whose names the caller must not learn.
+    const { key = '', id = '0' } = readMarker(query.marker);
+    if (!/^\d{1,9}$/.test(id)) throw invalidParameter('marker', 'expected next_marker of the previous page');
+    const view = new BucketView(c, { ...options, amounts: await readAmounts() });
+    const buckets: AccountBucket[] = [];
+    const page = { buckets, may_create: mayBeGrantedAnywhere(c.var.credential, 's3:createbucket') };
+    const endMs = performance.now() + pageMs;
+    let pauseMs = 0;
+    let hidden = 0;
+    let toSkip = Number(id);
+    let hasAdvanced = false;
+    for await (const bucket of allBuckets(backend, { owner: c.var.owner, after: key })) {
+      if (toSkip-- > 0) {
+        hidden += 1;
+        continue;
+      }
+      if (buckets.length === query.max_buckets || (hasAdvanced && performance.now() > endMs)) {
+        return {
+          ...page,
+          next_marker: writeMarker({ key: buckets.at(-1)?.name ?? key, id: String(hidden) }),
+        };
+      }
+      const row = view.listed(bucket);
+      if (row !== undefined) buckets.push(row);
+      hidden = row === undefined ? hidden + 1 : 0;
+      hasAdvanced = true;
+      if (performance.now() > pauseMs) {
+        await setImmediate();
+        pauseMs = performance.now() + turnMs;
+      }
+    }
+    return { ...page, next_marker: null };
+  });
+
+  router.serve('GET /account/buckets/{bucket}', async ({ path }, c) => {
+    const bucket = await backend.headBucket({ ...path, authorize: () => undefined });
+    const described = new BucketView(c, { ...options, amounts: await readAmounts() }).named(bucket);
+    if (described === undefined) throw new BackendError('AccessDenied', 'you have no rights in this bucket');
+    return described;
+  });
+  return router;
+}
+
+async function* allBuckets(
+  backend: Backend,
+  { owner, after }: { readonly owner: Owner; readonly after: string },
+): AsyncGenerator<Bucket> {
+  let startAfter = after === '' ? undefined : after;
+  do {
+    const page = await backend.listBuckets({
+      ...{ owner, ofAllOwners: true, withSettings: true, maxBuckets: bucketsPerListing },
+      ...given({ startAfter }),
+    });
+    for (const { settings, ...info } of page.buckets) if (settings !== undefined) yield { ...info, settings };
+    startAfter = page.next;
+  } while (startAfter !== undefined);
+}
+
+/** Returns a function that reads the counters of all buckets. */
+function amountReader({ usages }: AdminOptions): () => Promise<Amounts> {
+  let kept: { readonly amounts: Amounts; readonly untilMs: number } | undefined;
+  return async () => {
+    if (kept !== undefined && performance.now() < kept.untilMs) return kept.amounts;
+    const amounts = new Map<string, { bytes: number; versions: number }>();
+    // A deleted bucket keeps its empty counters for a while, beside those of a new one with its name.
+    for (const usage of await usages()) {
+      const { bytes = 0, versions = 0 } = amounts.get(usage.bucket) ?? {};
+      amounts.set(usage.bucket, { bytes: bytes + usage.bytes, versions: versions + usage.versions });
+    }
+    kept = amounts.size < manyBuckets ? undefined : { amounts, untilMs: performance.now() + reuseMs };
+    return amounts;
+  };
+}
