@@ -18,13 +18,22 @@ export interface Folder {
 /** Row of a listing. Without `object`, it is a folder: a prefix that keys have in common. */
 export interface Entry {
   readonly key: string;
-  readonly object?: { readonly sizeBytes: number; readonly modified: string };
+  readonly object?: { readonly sizeBytes: number; readonly modified: string; readonly versionId?: string };
+  /** Whether only old versions and delete markers are left of it. */
+  readonly isDeleted?: boolean;
 }
 
 export interface Page {
   readonly entries: readonly Entry[];
   /** Continuation token of the next page; undefined on the last one. */
   readonly next: string | undefined;
+}
+
+export interface PageRequest extends Folder {
+  readonly delimiter: string;
+  readonly token: string;
+  readonly signal: AbortSignal;
+  readonly maxKeys?: number;
 }
 
 export type S3Request = RequestOptions &
@@ -65,15 +74,16 @@ export async function listBuckets(session: Session): Promise<{ name: string; cre
 /** Returns one page of a listing, with its folders first. The empty token stands for the first page. */
 export async function listPage(
   session: Session,
-  request: Folder & { readonly delimiter: string; readonly token: string; readonly signal: AbortSignal },
+  request: PageRequest & { readonly startAfter?: string },
 ): Promise<Page> {
-  const { bucket, prefix, delimiter, token, signal } = request;
+  const { bucket, prefix, delimiter, token, signal, maxKeys = pageSize, startAfter = '' } = request;
   const query = {
     'list-type': '2',
     // XML can't hold every character that a key can.
     'encoding-type': 'url',
-    'max-keys': String(pageSize),
+    'max-keys': String(maxKeys),
     'continuation-token': token,
+    ...(startAfter !== '' && { 'start-after': startAfter }),
     prefix,
     delimiter,
   };
@@ -88,6 +98,13 @@ export async function listPage(
   return { entries: [...folders, ...objects], next: textOf(xml, 'NextContinuationToken') || undefined };
 }
 
-function decoded(name: string): string {
+/** Returns the value for the header `x-amz-checksum-sha256`. */
+export async function sha256Of(blob: Blob): Promise<string> {
+  const digest = await crypto.subtle.digest('SHA-256', await blob.arrayBuffer());
+  return btoa(String.fromCharCode(...new Uint8Array(digest)));
+}
+
+/** Decodes a name in a listing with `encoding-type=url`. */
+export function decoded(name: string): string {
   return decodeURIComponent(name.replaceAll('+', ' '));
 }

@@ -5,11 +5,12 @@ import type { Session } from '../api/session.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { useAction } from '../ui/hooks.ts';
 import { Icon, IconButton } from '../ui/icon.tsx';
-import { Alert, Empty, Name } from '../ui/parts.tsx';
+import { Alert, Empty } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { DropZone } from '../uploads/drop_zone.tsx';
 import type { UploadQueue } from '../uploads/queue.ts';
 import { chooseFiles, droppedFiles, type Source } from '../uploads/sources.ts';
+import { Breadcrumbs } from './breadcrumbs.tsx';
 import { DeleteDialog } from './delete_dialog.tsx';
 import { Details } from './details.tsx';
 import { Listing } from './listing.ts';
@@ -159,24 +160,6 @@ function useListing({ session, queue, bucket, prefix }: BrowserProps): Listing {
     return () => stop.abort();
   }, [stop]);
   return listing;
-}
-
-function Breadcrumbs({ bucket, prefix }: Folder): VNode {
-  const names = prefix.split('/').slice(0, -1);
-  const prefixAt = (depth: number): string => [...names.slice(0, depth), ''].join('/');
-  return (
-    <nav class="crumbs" aria-label="Path">
-      <a href={hrefOf('buckets')}>Buckets</a>
-      {[bucket, ...names].map((name, depth) => (
-        <a
-          href={hrefOf('buckets', { bucket, prefix: prefixAt(depth) })}
-          aria-current={depth === names.length}
-        >
-          <Name text={name || '(empty)'} />
-        </a>
-      ))}
-    </nav>
-  );
 }
 
 function NewFolder(props: { readonly onName: (name: string) => void; readonly onClose: () => void }): VNode {

@@ -1,6 +1,6 @@
 import { hasCode, textOf } from '../api/http.ts';
 import { inParallel, type Slots } from '../api/parallel.ts';
-import { s3, s3Xml, type S3Request } from '../api/s3.ts';
+import { s3, s3Xml, sha256Of, type S3Request } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import type { UploadRecord } from './journal.ts';
 
@@ -148,11 +148,6 @@ export class Transfer {
   #condition(): Record<string, string> {
     return this.#options.record.mayReplace ? {} : { 'if-none-match': '*' };
   }
-}
-
-async function sha256Of(blob: Blob): Promise<string> {
-  const digest = await crypto.subtle.digest('SHA-256', await blob.arrayBuffer());
-  return btoa(String.fromCharCode(...new Uint8Array(digest)));
 }
 
 async function listParts(session: Session, upload: S3Request): Promise<Map<number, Part>> {
