@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { named, oneOf, text, type Routes } from '../http/route.ts';
+import { named, oneOf, text, type Json, type Routes } from '../http/route.ts';
 
 const decider = named('AccessDecider', {
   kind: oneOf(['statement', 'grant', 'limit', 'rule']).describe(
@@ -10,6 +10,17 @@ const decider = named('AccessDecider', {
   sid: text.nullable(),
   line: z.int().nullable(),
 });
+
+const explanation = named('AccessExplanation', {
+  decision: oneOf(['allowed', 'explicitDeny', 'implicitDeny']),
+  reason: text,
+  decided_by: decider.nullable(),
+  principal: text.describe('ARN of the caller.'),
+  resource: text.describe('ARN of the resource.'),
+  missing_keys: z.array(text).describe('Condition keys that the decision has read and that had no value.'),
+  notes: z.array(text),
+});
+export type Explanation = Json<typeof explanation>;
 
 /** Reasons for access decisions. */
 export const access = {
@@ -32,17 +43,18 @@ export const access = {
         .max(2048)
         .describe('An ARN, `*`, BUCKET or BUCKET/KEY. For a listing, KEY is the prefix.'),
       context: z.record(text, z.array(text)).optional().describe('Values of condition keys.'),
+      draft: z
+        .strictObject({
+          kind: oneOf(['identity', 'bucket']),
+          document: text.min(1),
+          replaces: text
+            .optional()
+            .describe("The `source` of the caller's policy that an identity policy replaces."),
+        })
+        .meta({ id: 'AccessDraft' })
+        .optional()
+        .describe("A policy that isn't stored. It joins the caller's policies, or replaces the bucket's."),
     }),
-    answer: named('AccessExplanation', {
-      decision: oneOf(['allowed', 'explicitDeny', 'implicitDeny']),
-      reason: text,
-      decided_by: decider.nullable(),
-      principal: text.describe('ARN of the caller.'),
-      resource: text.describe('ARN of the resource.'),
-      missing_keys: z
-        .array(text)
-        .describe('Condition keys that the decision has read and that had no value.'),
-      notes: z.array(text),
-    }),
+    answer: explanation,
   },
 } satisfies Routes;

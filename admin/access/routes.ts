@@ -1,6 +1,6 @@
 import type { Hono } from 'hono';
 import { knownActions, knownObjectActions, listingActions } from '../../auth/actions.ts';
-import { StepsExceededError } from '../../auth/errors.ts';
+import { PolicyError, StepsExceededError } from '../../auth/errors.ts';
 import { describeAnswer, principalArn, type Explanation } from '../../auth/policy/access.ts';
 import { s3Arn, splitS3Arn } from '../../auth/policy/own_rights.ts';
 import { actionMistake, isIdentityKey } from '../../auth/policy/vocabulary.ts';
@@ -13,6 +13,7 @@ import type { AdminEnv, AdminOptions } from '../options.ts';
 import { accessExplainer } from '../../s3/access/explain.ts';
 import { access as api } from './api.ts';
 import { findCaller } from './callers.ts';
+import { withDraft } from './draft.ts';
 
 export function accessRoutes({ access, directory, backend, region }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(api);
@@ -37,11 +38,13 @@ export function accessRoutes({ access, directory, backend, region }: AdminOption
     );
     const resourceAccount = /^arn:aws:(?:iam|sts)::([^:]+):/.exec(resource)?.[1];
     const explanation = await explain({
-      ...{ credential, action, resource, trustPolicy, withUnmetConditions: true },
+      ...withDraft(credential, body.draft),
+      ...{ action, resource, trustPolicy, withUnmetConditions: true },
       resourceAccount:
         resourceAccount === undefined || resourceAccount === 'aws' ? credential.accountId : resourceAccount,
       values: (key) => values.get(key),
     }).catch((error: unknown) => {
+      if (error instanceof PolicyError) throw invalidParameter('draft', error.message);
       if (!(error instanceof StepsExceededError)) throw error;
       throw new HttpError(error.message, { code: 'PolicyTooComplex', status: 409 });
     });

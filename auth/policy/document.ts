@@ -7,7 +7,7 @@ import { compilePrincipals, everybody, type PrincipalSet } from './principal.ts'
 import { actionMistake, isIdentityKey, resourceMistake } from './vocabulary.ts';
 
 /** Maximum size of a policy in bytes of UTF-8, as in S3. */
-const maxPolicyBytes = 20 * 1024;
+export const maxPolicyBytes = 20 * 1024;
 const maxStatements = 500;
 const maxPatterns = 1000;
 /** In an IAM document. Each is compared with all of AWS's actions, and any key can send a session policy. */

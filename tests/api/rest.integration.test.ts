@@ -184,6 +184,7 @@ describe('the OpenAPI document', () => {
     });
     await ok('POST /users/eve/policy', { json: { policy } });
     for (const action of ['disable', 'enable']) await ok(`POST /users/eve/${action}`);
+    await ok('POST /account/policies/check', { json: { kind: 'identity', document: '{}' } });
     await ok('POST /access/explain', { json: { caller: 'eve', action: 's3:GetObject', resource: 'b/k' } });
     const key = String((await ok('POST /users/eve/keys')).json['access_key_id']);
     for (const action of ['disable', 'enable', 'rotate']) await ok(`POST /keys/${key}/${action}`);

@@ -189,6 +189,24 @@ class Client(Transport):
             headers={"If-Match": if_match},
         )
 
+    def check_policy(
+        self,
+        kind: Literal["identity", "session", "trust", "bucket"],
+        document: str,
+        *,
+        bucket: str | None = None,
+    ) -> models.PolicyCheck:
+        """Finds the mistakes in a policy, with their lines. It stores nothing, and needs no rights.
+
+        :param document: The policy, as text.
+        :param bucket: The policy's bucket, which need not exist.
+        """
+        return self._json(
+            "POST",
+            "/account/policies/check",
+            fields={"kind": kind, "document": document, "bucket": bucket},
+        )
+
     def list_account_buckets(
         self,
         *,
@@ -458,6 +476,7 @@ class Client(Transport):
         *,
         account_id: str | None = None,
         context: dict[str, list[str]] | None = None,
+        draft: models.AccessDraft | None = None,
     ) -> models.AccessExplanation:
         """Decides a request without making it, and tells which statement of which policy decides.
 
@@ -465,6 +484,7 @@ class Client(Transport):
         :param account_id: Account of the user or role. Default for a role: your own.
         :param resource: An ARN, `*`, BUCKET or BUCKET/KEY. For a listing, KEY is the prefix.
         :param context: Values of condition keys.
+        :param draft: A policy that isn't stored. It joins the caller's policies, or replaces the bucket's.
         """
         return self._json(
             "POST",
@@ -475,6 +495,7 @@ class Client(Transport):
                 "action": action,
                 "resource": resource,
                 "context": context,
+                "draft": draft,
             },
         )
 

@@ -12,6 +12,13 @@ AccessDecider = TypedDict("AccessDecider", {
     "line": int | None,
 })
 
+AccessDraft = TypedDict("AccessDraft", {
+    "kind": Literal["identity", "bucket"],
+    "document": str,
+    # The `source` of the caller's policy that an identity policy replaces.
+    "replaces": NotRequired[str],
+})
+
 AccessExplanation = TypedDict("AccessExplanation", {
     "decision": Literal["allowed", "explicitDeny", "implicitDeny"],
     "reason": str,
@@ -542,6 +549,19 @@ Partition = TypedDict("Partition", {
     "set": int | None,
     "share": float,
     "holders": list[int],
+})
+
+PolicyCheck = TypedDict("PolicyCheck", {
+    # At most one error for each statement, and 50 findings in all.
+    "findings": "list[PolicyFinding]",
+})
+
+PolicyFinding = TypedDict("PolicyFinding", {
+    # A policy with an error would be refused.
+    "severity": Literal["error", "warning"],
+    # The first line has the number 1.
+    "line": int,
+    "message": str,
 })
 
 PolicyGrant = TypedDict("PolicyGrant", {

@@ -13,6 +13,13 @@ export interface AccessDecider {
   line: number | null;
 }
 
+export interface AccessDraft {
+  kind: 'identity' | 'bucket';
+  document: string;
+  /** The `source` of the caller's policy that an identity policy replaces. */
+  replaces?: string | undefined;
+}
+
 export interface AccessExplanation {
   decision: 'allowed' | 'explicitDeny' | 'implicitDeny';
   reason: string;
@@ -543,6 +550,19 @@ export interface Partition {
   set: number | null;
   share: number;
   holders: number[];
+}
+
+export interface PolicyCheck {
+  /** At most one error for each statement, and 50 findings in all. */
+  findings: PolicyFinding[];
+}
+
+export interface PolicyFinding {
+  /** A policy with an error would be refused. */
+  severity: 'error' | 'warning';
+  /** The first line has the number 1. */
+  line: number;
+  message: string;
 }
 
 export interface PolicyGrant {
@@ -1172,6 +1192,25 @@ export class Client {
     });
   }
 
+  /** Finds the mistakes in a policy, with their lines. It stores nothing, and needs no rights. */
+  checkPolicy(
+    request: {
+      kind: 'identity' | 'session' | 'trust' | 'bucket';
+      /** The policy, as text. */
+      document: string;
+      /** The policy's bucket, which need not exist. */
+      bucket?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<PolicyCheck> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/account/policies/check',
+      fields: { kind: request.kind, document: request.document, bucket: request.bucket },
+      options,
+    });
+  }
+
   /** Lists the buckets that the caller can reach, with their usage and the prefixes that are open to it. */
   listAccountBuckets(
     request: {
@@ -1551,6 +1590,8 @@ export class Client {
       resource: string;
       /** Values of condition keys. */
       context?: Record<string, string[]> | undefined;
+      /** A policy that isn't stored. It joins the caller's policies, or replaces the bucket's. */
+      draft?: AccessDraft | undefined;
     },
     options?: CallOptions,
   ): Promise<AccessExplanation> {
@@ -1563,6 +1604,7 @@ export class Client {
         action: request.action,
         resource: request.resource,
         context: request.context,
+        draft: request.draft,
       },
       options,
     });

@@ -1,0 +1,160 @@
+/** Runs the checks that storing a policy would run, and finds the line of each mistake. */
+import { PolicyError } from '../../auth/errors.ts';
+import { checkDocument, documentWarnings } from '../../auth/policy/access.ts';
+import { maxPolicyBytes, parsePolicy } from '../../auth/policy/document.ts';
+import { describePlace, statementSpans } from '../../auth/policy/places.ts';
+import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
+import { actionMistake } from '../../auth/policy/vocabulary.ts';
+import { accessPolicies } from '../../s3/access/condition_keys.ts';
+import type { PolicyDraft, PolicyFinding } from './policy_api.ts';
+
+const maxFindings = 50;
+
+type Remark = Omit<PolicyFinding, 'line'>;
+type Fields = Readonly<Record<string, unknown>>;
+
+export function policyFindings(draft: PolicyDraft): PolicyFinding[] {
+  const { document } = draft;
+  const refusal = refusalOf(draft);
+  if (refusal !== undefined && Buffer.byteLength(document) > maxPolicyBytes)
+    return [{ severity: 'error', line: 1, message: refusal }];
+  const lines = document.split('\n');
+  if (syntaxOf(document) !== 'whole') return [syntaxFinding(lines)];
+
+  const { Version, Statement = [] } = (JSON.parse(document) ?? {}) as Fields;
+  const spans = statementSpans(document);
+  const statements = [Statement].flat().filter(isObject);
+  // The checker stops at its first mistake, so it gets the statements one by one.
+  const findings = Iterator.from(statements)
+    .flatMap((statement, at) => {
+      const range = { from: spans[at]?.start.line ?? 1, to: spans[at]?.end.line ?? lines.length };
+      const version = Version === '2012-10-17' ? { Version } : {};
+      const alone = { ...draft, document: JSON.stringify({ ...version, Statement: statement }) };
+      return remarksOn(statement, alone).map((remark) => ({
+        ...remark,
+        line: lineOf(remark.message, { lines, ...range }),
+      }));
+    })
+    .take(maxFindings - 1)
+    .toArray();
+  const errors = findings.filter(({ severity }) => severity === 'error');
+  if (refusal !== undefined && !errors.some(({ message }) => message.startsWith(withoutPlace(refusal)))) {
+    const placed = /^statement \d+ \((?:'.{0,64}', )?line (\d+)\)/s.exec(refusal)?.[1];
+    const message = withoutPlace(refusal);
+    const line = Number(placed ?? lineOf(message, { lines, from: 1, to: lines.length }));
+    findings.push({ severity: 'error', line, message });
+  }
+  return findings.sort((a, b) => a.line - b.line);
+}
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function refusalOf({ kind, document, bucket = '' }: PolicyDraft): string | undefined {
+  try {
+    if (kind === 'bucket') accessPolicies().read(document, bucket);
+    else checkDocument(document, kind);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof PolicyError)) throw error;
+    return error.message;
+  }
+}
+
+function withoutPlace(message: string): string {
+  return message.replace(/^statement \d+(?: \((?:(?:'.{0,64}', )?line \d+|'.{0,64}')\))?: /s, '');
+}
+
+/** @param alone a policy that has only this statement */
+function remarksOn(statement: Fields, alone: PolicyDraft): Remark[] {
+  const { kind, document, bucket = '' } = alone;
+  const refusal = refusalOf(alone);
+  if (refusal !== undefined) {
+    const advice = kind === 'bucket' ? bucketAdvice(refusal, { statement, bucket }) : undefined;
+    const message = withoutPlace(refusal);
+    return [{ severity: 'error', message: advice === undefined ? message : `${message}: ${advice}` }];
+  }
+  const warn = (message: string): Remark => ({ severity: 'warning', message });
+  if (kind === 'bucket') {
+    return isPublicPolicy(accessPolicies().read(document, bucket))
+      ? [warn('This Principal makes the bucket public: the statement allows everybody, even without a key')]
+      : [];
+  }
+  if (kind === 'trust') return [];
+  const places = parsePolicy(document, kind).statements.map(({ place }) => describePlace(place));
+  return documentWarnings(document).map((text) => warn(text.replace(places.join(), 'The statement')));
+}
+
+/** S3's words for a mistake in a bucket policy don't say which part is wrong. */
+function bucketAdvice(
+  refusal: string,
+  { statement, bucket }: { readonly statement: Fields; readonly bucket: string },
+): string | undefined {
+  const arn = `arn:aws:s3:::${bucket}`;
+  if (refusal.startsWith('Invalid effect')) return 'write "Allow" or "Deny", in this spelling';
+  if (refusal.endsWith('invalid resource')) return `it must be ${arn} or begin with ${arn}/`;
+  if (refusal.startsWith('Action does not apply'))
+    return `objects need a resource such as ${arn}/*, and the bucket itself needs ${arn}`;
+  if (!refusal.endsWith('invalid action')) return undefined;
+  return [statement['Action'] ?? statement['NotAction']]
+    .flat()
+    .values()
+    .map((action) => (typeof action === 'string' ? actionMistake(action, { isGranting: false }) : undefined))
+    .find((mistake) => mistake !== undefined);
+}
+
+/**
+ * Returns the line of the string that a message is about: the first one that it quotes, or else the first one that it
+ * names as a word. Without one, it is the first line of the range.
+ */
+function lineOf(
+  message: string,
+  { lines, from, to }: { readonly lines: readonly string[]; readonly from: number; readonly to: number },
+): number {
+  const words = ` ${message.toLowerCase().replaceAll(/[:,;] /g, ' ')} `;
+  let best = { line: from, rank: Infinity };
+  for (let line = from; line <= to; line++) {
+    const strings = (lines[line - 1] ?? '').split('"').filter((_, at) => at % 2 === 1);
+    for (const text of strings.filter(({ length }) => length > 2)) {
+      const asWord = words.indexOf(` ${text.toLowerCase()} `);
+      const quoted = message.indexOf(`'${text}'`);
+      // A value such as s3:GetObject says more than a field's name does. A quotation may also be the advised fix.
+      const isValue = text.includes(':');
+      const at = Math.min(...[asWord, quoted].filter((index) => index >= 0));
+      const rank = isValue || quoted >= 0 ? at : words.length + at;
+      if (rank < best.rank) best = { line, rank };
+    }
+  }
+  return best.line;
+}
+
+/** `unfinished`: more text could make it JSON. */
+function syntaxOf(text: string): 'whole' | 'unfinished' | 'broken' {
+  try {
+    JSON.parse(text);
+    return 'whole';
+  } catch (error) {
+    const { message } = error as SyntaxError;
+    const position = /position (\d+)(?: \(line \d+ column \d+\))?$/.exec(message)?.[1];
+    const isAtEnd = message.startsWith('Unexpected end') || Number(position) >= text.length;
+    return isAtEnd ? 'unfinished' : 'broken';
+  }
+}
+
+/** The parser names no position for some mistakes, so this searches for the first line that it can't accept. */
+function syntaxFinding(lines: readonly string[]): PolicyFinding {
+  const isBroken = (count: number): boolean => syntaxOf(`${lines.slice(0, count).join('\n')}\n`) === 'broken';
+  if (!isBroken(lines.length)) {
+    const line = Math.max(1, lines.findLastIndex((text) => text.trim() !== '') + 1);
+    return { severity: 'error', line, message: 'The JSON ends too early; a closing } or ] is missing' };
+  }
+  let [good, line] = [0, lines.length];
+  while (line - good > 1) {
+    const middle = (good + line) >> 1;
+    if (isBroken(middle)) line = middle;
+    else good = middle;
+  }
+  const message = 'This is not valid JSON; check the commas and quotation marks here and in the line before';
+  return { severity: 'error', line, message };
+}
