@@ -1,5 +1,5 @@
 import type { Logger } from '../base/logger.ts';
-import type { TlsSession } from '../base/request_client.ts';
+import type { RequestClient, TlsSession } from '../base/request_client.ts';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AccountDirectory, Credential, CredentialStore } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
@@ -217,6 +217,9 @@ export interface S3Env {
     /** Request target exactly as in the request line. */
     readonly target?: string;
     readonly translated?: TranslatedRequest;
+    /** For a call in process: the client on whose behalf it is made, and a signal that replaces that of the request. */
+    readonly client?: RequestClient;
+    readonly signal?: AbortSignal;
     /** Whether the console has signed the request in this process. */
     readonly isSignedHere?: boolean;
     readonly expectsContinue?: boolean;

@@ -7,6 +7,7 @@ import { ownRoutes } from './own_routes.ts';
 import { s3Routes } from './s3_routes.ts';
 import { sessionRoutes } from './session_routes.ts';
 import { shareRoutes } from './share_routes.ts';
+import { zipRoutes } from './zip_routes.ts';
 
 const securityHeaders = new Map([
   ['Content-Security-Policy', "sandbox; default-src 'none'; frame-ancestors 'none'"],
@@ -33,6 +34,7 @@ export function consoleApplication(admin: AdminOptions, throttle: LoginThrottle)
   app.route('/console', ownRoutes(options, throttle));
   app.route('/console', s3Routes(options));
   app.route('/console', shareRoutes(options));
+  app.route('/console', zipRoutes(options));
   app.route('/console', eventRoutes(options));
   return app;
 }

@@ -10,7 +10,7 @@ import type { Session } from '../http/sessions.ts';
 import { signedHeaders } from '../../s3/client/signing.ts';
 
 /** Host of forwarded requests. The browser's own might be mistaken for the name of a bucket or a website. */
-const host = 'console.invalid';
+export const forwardedHost = 'console.invalid';
 
 // The target is a parameter because browsers resolve `.` and `..` in a path, which would name another object.
 const s3Query = z.object({
@@ -76,7 +76,7 @@ function contentTarget({ bucket, key, type, version_id }: z.output<typeof conten
 }
 
 /** Returns a value of `Content-Disposition`. */
-function disposition(kind: 'inline' | 'attachment', fileName: string): string {
+export function disposition(kind: 'inline' | 'attachment', fileName: string): string {
   const encoded = encodeURIComponent(fileName).replace(
     /['()*]/g,
     (character) => `%${character.charCodeAt(0).toString(16)}`,
@@ -102,10 +102,15 @@ async function forward(
   if (app === undefined) throw new BackendError('ServiceUnavailable', 'the gateway is starting or stopping');
   // The S3 app would wait for a `close` event that has already passed.
   if (outgoing.destroyed) return RESPONSE_ALREADY_SENT;
-  const headers = { ...forwardedHeaders(incoming), host };
+  const headers = { ...forwardedHeaders(incoming), host: forwardedHost };
   const signer = { credential: session.credential, region, service, nowMs: call.clock() };
   const method = incoming.method ?? 'GET';
   incoming.rawHeaders = Object.entries(signedHeaders({ method, target, headers }, signer)).flat();
-  await app.fetch(new Request(`http://${host}/`), { incoming, outgoing, target, isSignedHere: true });
+  await app.fetch(new Request(`http://${forwardedHost}/`), {
+    incoming,
+    outgoing,
+    target,
+    isSignedHere: true,
+  });
   return RESPONSE_ALREADY_SENT;
 }

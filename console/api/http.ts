@@ -25,6 +25,8 @@ export interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Blob | string;
   readonly signal?: AbortSignal;
+  /** Puts the body of a successful answer into `response`, as an ArrayBuffer. */
+  readonly isBinary?: boolean;
   readonly onSent?: (bytes: number) => void;
 }
 
@@ -55,6 +57,10 @@ export async function send(url: string, options: RequestOptions = {}): Promise<X
   const request = new XMLHttpRequest();
   request.open(method, url);
   for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
+  request.onreadystatechange = () => {
+    const isSuccess = request.readyState === request.HEADERS_RECEIVED && request.status < 300;
+    if (isSuccess && options.isBinary === true) request.responseType = 'arraybuffer';
+  };
   const abort = (): void => request.abort();
   let timer = setTimeout(abort, stallMs);
   const extend = (): void => {
@@ -81,8 +87,9 @@ export async function send(url: string, options: RequestOptions = {}): Promise<X
 }
 
 function errorOf(request: XMLHttpRequest): ApiError {
-  const { status, statusText, responseText } = request;
+  const { status, statusText } = request;
   if (status === 0) return new ApiError('The gateway does not answer.', { status, code: 'NetworkError' });
+  const { responseText } = request;
   const fallback = `The gateway answered ${status} ${statusText}.`;
   if (responseText === '') return new ApiError(fallback, { status, code: '' });
   if (request.getResponseHeader('content-type')?.includes('json') === true) {

@@ -60,7 +60,7 @@ export class Session {
   }
 
   /** Returns a URL for elements that can't send headers, such as images and links. */
-  link(route: 'content' | 'events', query: Readonly<Record<string, string>> = {}): string {
+  link(route: 'content' | 'zip' | 'events', query: Readonly<Record<string, string>> = {}): string {
     return `/console/${route}?${new URLSearchParams({ ...query, token: this.#tokens.link_token }).toString()}`;
   }
 

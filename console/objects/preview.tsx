@@ -4,10 +4,14 @@ import { readableBytes } from '../../base/byte_sizes.ts';
 import type { ObjectName } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { useLoaded } from '../ui/hooks.ts';
-import { Alert, Empty } from '../ui/parts.tsx';
+import { lazy } from '../ui/lazy.tsx';
+import { When } from '../ui/loaded.tsx';
+import { Empty } from '../ui/parts.tsx';
 
 const maxTextBytes = 64 * 1024;
 const maxImageBytes = 32 * 1024 ** 2;
+
+const CsvPreview = lazy(async () => (await import('./preview_csv.tsx')).CsvPreview);
 
 interface PreviewProps {
   readonly session: Session;
@@ -16,11 +20,14 @@ interface PreviewProps {
   readonly sizeBytes: number;
 }
 
-/** Shows content only in elements that run no scripts: SVG as an image, and HTML as its source text. */
+/** Shows content only where it can't act as a page: SVG as an image, HTML as its source text, PDF in the browser's viewer. */
 export function Preview(props: PreviewProps): VNode {
   const [hasFailed, setFailed] = useState(false);
   const [type = '', kind] = /^(image|audio|video)\/[\w.+-]+/.exec(props.contentType.toLowerCase()) ?? [];
-  if (kind === undefined) return <TextPreview {...props} />;
+  if (kind === undefined) {
+    const isPdf = isOfType(props, { type: 'application/pdf', extension: '.pdf' });
+    return isPdf ? <PdfPreview {...props} /> : <TextPreview {...props} />;
+  }
   if (hasFailed || (kind === 'image' && props.sizeBytes > maxImageBytes)) return <NoPreview />;
   const media = {
     class: 'preview',
@@ -35,22 +42,70 @@ export function Preview(props: PreviewProps): VNode {
   );
 }
 
-function TextPreview({ session, object, contentType, sizeBytes }: PreviewProps): VNode {
-  const { value, error } = useLoaded(async () => {
-    const url = session.link('content', { ...contentQuery(object), type: 'text/plain' });
-    const answer = await session.send(url, { headers: { range: `bytes=0-${maxTextBytes - 1}` } });
-    return answer.responseText.slice(0, maxTextBytes);
-  }, [object.key, object.versionId]);
-  if (value === undefined) return <Alert message={error} />;
-  if (value.includes('\0') || contentType === 'application/pdf') return <NoPreview />;
+/** Shows the start of the object, as a table or as text. */
+function TextPreview(props: PreviewProps): VNode {
+  const { session, object, sizeBytes } = props;
+  const start = useLoaded(
+    async (signal) => {
+      const url = session.link('content', { ...contentQuery(object), type: 'text/plain' });
+      const headers = { range: `bytes=0-${maxTextBytes - 1}` };
+      const answer = await session.send(url, { headers, signal, isBinary: true });
+      return new Uint8Array(answer.response as ArrayBuffer).subarray(0, maxTextBytes);
+    },
+    [object.key, object.versionId],
+  );
+  const isCut = sizeBytes > maxTextBytes;
+  const isTsv = isOfType(props, { type: 'text/tab-separated-values', extension: '.tsv' });
+  const isTable = isTsv || isOfType(props, { type: 'text/csv', extension: '.csv' });
+  return (
+    <When loaded={start} needs="s3:GetObject">
+      {(bytes) => {
+        const text = <Text bytes={bytes} isCut={isCut} />;
+        return isTable ? <CsvPreview bytes={bytes} isCut={isCut} isTsv={isTsv} fallback={text} /> : text;
+      }}
+    </When>
+  );
+}
+
+function Text({ bytes, isCut }: { readonly bytes: Uint8Array; readonly isCut: boolean }): VNode {
+  if (bytes.includes(0)) return <NoPreview />;
   return (
     <>
       <pre class="preview" tabIndex={0}>
-        {value}
+        {new TextDecoder().decode(bytes, { stream: isCut })}
       </pre>
-      {sizeBytes > maxTextBytes && <small>Only the first {readableBytes(maxTextBytes)} are shown.</small>}
+      {isCut && <small>Only the first {readableBytes(maxTextBytes)} are shown.</small>}
     </>
   );
+}
+
+function PdfPreview({ session, object }: PreviewProps): VNode {
+  const query = contentQuery(object);
+  if (navigator.pdfViewerEnabled)
+    return (
+      <iframe
+        class="preview"
+        title="Preview"
+        src={session.link('content', { ...query, type: 'application/pdf' })}
+      />
+    );
+  return (
+    <div class="preview">
+      <Empty icon="file" title="No preview" hint="This browser can't show a PDF inside a page.">
+        <a class="button" href={session.link('content', query)} download>
+          Download the PDF
+        </a>
+      </Empty>
+    </div>
+  );
+}
+
+/** Many clients store files without their type, so the name counts too. */
+function isOfType(
+  { object, contentType }: PreviewProps,
+  kind: Record<'type' | 'extension', string>,
+): boolean {
+  return contentType.toLowerCase().startsWith(kind.type) || object.key.toLowerCase().endsWith(kind.extension);
 }
 
 function contentQuery({ bucket, key, versionId }: ObjectName): Record<string, string> {

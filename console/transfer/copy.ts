@@ -89,7 +89,7 @@ async function keptByCopy(
     throw new Error("The object has metadata whose names can't be sent in headers, so a copy would lose it.");
   }
   const metadata = keepsMetadata ? only(source, metadataHeader) : {};
-  if (headers['x-amz-tagging-directive'] === 'REPLACE') return metadata;
+  if (headers['x-amz-tagging-directive'] === 'REPLACE' || !('x-amz-tagging-count' in source)) return metadata;
   const query = { tagging: '', ...versionQuery(from.versionId) };
   const xml = await s3Xml(session, { bucket: from.bucket, key: from.key, query });
   const tags = Array.from(xml.querySelectorAll('Tag'), (tag) =>

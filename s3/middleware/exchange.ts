@@ -41,12 +41,12 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
         ...common,
         method: c.req.raw.method,
         target: splitTarget(c.env.target ?? url),
-        remoteAddress: undefined,
-        scheme: url.startsWith('https:') ? 'https' : 'http',
-        tls: undefined,
+        remoteAddress: c.env.client?.address,
+        scheme: c.env.client?.scheme ?? (url.startsWith('https:') ? 'https' : 'http'),
+        tls: c.env.client?.tls,
         headers: RequestHeaders.fromWeb(c.req.raw.headers),
         body: new WebClientBody(c.req.raw),
-        signal: c.req.raw.signal,
+        signal: c.env.signal ?? c.req.raw.signal,
       };
     } else {
       const client = requestClient(incoming);

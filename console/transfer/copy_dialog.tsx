@@ -1,0 +1,167 @@
+import type { VNode } from 'preact';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { listPage, type Entry, type Folder } from '../api/s3.ts';
+import type { Session } from '../api/session.ts';
+import { PublicNotice } from '../buckets/marks.tsx';
+import { reachableBuckets } from '../buckets/summary.ts';
+import { Dialog, Form } from '../ui/dialog.tsx';
+import { counted } from '../ui/format.ts';
+import { useLoaded } from '../ui/hooks.ts';
+import { CopyJob } from './copy_job.ts';
+import { typedPrefix } from './copy_plan.ts';
+import { CopyProgress } from './copy_progress.tsx';
+
+const words = {
+  copy: { verb: 'Copy', done: 'copied' },
+  move: { verb: 'Move', done: 'moved' },
+  rename: { verb: 'Rename', done: 'renamed' },
+};
+
+interface CopyProps {
+  readonly session: Session;
+  readonly from: Folder;
+  readonly entries: readonly Entry[];
+  readonly mode: keyof typeof words;
+  /** Called after an attempt, even if only some objects were copied. */
+  readonly onChanged: () => void;
+  readonly onClose: () => void;
+}
+
+/** Asks for a target, then copies, moves or renames objects and folders. Closing the dialog stops the work. */
+export function CopyDialog(props: CopyProps): VNode {
+  const { session, from, entries, mode } = props;
+  const single = entries.length === 1 ? entries[0] : undefined;
+  const nameOf = ({ key, object }: Entry): string =>
+    key.slice(from.prefix.length, object === undefined ? -1 : undefined);
+  const [typed, setTyped] = useState(from);
+  const to = {
+    bucket: typed.bucket,
+    prefix: typed.prefix === from.prefix ? from.prefix : typedPrefix(typed.prefix),
+  };
+  const [planned, setPlanned] = useState<{ readonly job: CopyJob; readonly to: Folder }>();
+  const [isPlanning, setPlanning] = useState(false);
+  const latest = useRef<CopyJob>(null);
+  useLayoutEffect(() => () => latest.current?.stop(), []);
+
+  const run = async (job: CopyJob, replaces: boolean): Promise<void> => {
+    await job.run({ replaces });
+    props.onChanged();
+    if (mode === 'rename' && job.counts.skipped === 0 && job.counts.done === job.steps.length)
+      props.onClose();
+  };
+  const submit = async (field: (name: string) => string): Promise<void> => {
+    const roots = entries.map((entry) => {
+      const isFolder = entry.object === undefined;
+      const name = single === undefined ? nameOf(entry) : field('name');
+      const key = to.prefix + (isFolder && !name.endsWith('/') ? `${name}/` : name);
+      return { from: entry.key, to: key, isFolder, sizeBytes: entry.object?.sizeBytes ?? 0 };
+    });
+    const job = new CopyJob(session, {
+      fromBucket: from.bucket,
+      toBucket: to.bucket,
+      roots,
+      isMove: mode !== 'copy',
+    });
+    latest.current = job;
+    setPlanning(true);
+    await job.plan().finally(() => setPlanning(false));
+    setPlanned({ job, to });
+    if (job.stage !== 'asking') await run(job, false);
+  };
+
+  const { verb, done } = words[mode];
+  return (
+    <Dialog
+      title={`${verb} ${single === undefined ? counted(entries.length, 'item') : nameOf(single)}`}
+      onClose={props.onClose}
+    >
+      {planned === undefined ? (
+        <Form verb={verb} onSubmit={submit}>
+          {mode !== 'rename' && (
+            <TargetFields session={session} home={from.bucket} value={typed} onInput={setTyped} />
+          )}
+          {single !== undefined && (
+            <label>
+              {mode === 'rename' ? 'New name' : 'Name'}
+              <input
+                name="name"
+                defaultValue={nameOf(single)}
+                required
+                autofocus={mode === 'rename'}
+                autocomplete="off"
+                autocapitalize="off"
+              />
+            </label>
+          )}
+          <PublicNotice session={session} bucket={to.bucket} />
+          <small>
+            Headers, metadata, tags and encryption are kept. Old versions, retention, legal holds and ACLs
+            stay behind.
+            {mode !== 'copy' && ' Each object is copied first and then deleted, so links to it stop working.'}
+          </small>
+          {isPlanning && <p role="status">Looking at the source and the target…</p>}
+        </Form>
+      ) : (
+        <CopyProgress
+          {...planned}
+          done={done}
+          onDecided={(replaces) => run(planned.job, replaces)}
+          onClose={props.onClose}
+        />
+      )}
+    </Dialog>
+  );
+}
+
+function TargetFields(props: {
+  readonly session: Session;
+  /** Bucket of the source. */
+  readonly home: string;
+  readonly value: Folder;
+  readonly onInput: (value: Folder) => void;
+}): VNode {
+  const { session, value } = props;
+  const { bucket } = value;
+  const prefix = value.prefix.slice(0, value.prefix.lastIndexOf('/') + 1);
+  const listId = useId();
+  const buckets = useLoaded((signal) => reachableBuckets(session, signal), []);
+  // These are only suggestions, so a failure to load them isn't shown.
+  const folders = useLoaded(
+    (signal) => listPage(session, { bucket, prefix, delimiter: '/', token: '', signal }),
+    [bucket, prefix],
+  );
+  const names = new Set([props.home, ...(buckets.value?.buckets ?? []).map(({ name }) => name)]);
+  return (
+    <>
+      <label>
+        To bucket
+        <select
+          value={bucket}
+          onChange={(event) => props.onInput({ bucket: event.currentTarget.value, prefix: '' })}
+        >
+          {[...names].map((name) => (
+            <option key={name}>{name}</option>
+          ))}
+        </select>
+        {buckets.error !== undefined && <small>Other buckets can't be listed: {buckets.error}</small>}
+      </label>
+      <label>
+        To folder
+        <input
+          list={listId}
+          value={value.prefix}
+          placeholder="The top of the bucket"
+          autofocus
+          autocomplete="off"
+          autocapitalize="off"
+          onInput={(event) => props.onInput({ bucket, prefix: event.currentTarget.value })}
+        />
+      </label>
+      <datalist id={listId}>
+        {folders.value?.entries.map(
+          ({ key, object }) => object === undefined && <option key={key} value={key} />,
+        )}
+      </datalist>
+    </>
+  );
+}
