@@ -39,6 +39,7 @@ const floors = {
     'cluster',
     'buckets',
     'settings',
+    'connections',
     'locks',
     'users',
     'access',

@@ -4,6 +4,7 @@ import { account } from './account/api.ts';
 import { apply } from './apply/api.ts';
 import { objects, usage } from './buckets/api.ts';
 import { cluster, health } from './cluster/api.ts';
+import { connections } from './connections/api.ts';
 import { diagnostics } from './diagnostics/api.ts';
 import { anyObject, type AnswerOf, type Json, type PathNames, type Routes } from './http/route.ts';
 import { jobs } from './jobs/api.ts';
@@ -25,7 +26,7 @@ export const subjects = {
   users: { ...users, ...minioUsers, ...access },
   cluster,
   maintenance: { ...maintenance, ...jobs, ...usage },
-  service: { ...health, ...settings, ...apply, ...document },
+  service: { ...health, ...settings, ...connections, ...apply, ...document },
   diagnostics,
 };
 

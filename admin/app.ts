@@ -6,6 +6,7 @@ import { bucketRoutes } from './buckets/bucket_routes.ts';
 import { uploadRoutes } from './buckets/upload_routes.ts';
 import { usageRoutes } from './buckets/usage_routes.ts';
 import { configRoutes } from './settings/routes.ts';
+import { connectionRoutes } from './connections/routes.ts';
 import { consoleApplication } from './console/application.ts';
 import { consoleRoutes } from './console/routes.ts';
 import { diagnosticsRoutes } from './diagnostics/routes.ts';
@@ -55,6 +56,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', quotaRoutes(options));
   app.route('/', jobRoutes(options));
   app.route('/', configRoutes(options));
+  app.route('/', connectionRoutes(options));
   app.route('/', diagnosticsRoutes(options));
   app.route('/', adminLockRoutes(options));
   app.route('/', minioUserRoutes(options));

@@ -17,6 +17,7 @@ import type { ConsoleOptions } from './console/options.ts';
 import type { DiagnosticsSource } from './diagnostics/source.ts';
 import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
+import type { ConnectionControl } from './connections/ports.ts';
 import type { ConfigControl } from './settings/config_control.ts';
 
 export interface AdminOptions {
@@ -39,6 +40,7 @@ export interface AdminOptions {
   readonly jobs?: JobControl | undefined;
   /** Settings that can change at run time. If absent, there are no routes for them. */
   readonly config?: ConfigControl | undefined;
+  readonly connections?: ConnectionControl | undefined;
   /** Sessions and S3 access of the web console. If absent, there are no routes under `/console`. */
   readonly console?: ConsoleOptions | undefined;
   /** Requests and log of this process. If absent, there are no routes under `/diagnostics`. */

@@ -55,7 +55,11 @@ const table: readonly (readonly [
   [S3Error, 400, { NotImplemented: 501 }],
   [OwnAccessDeniedError, 403, {}],
   [ProviderError, 403, { NoSuchProvider: 404, Unavailable: 503 }],
-  [ControlRefusedError, 409, { InvalidArgument: 400, EntityTooLarge: 400, NoSuchJob: 404 }],
+  [
+    ControlRefusedError,
+    409,
+    { InvalidArgument: 400, EntityTooLarge: 400, NoSuchJob: 404, NoSuchConnection: 404 },
+  ],
   [
     UserRefusedError,
     409,

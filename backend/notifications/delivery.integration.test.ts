@@ -69,7 +69,7 @@ beforeEach(async () => {
       () =>
         eventObserver({
           region: 'eu-test-1',
-          destinations: new Set(['hook', 'mute']),
+          hasDestination: async (name) => ['hook', 'mute'].includes(name),
           randomBytes,
           logger: silent,
         }),

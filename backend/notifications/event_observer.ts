@@ -9,8 +9,7 @@ interface EventObserverOptions {
   readonly region: string;
   /** Value of `eventSource`. Default: `aws:s3`. */
   readonly source?: string;
-  /** Names of the configured destinations. */
-  readonly destinations: ReadonlySet<string>;
+  readonly hasDestination: (name: string) => Promise<boolean>;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly logger: Pick<Logger, 'warn'>;
 }
@@ -20,14 +19,14 @@ interface EventObserverOptions {
  * change, so an event is queued if and only if its change was committed.
  */
 export function eventObserver(options: EventObserverOptions): ChangeObserver {
-  return (change) => {
+  return async (change) => {
     const setting = change.bucket.settings.get('notification');
     if (setting === undefined) return { operations: [] };
     const operations: Operation[] = [];
     for (const rule of notificationRulesOf(setting)) {
       if (!ruleMatches(rule, change)) continue;
       const destination = destinationOfArn(rule.arn);
-      if (destination === undefined || !options.destinations.has(destination.name)) {
+      if (destination === undefined || !(await options.hasDestination(destination.name))) {
         // The destination was removed from the configuration after the bucket's owner had chosen it.
         options.logger.warn(
           { bucket: change.bucket.name, arn: rule.arn },

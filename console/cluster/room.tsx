@@ -4,6 +4,11 @@ import { Pages, type Page, type PageProps } from '../ui/pages.tsx';
 
 const pages: readonly [Page, ...Page[]] = [
   { id: '', title: 'Overview', View: lazy(async () => (await import('./cluster.tsx')).Cluster) },
+  {
+    id: 'events',
+    title: 'Events',
+    View: lazy(async () => (await import('../connections/event_destinations.tsx')).EventDestinations),
+  },
 ];
 
 export function ClusterRoom(props: PageProps): VNode {

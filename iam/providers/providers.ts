@@ -47,20 +47,27 @@ interface Configured {
 
 /** The identity providers of a gateway. None is contacted before a login needs it. All refusals are `ProviderError`. */
 export class Providers {
-  readonly #options: ProvidersOptions;
-  readonly #configured: readonly Configured[];
+  #options: ProvidersOptions;
+  #configured: readonly Configured[] = [];
   readonly #registered = new Map<string, Issuer>();
-  readonly #ldap: LdapLogins | undefined;
+  #ldap: LdapLogins | undefined;
 
   constructor(options: ProvidersOptions) {
     this.#options = options;
-    this.#configured = options.oidc.map((one) => {
+    this.configure(options);
+  }
+
+  /** Replaces the providers of the config. */
+  configure({ oidc, ldap }: Pick<ProvidersOptions, 'oidc' | 'ldap'>): void {
+    const options = { ...this.#options, oidc, ldap };
+    this.#options = options;
+    this.#configured = oidc.map((one) => {
       const issuer = new Issuer(one, options);
       const { client } = one;
       const flow = client && new CodeFlow({ ...one, client }, { issuer, clock: options.clock });
       return { options: one, issuer, flow };
     });
-    this.#ldap = options.ldap && new LdapLogins(options.ldap, options);
+    this.#ldap = ldap && new LdapLogins(ldap, options);
   }
 
   /** Lists the providers for a login page. */

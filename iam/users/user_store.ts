@@ -47,7 +47,7 @@ interface UserStoreOptions {
   /** Users of the config file. Default: none. */
   readonly configuredMembers?: readonly AccountMember[];
   /** Whether people can sign in through a provider of the config. */
-  readonly hasProviders?: boolean;
+  readonly hasProviders?: () => boolean;
   readonly sealer: SecretSealer;
   readonly clock: () => number;
   /** Default: s3d itself. */
@@ -261,7 +261,7 @@ export class UserStore {
 
   async #noSuchUser(view: DirectoryView, text: string): Promise<string> {
     const refusal = `no user '${text}' was created at run time; users in the config file must be changed there`;
-    if (this.#options.hasProviders !== true) return refusal;
+    if (this.#options.hasProviders?.() !== true) return refusal;
     const people: string[] = [];
     for await (const { accountId, name, external } of view.allUsers()) {
       if (external?.displayName.toLowerCase() === nameInSlot(text).toLowerCase())

@@ -105,7 +105,7 @@ export async function openDistributed(
     epochs: epochTimes(config),
     healRate: () => settings.current.repair.rate,
   });
-  const { observing, usages } = changeObservers(config, { logger, registry: metrics, holder });
+  const { observing, usages } = changeObservers(settings, { logger, registry: metrics, holder, jobs });
   const backend = await openWithKeys(context, () =>
     openEngine({
       type: 'distributed',

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { smallDirectory } from '../../iam/providers/testing/providers.ts';
+import { Settings } from './settings.ts';
 import { openProviders, warnOfUnreadableFiles } from '../gateway/providers.ts';
 import { PublicConfig } from '../process/diagnostics/public_config.ts';
 import type { Config } from './config.ts';
@@ -45,7 +46,10 @@ test('the secrets of providers are not in the public config', async () => {
 test('a gateway refuses to start without the variable of a secret', async () => {
   const config = await load(`${oidc}client_id = "c"\nclient_secret_env = "S3D_TEST_UNSET_SECRET"`);
   const open = () =>
-    openProviders({ config, logger: quietLogger, clock: Date.now }, { directory: smallDirectory() });
+    openProviders(
+      { settings: new Settings(config), logger: quietLogger, clock: Date.now },
+      { directory: smallDirectory() },
+    );
   expect(open).toThrow('S3D_TEST_UNSET_SECRET is not set');
 });
 

@@ -1,7 +1,5 @@
-import type { Logger } from '../../base/logger.ts';
-import type { Registry } from 'prom-client';
 import type { EngineOptions } from '../../backend/engine/engine.ts';
-import type { Config } from '../config/config.ts';
+import type { Settings } from '../config/settings.ts';
 import { notificationParts } from './notifications.ts';
 import { quotaParts, type ReadUsages } from './quotas.ts';
 
@@ -10,13 +8,13 @@ import { quotaParts, type ReadUsages } from './quotas.ts';
  * count the usage of buckets. They are the same for both backends.
  */
 export function changeObservers(
-  config: Config,
-  options: { readonly logger: Logger; readonly registry: Registry; readonly holder: string },
+  settings: Settings,
+  options: Parameters<typeof notificationParts>[1],
 ): {
   readonly observing: Required<Pick<EngineOptions, 'observers' | 'workers'>>;
   readonly usages: ReadUsages;
 } {
-  const notifications = notificationParts(config, options);
+  const notifications = notificationParts(settings, options);
   const { usages, ...quotas } = quotaParts(options);
   return {
     usages,

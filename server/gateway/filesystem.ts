@@ -32,8 +32,13 @@ export async function startFilesystem(
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, shutdown, logger, clock, identity } = context;
   await requireDirectories(config);
-  const { observing, usages } = changeObservers(config, { logger, registry, holder: 'gateway' });
   const jobs = new JobBoard(logger);
+  const { observing, usages } = changeObservers(context.settings, {
+    logger,
+    registry,
+    holder: 'gateway',
+    jobs,
+  });
   const opened = openAuditedBackend({
     onJob: jobs.add,
     basePath: config.base_path,

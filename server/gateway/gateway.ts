@@ -32,6 +32,7 @@ import { openQueryApi } from './query_api.ts';
 import type { ReadUsages } from './quotas.ts';
 import { openUsers } from './runtime_users.ts';
 import { openS3App, serveClients } from './s3_listener.ts';
+import { connectionControl } from './stored_connections.ts';
 import type { StoredSettings } from './stored_settings.ts';
 
 /** Maximum time for running requests to finish when the process stops. */
@@ -111,6 +112,7 @@ export async function startGateway(
     },
     jobs,
     config: served.storedSettings,
+    connections: connectionControl(served.storedSettings, context.settings),
     backend,
     s3: app,
     accounts: credentials,

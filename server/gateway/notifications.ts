@@ -9,43 +9,62 @@ import { NatsDestination, missingNatsPackages } from '../../backend/notification
 import { webhookDestination } from '../../backend/notifications/destinations/webhook.ts';
 import { eventObserver } from '../../backend/notifications/event_observer.ts';
 import type { Config } from '../config/config.ts';
+import { connectionKey } from '../config/connections.ts';
+import type { Settings } from '../config/settings.ts';
+import { decodeValues, valuesRow } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
+import { FollowingDelivery } from './following_delivery.ts';
+import type { JobBoard } from './job_board.ts';
 
 type DestinationConfig = Config['notifications'][number];
 
-/** Returns the observer and the worker that record and deliver events. Empty if the config has no destinations. */
+/** Returns the observer and the worker that record and deliver events. */
 export function notificationParts(
-  config: Config,
-  options: { readonly logger: Logger; readonly registry: Registry; readonly holder: string },
+  settings: Settings,
+  options: {
+    readonly logger: Logger;
+    readonly registry: Registry;
+    readonly holder: string;
+    readonly jobs: Pick<JobBoard, 'add'>;
+  },
 ): Required<Pick<EngineOptions, 'observers' | 'workers'>> {
-  if (config.notifications.length === 0) return { observers: [], workers: [] };
+  const config = settings.fromFile;
   const missing = config.notifications.some(({ type }) => type === 'nats') ? missingNatsPackages() : [];
   if (missing.length > 0) {
     throw new UsageError(
       `${config.file}: notifications: type "nats" needs optional packages; install them beside s3d: npm install ${missing.join(' ')}`,
     );
   }
-  const observe = queueMetrics(options.registry);
+  let observe: ReturnType<typeof queueMetrics> | undefined;
   return {
     observers: [
-      () =>
+      ({ state }) =>
         eventObserver({
           region: config.region,
           source: config.events.source,
-          destinations: new Set(config.notifications.map(({ name }) => name)),
+          // A bucket can name a new destination before this gateway has heard of it, and its events must not be lost.
+          hasDestination: async (name) =>
+            settings.current.notifications.some((one) => one.name === name) ||
+            connectionKey({ kind: 'notifications', name }) in
+              decodeValues(await state.get(valuesRow.table, valuesRow.key)),
           randomBytes,
           logger: options.logger,
         }),
     ],
     workers: [
       (ports) =>
-        new DeliveryWorker({
-          ...ports,
-          destinations: config.notifications.map(openDestination),
-          holder: options.holder,
-          maxQueued: config.events.queue_limit,
-          retentionMs: config.events.retention,
-          observe,
+        new FollowingDelivery({
+          ...options,
+          settings,
+          open: (destinations) =>
+            new DeliveryWorker({
+              ...ports,
+              destinations: destinations.map(openDestination),
+              holder: options.holder,
+              maxQueued: config.events.queue_limit,
+              retentionMs: config.events.retention,
+              observe: (observe ??= queueMetrics(options.registry)),
+            }),
         }),
     ],
   };
@@ -54,8 +73,15 @@ export function notificationParts(
 /**
  * Returns the type of each notification destination by its name. Owners of buckets select destinations by these names.
  */
-export function notificationTypes(config: Config): ReadonlyMap<string, string> {
-  return new Map(config.notifications.map(({ name, type }) => [name, type]));
+export function notificationTypes(settings: Settings): ReadonlyMap<string, string> {
+  const types = new Map<string, string>();
+  const follow = ({ notifications }: Config): void => {
+    types.clear();
+    for (const { name, type } of notifications) types.set(name, type);
+  };
+  follow(settings.current);
+  settings.onChange(follow);
+  return types;
 }
 
 function openDestination(config: DestinationConfig): Destination {

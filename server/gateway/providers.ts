@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { systemClock } from '../../base/clock.ts';
 import { readTextFile } from '../../base/files/text_file.ts';
 import type { LdapOptions, OidcOptions, Secret } from '../../iam/providers/options.ts';
@@ -13,16 +14,27 @@ import type { ProcessContext } from '../process/context.ts';
  * @throws UsageError if the environment lacks a secret
  */
 export function openProviders(
-  { config, logger, clock }: Pick<ProcessContext, 'config' | 'logger' | 'clock'>,
+  { settings, logger, clock }: Pick<ProcessContext, 'settings' | 'logger' | 'clock'>,
   users: Pick<ProvidersOptions, 'directory' | 'onSignIn'>,
 ): Providers {
-  return new Providers({
+  const optionsOf = (config: Config): Pick<ProvidersOptions, 'oidc' | 'ldap'> => ({
     oidc: config.oidc.map((table) => oidcOptions(config, table)),
     ldap: config.ldap && ldapOptions(config, config.ldap),
+  });
+  let used = settings.current;
+  const providers = new Providers({
+    ...optionsOf(used),
     ...users,
     logger,
     clock: { ...systemClock, nowMs: clock },
   });
+  settings.onChange((config) => {
+    // New providers would forget the issuers' keys, which keep logins working while an issuer is down.
+    if (isDeepStrictEqual([config.oidc, config.ldap], [used.oidc, used.ldap])) return;
+    used = config;
+    providers.configure(optionsOf(config));
+  });
+  return providers;
 }
 
 /** Only warns, because the files are read when a login needs them, and may appear later. */

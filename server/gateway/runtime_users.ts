@@ -28,7 +28,7 @@ export function openUsers(
   /** The one queue of this thread for hashing passwords. */
   readonly passwords: Passwords;
 } {
-  const { config, identity, clock, threads, mainThread, logger } = context;
+  const { config, settings, identity, clock, threads, mainThread, logger } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
   const changes = (threads ?? mainThread)?.identityChanges ?? new Int32Array(1);
   const onChange = (): void => {
@@ -46,7 +46,7 @@ export function openUsers(
   });
   const users = new UserStore({
     configuredMembers: config.auth.map(({ account_id: accountId, email }) => ({ accountId, email })),
-    hasProviders: config.oidc.length > 0 || config.ldap !== undefined,
+    hasProviders: () => settings.current.oidc.length > 0 || settings.current.ldap !== undefined,
     ...{ directory, sealer, clock },
   });
   const providers = openProviders(context, {

@@ -12,6 +12,7 @@ const config = await loadConfig('cluster.toml');
 async function open(state = new MemoryState()) {
   const context = {
     settings: new Settings(config),
+    identity: { secret: Buffer.alloc(32) },
     logger: quietLogger,
     shutdown: new Shutdown(quietLogger),
   };

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import type { ConfigValues, ShownConfig } from '../../admin/settings/api.ts';
@@ -5,6 +6,7 @@ import type { ConfigControl } from '../../admin/settings/config_control.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
+import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { essential, type Condition } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
 import { windowWarnings } from '../config/archive.ts';
@@ -18,20 +20,24 @@ const pollMs = 5000;
 const readMs = 2000;
 const maxAttempts = 20;
 
-type SettingsContext = Pick<ProcessContext, 'settings' | 'logger' | 'shutdown'>;
+type SettingsContext = Pick<ProcessContext, 'settings' | 'logger' | 'shutdown' | 'diagnostics'> & {
+  readonly identity: Pick<ProcessContext['identity'], 'secret'>;
+};
 
 /** Keeps the settings of this process in line with the values in the metadata, and changes these values. */
 export class StoredSettings implements ConfigControl {
   readonly #state: GlobalState;
   readonly #settings: Settings;
   readonly #logger: Logger;
+  readonly #sealer: SecretSealer;
   #values: ConfigValues = {};
-  /** Keys whose stored values are in effect here. */
-  #used = new Set<string>();
+  /** Reasons why stored values aren't in effect here, by their keys. */
+  #ignored: ReadonlyMap<string, string> = new Map();
   /** Numbers of the last read that began and of the last one that was applied, so that a slow read undoes nothing. */
   readonly #reads = { begun: 0, applied: 0 };
 
-  private constructor({ settings, logger }: SettingsContext, state: GlobalState) {
+  private constructor({ settings, logger, identity }: SettingsContext, state: GlobalState) {
+    this.#sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
     this.#state = state;
     this.#settings = settings;
     this.#logger = logger;
@@ -40,6 +46,7 @@ export class StoredSettings implements ConfigControl {
   /** Reads the stored values, and follows them until the process ends. While the metadata can't be read, nothing changes. */
   static async open(context: SettingsContext, state: GlobalState): Promise<StoredSettings> {
     const stored = new StoredSettings(context, state);
+    context.settings.onChange((config) => context.diagnostics?.withhold(config));
     const turn = (): Promise<number> => stored.#refresh().then(() => pollMs);
     const failed = (error: unknown): number => {
       // Other parts report a database that is away.
@@ -59,17 +66,31 @@ export class StoredSettings implements ConfigControl {
     return Object.fromEntries(
       Object.entries(runtimeKeys).map(([key, valueOf]) => [
         key,
-        { value: valueOf(this.#settings.current), source: this.#used.has(key) ? 'runtime' : 'file' },
+        {
+          value: valueOf(this.#settings.current),
+          source: key in this.#values && !this.#ignored.has(key) ? 'runtime' : 'file',
+        },
       ]),
     );
   }
 
   async change(changes: ConfigValues): Promise<void> {
-    this.#check(changes);
+    refusing(() => this.#check(changes));
+    await this.update((values) => ({ ...values, ...changes }));
+  }
+
+  /** Reads the stored values again, and returns the reason for each one that this process ignores. */
+  async ignored(): Promise<ReadonlyMap<string, string>> {
+    await this.#refresh();
+    return this.#ignored;
+  }
+
+  /** Replaces the stored values by the result of `change`, which may be called repeatedly. Null removes a value. */
+  async update(change: (values: ConfigValues, sealer: SecretSealer) => ConfigValues): Promise<void> {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const before = await this.#state.get(row.table, row.key);
       // Keys of later versions stay in the row.
-      const values = Object.entries({ ...decodeValues(before), ...changes }).filter(
+      const values = Object.entries(refusing(() => change(decodeValues(before), this.#sealer))).filter(
         ([, value]) => value !== null,
       );
       const unchanged: Condition =
@@ -91,14 +112,10 @@ export class StoredSettings implements ConfigControl {
   }
 
   #check(changes: ConfigValues): void {
-    try {
-      Object.keys(changes).forEach(requireRuntimeKey);
-      Object.entries(changes)
-        .filter(([, value]) => value !== null)
-        .reduce(withValue, this.#settings.current);
-    } catch (error) {
-      throw error instanceof UsageError ? new ControlRefusedError('InvalidArgument', error.message) : error;
-    }
+    Object.keys(changes).forEach(requireRuntimeKey);
+    Object.entries(changes)
+      .filter(([, value]) => value !== null)
+      .reduce(withValue, this.#settings.current);
   }
 
   async #refresh(): Promise<void> {
@@ -111,8 +128,8 @@ export class StoredSettings implements ConfigControl {
 
   #apply(values: ConfigValues): void {
     this.#values = values;
-    const { config, ignored } = withValues(this.#settings.fromFile, values);
-    this.#used = new Set(Object.keys(values).filter((key) => !ignored.has(key)));
+    const { config, ignored } = withValues(this.#settings.fromFile, values, this.#sealer);
+    this.#ignored = ignored;
     for (const [key, reason] of ignored) {
       this.#logger.warn({ key, reason }, 'this process ignores a value of the runtime config');
     }
@@ -124,5 +141,14 @@ export class StoredSettings implements ConfigControl {
       for (const warning of windowWarnings(config)) this.#logger.warn({}, warning);
     }
     this.#settings.use(config);
+  }
+}
+
+/** Turns a mistake in a value into a refusal of the request. */
+function refusing<T>(check: () => T): T {
+  try {
+    return check();
+  } catch (error) {
+    throw error instanceof UsageError ? new ControlRefusedError('InvalidArgument', error.message) : error;
   }
 }

@@ -769,6 +769,36 @@ class Client(Transport):
         """
         return self._json("PUT", "/config", json=body)
 
+    def list_connections(self) -> models.ConnectionList:
+        """Lists the event destinations and login providers of this gateway's file, and those added at run time."""
+        return self._json("GET", "/connections")
+
+    def set_connection(
+        self,
+        kind: Literal["notifications", "oidc", "ldap"],
+        name: str,
+        body: dict[str, Any],
+    ) -> models.Outcome:
+        """Adds or replaces an event destination or a login provider for all gateways.
+
+        :param kind: Name of the table in a config file.
+        :param name: For LDAP always `ldap`.
+        :param body: Keys as in a config file. `[withheld]` keeps a secret, unless the address changes.
+        """
+        return self._json("PUT", "/connections/{kind}/{name}", path={"kind": kind, "name": name}, json=body)
+
+    def delete_connection(
+        self,
+        kind: Literal["notifications", "oidc", "ldap"],
+        name: str,
+    ) -> models.Outcome:
+        """Removes an event destination or a login provider that was added at run time.
+
+        :param kind: Name of the table in a config file.
+        :param name: For LDAP always `ldap`.
+        """
+        return self._json("DELETE", "/connections/{kind}/{name}", path={"kind": kind, "name": name})
+
     def apply_declaration(
         self,
         declaration: dict[str, Any],

@@ -177,6 +177,21 @@ Config = TypedDict("Config", {
     "settings": "dict[str, Setting]",
 })
 
+Connection = TypedDict("Connection", {
+    # Name of the table in a config file.
+    "kind": Literal["notifications", "oidc", "ldap"],
+    "name": str,
+    "source": Literal["file", "runtime"],
+    # Its keys, as in a config file. Secrets are replaced by `[withheld]`.
+    "table": dict[str, Any],
+    # Reason why this gateway ignores it.
+    "problem": str | None,
+})
+
+ConnectionList = TypedDict("ConnectionList", {
+    "connections": "list[Connection]",
+})
+
 DatabaseReplica = TypedDict("DatabaseReplica", {
     "id": int,
     "role": Literal["leader", "follower", "candidate", "learner", "unknown"],

@@ -178,6 +178,21 @@ export interface Config {
   settings: Record<string, Setting>;
 }
 
+export interface Connection {
+  /** Name of the table in a config file. */
+  kind: 'notifications' | 'oidc' | 'ldap';
+  name: string;
+  source: 'file' | 'runtime';
+  /** Its keys, as in a config file. Secrets are replaced by `[withheld]`. */
+  table: Record<string, unknown>;
+  /** Reason why this gateway ignores it. */
+  problem: string | null;
+}
+
+export interface ConnectionList {
+  connections: Connection[];
+}
+
 export interface DatabaseReplica {
   id: number;
   role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
@@ -1985,6 +2000,50 @@ export class Client {
     options?: CallOptions,
   ): Promise<Config> {
     return this.#transport.json({ method: 'PUT', route: '/config', json: request.body, options });
+  }
+
+  /** Lists the event destinations and login providers of this gateway's file, and those added at run time. */
+  listConnections(options?: CallOptions): Promise<ConnectionList> {
+    return this.#transport.json({ method: 'GET', route: '/connections', options });
+  }
+
+  /** Adds or replaces an event destination or a login provider for all gateways. */
+  setConnection(
+    request: {
+      /** Name of the table in a config file. */
+      kind: 'notifications' | 'oidc' | 'ldap';
+      /** For LDAP always `ldap`. */
+      name: string;
+      /** Keys as in a config file. `[withheld]` keeps a secret, unless the address changes. */
+      body: Record<string, unknown>;
+    },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'PUT',
+      route: '/connections/{kind}/{name}',
+      path: { kind: request.kind, name: request.name },
+      json: request.body,
+      options,
+    });
+  }
+
+  /** Removes an event destination or a login provider that was added at run time. */
+  deleteConnection(
+    request: {
+      /** Name of the table in a config file. */
+      kind: 'notifications' | 'oidc' | 'ldap';
+      /** For LDAP always `ldap`. */
+      name: string;
+    },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'DELETE',
+      route: '/connections/{kind}/{name}',
+      path: { kind: request.kind, name: request.name },
+      options,
+    });
   }
 
   /** Makes buckets, users, groups, roles, policies and keys as a declaration says. */

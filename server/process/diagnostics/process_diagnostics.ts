@@ -12,6 +12,7 @@ import { ThreadLink } from './thread_link.ts';
 
 /** Maximum time for streams to tell their readers that the process stops. */
 const closeMs = 1000;
+const maxChangedConfigs = 16;
 
 /** The requests and the log of this thread. In the main thread, feeds also cover the gateway threads. */
 export class ProcessDiagnostics implements DiagnosticsSource, Watched {
@@ -23,6 +24,7 @@ export class ProcessDiagnostics implements DiagnosticsSource, Watched {
   readonly #openFeeds = new Set<number>();
   readonly #allClosed = new Waiters();
   #publicConfig: PublicConfig | undefined;
+  #changedConfigs: readonly PublicConfig[] = [];
   #lastId = 0;
 
   constructor(parts: {
@@ -76,7 +78,12 @@ export class ProcessDiagnostics implements DiagnosticsSource, Watched {
   }
 
   scrub(text: string): string {
-    return this.#public().scrub(text);
+    return this.#changedConfigs.reduce((rest, config) => config.scrub(rest), this.#public().scrub(text));
+  }
+
+  /** Also withholds the secrets that were added at run time. The log can still have those of earlier changes. */
+  withhold(config: Config): void {
+    this.#changedConfigs = [new PublicConfig(config), ...this.#changedConfigs].slice(0, maxChangedConfigs);
   }
 
   /** Ends the streams. Call it before the admin listener closes their connections. */

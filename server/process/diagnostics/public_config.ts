@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { unescape } from 'node:querystring';
 
-const withheld = '[withheld]';
+export const withheld = '[withheld]';
 /** Shorter parts of a withheld value stay in other texts, because they are also parts of ordinary words. */
 const minPartLength = 6;
 

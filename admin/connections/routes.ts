@@ -1,0 +1,20 @@
+import type { Hono } from 'hono';
+import { Router } from '../http/router.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { connections as api } from './api.ts';
+
+export function connectionRoutes({ connections }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(api);
+  if (connections === undefined) return router;
+
+  router.serve('GET /connections', async () => ({ connections: await connections.list() }));
+  router.serve('PUT /connections/{kind}/{name}', async ({ path, body }) => {
+    await connections.set(path, body);
+    return { status: 'done' } as const;
+  });
+  router.serve('DELETE /connections/{kind}/{name}', async ({ path }) => {
+    await connections.remove(path);
+    return { status: 'done' } as const;
+  });
+  return router;
+}

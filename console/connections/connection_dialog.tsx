@@ -1,0 +1,97 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Connection } from '../../admin/connections/api.ts';
+import { Dialog, Form } from '../ui/dialog.tsx';
+import { rightsFields, textOf, withTyped, type Field, type Table, type Variant } from './fields.ts';
+
+/** Adds or changes a connection. */
+export function ConnectionDialog(props: {
+  readonly variant: Variant;
+  readonly existing: Connection | undefined;
+  readonly onSave: (table: Table) => Promise<void>;
+  readonly onClose: () => void;
+}): VNode {
+  const { variant, existing } = props;
+  const table = existing?.table ?? variant.fixed;
+  const fields = variant.fields.filter(({ key }) => existing === undefined || key !== 'name');
+  const ruleFields = variant.ruleFields && [...variant.ruleFields, ...rightsFields];
+  const [rules, setRules] = useState(() =>
+    ((table['rules'] ?? [{}]) as readonly Table[]).map((rule, id) => ({ id, rule })),
+  );
+  const save = (typed: (name: string) => string): Promise<void> =>
+    props.onSave({
+      ...withTyped(table, fields, typed),
+      rules:
+        ruleFields &&
+        rules.map(({ id, rule }) => ({
+          ...withTyped(rule, ruleFields, (key) => typed(`${id}.${key}`)),
+          admin: typed(`${id}.admin`) !== '',
+        })),
+    });
+  const addRule = (): void => setRules([...rules, { id: (rules.at(-1)?.id ?? -1) + 1, rule: {} }]);
+  return (
+    <Dialog
+      title={existing === undefined ? `New ${variant.title}` : `Change ${existing.name}`}
+      class={ruleFields === undefined ? '' : 'large'}
+      onClose={props.onClose}
+    >
+      <Form verb="Save" onSubmit={save}>
+        <Inputs fields={fields} table={table} prefix="" />
+        {ruleFields &&
+          rules.map(({ id, rule }, at) => (
+            <fieldset key={id} class="card" aria-label={`Rule ${at + 1}`}>
+              <Inputs fields={ruleFields} table={rule} prefix={`${id}.`} />
+              <div class="bar">
+                <label class="grow">
+                  <input type="checkbox" name={`${id}.admin`} defaultChecked={rule['admin'] === true} />
+                  Is an administrator
+                </label>
+                <button type="button" onClick={() => setRules(rules.filter((other) => other.id !== id))}>
+                  Remove rule
+                </button>
+              </div>
+            </fieldset>
+          ))}
+        {ruleFields && (
+          <div class="bar">
+            <small class="grow">
+              A person gets the rights of all rules that match, and is refused without any.
+            </small>
+            <button type="button" onClick={addRule}>
+              Add rule
+            </button>
+          </div>
+        )}
+      </Form>
+    </Dialog>
+  );
+}
+
+function Inputs(props: {
+  readonly fields: readonly Field[];
+  readonly table: Table;
+  readonly prefix: string;
+}): VNode {
+  return (
+    <div class="tiles">
+      {props.fields.map(({ key, label, hint, example, type, isRequired }) => (
+        <div key={key}>
+          <label>
+            {label}
+            <input
+              name={props.prefix + key}
+              {...(type === 'secret'
+                ? { type: 'password', autocomplete: 'new-password' }
+                : { type: 'text', autocomplete: 'off' })}
+              defaultValue={textOf(props.table[key])}
+              placeholder={example}
+              required={isRequired}
+              autocapitalize="off"
+            />
+          </label>
+          {hint !== undefined && <small class="grow">{hint}</small>}
+        </div>
+      ))}
+    </div>
+  );
+}

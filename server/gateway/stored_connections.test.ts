@@ -1,0 +1,146 @@
+import { Registry } from 'prom-client';
+import { expect, onTestFinished, test } from 'vitest';
+import type { ObjectChange } from '../../backend/object_changes.ts';
+import { MemoryState } from '../../backend/testing/memory_state.ts';
+import { quietLogger } from '../../base/testing/quiet_logger.ts';
+import { loadConfig } from '../config/load.ts';
+import { Settings } from '../config/settings.ts';
+import { valuesRow } from '../config/stored_values.ts';
+import { Shutdown } from '../process/shutdown.ts';
+import { notificationParts } from './notifications.ts';
+import { connectionControl } from './stored_connections.ts';
+import { StoredSettings } from './stored_settings.ts';
+
+const inFile = { name: 'filed', type: 'webhook', url: 'https://file.example.com' } as const;
+const config = { ...(await loadConfig('cluster.toml')), notifications: [inFile] };
+const hook = { kind: 'notifications', name: 'hook' } as const;
+const webhook = {
+  type: 'webhook',
+  url: 'https://example.com/secret-path',
+  authorization: 'Bearer secret-token',
+};
+const company = { kind: 'oidc', name: 'company' } as const;
+const oidc = {
+  issuer: 'https://id.example.com',
+  account_id: '1',
+  client_id: 's3d',
+  client_secret: 'secret-word',
+};
+
+async function open(state = new MemoryState(), secret = Buffer.alloc(32)) {
+  const settings = new Settings(config);
+  const shutdown = new Shutdown(quietLogger);
+  onTestFinished(async () => void (await shutdown.close(10_000)));
+  const stored = await StoredSettings.open(
+    { settings, shutdown, logger: quietLogger, identity: { secret } },
+    state,
+  );
+  return { state, settings, stored, control: connectionControl(stored, settings) };
+}
+
+test('a connection reaches other gateways beside the settings, and its secrets are neither shown nor stored in plain', async () => {
+  const { control, stored, state } = await open();
+  await control.set(hook, webhook);
+  await control.set(company, oidc);
+  await stored.change({ 'gc.ratio': 0.2 });
+  const other = await open(state);
+  expect(other.settings.current).toMatchObject({
+    notifications: [inFile, webhook],
+    oidc: [oidc],
+    gc: { ratio: 0.2 },
+  });
+  const listed = await other.control.list();
+  expect(listed.map(({ name, source }) => `${name} ${source}`)).toEqual([
+    'filed file',
+    'hook runtime',
+    'company runtime',
+  ]);
+  const row = Buffer.from((await state.get(valuesRow.table, valuesRow.key))!).toString();
+  expect(JSON.stringify([listed, row, await stored.show()])).not.toContain('secret-');
+  await control.remove(hook);
+  expect(await other.control.list()).toHaveLength(2);
+  await expect(control.remove(hook)).rejects.toMatchObject({ code: 'NoSuchConnection' });
+});
+
+test('a stored secret is kept for the same address only', async () => {
+  const { control, settings } = await open();
+  await control.set(company, oidc);
+  const shown = (await control.list())[1]!.table;
+  await control.set(company, { ...shown, label: 'Company' });
+  await expect(control.set(company, { ...shown, issuer: 'https://other.example.com' })).rejects.toThrow(
+    'client_secret: give the value again',
+  );
+  await control.list();
+  expect(settings.current.oidc).toMatchObject([{ ...oidc, label: 'Company' }]);
+});
+
+test.each([
+  [company, { ...oidc, token_file: '/etc/hostname' }, 'token_file: only a config file'],
+  [company, { ...oidc, client_secret_env: 'HOME' }, 'client_secret_env: only a config file'],
+  [company, { ...oidc, issuer: 'http://id.example.com' }, 'issuer: anybody on the way'],
+  [company, { ...oidc, isuer: '' }, "did you mean 'issuer'"],
+  [{ ...hook, name: 'filed' }, webhook, 'change it there'],
+  [{ ...hook, name: 'a b' }, webhook, 'name: expected up to 64'],
+  [hook, { ...webhook, url: 'https://example.com/[withheld]' }, 'url: give the value again'],
+  [{ kind: 'ldap', name: 'second' } as const, {}, 'one LDAP server'],
+])('a wrong table changes nothing: %#', async (which, table, message) => {
+  const { control } = await open();
+  await expect(control.set(which, table)).rejects.toMatchObject({
+    code: 'InvalidArgument',
+    message: expect.stringContaining(message) as string,
+  });
+  expect(await control.list()).toHaveLength(1);
+});
+
+test('the number of connections is limited', async () => {
+  const { control } = await open();
+  for (let at = 0; at < 32; at++) await control.set({ ...hook, name: `hook-${at}` }, webhook);
+  await expect(control.set(hook, webhook)).rejects.toMatchObject({ code: 'LimitExceeded' });
+});
+
+test('after a change of the cluster secret, a connection is listed as ignored and can be set again', async () => {
+  const before = await open();
+  await before.control.set(hook, webhook);
+  const { control } = await open(before.state, Buffer.alloc(32, 1));
+  expect((await control.list())[1]?.problem).toContain("can't be decrypted");
+  await control.set(hook, webhook);
+  expect((await control.list())[1]?.problem).toBeNull();
+});
+
+test("a gateway that hasn't heard of a new destination yet queues its events", async () => {
+  const [one, other] = await open().then(async (first) => [first, await open(first.state)] as const);
+  await one.control.set(hook, webhook);
+  const jobs = { add: () => () => undefined };
+  const parts = notificationParts(other.settings, {
+    logger: quietLogger,
+    registry: new Registry(),
+    holder: '',
+    jobs,
+  });
+  const observe = parts.observers[0]!({
+    state: one.state,
+    logger: quietLogger,
+    clock: Date.now,
+    randomBytes: (length) => Buffer.alloc(length),
+  });
+  const queued = async (name: string) => {
+    const rule = {
+      id: '1',
+      kind: 'queue',
+      arn: `arn:s3d:sqs::${name}:webhook`,
+      events: ['s3:ObjectRemoved:*'],
+      prefix: '',
+      suffix: '',
+    };
+    const bucket = {
+      name: 'b',
+      owner: { id: '1' },
+      settings: new Map([['notification', JSON.stringify([rule])]]),
+    };
+    const change = { event: 'ObjectRemoved:Delete', bucket, key: 'k', atMs: 1 } as unknown as ObjectChange;
+    return (await observe(change)).operations;
+  };
+  expect(other.settings.current.notifications).toEqual([inFile]);
+  expect(await queued('hook')).toHaveLength(1);
+  expect(await queued('gone')).toEqual([]);
+});
