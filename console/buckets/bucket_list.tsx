@@ -1,111 +1,128 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
-import { listBuckets, s3 } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { AccountBucket } from '../../admin/account/buckets_api.ts';
+import { readableBytes } from '../../base/byte_sizes.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
-import { counted, readableTime } from '../ui/format.ts';
+import { counted } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
-import { Icon, IconButton } from '../ui/icon.tsx';
-import { Alert, Empty, Heading } from '../ui/parts.tsx';
+import { Icon } from '../ui/icon.tsx';
+import { lazy } from '../ui/lazy.tsx';
+import { When } from '../ui/loaded.tsx';
+import type { PageProps } from '../ui/pages.tsx';
+import { Empty, Heading } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
+import { BucketCards } from './bucket_cards.tsx';
+import { homesOf, reachableBuckets, type Reachable } from './summary.ts';
 
-/** Lists, creates and deletes the buckets of the person's account. */
-export function Buckets({ session }: { readonly session: Session }): VNode {
-  const [deletions, setDeletions] = useState(0);
+const CreateDialog = lazy(async () => (await import('./create_dialog.tsx')).CreateDialog);
+const EmptyBucketDialog = lazy(async () => (await import('../objects/empty_bucket.tsx')).EmptyBucketDialog);
+
+/** Lists the buckets that the person can reach, and creates and deletes them. */
+export function Buckets({ session, route }: PageProps): VNode {
   const [dialog, setDialog] = useState<VNode>();
-  const { value: buckets, error } = useLoaded(() => listBuckets(session), [deletions]);
+  const [deleted, setDeleted] = useState<string>();
+  const loaded = useLoaded((signal) => reachableBuckets(session, signal), []);
+  const { value: reachable, reload } = loaded;
+  const names = reachable?.buckets.map(({ name }) => name) ?? [];
+  useLayoutEffect(() => goToOnlyHome(reachable), [reachable]);
+
   const close = (): void => setDialog(undefined);
-  const open = async (bucket: string): Promise<void> => location.assign(hrefOf('buckets', { bucket }));
-  const create = async (bucket: string): Promise<void> => {
-    await s3(session, { bucket, method: 'PUT' });
-    await open(bucket);
-  };
-  const remove = async (bucket: string): Promise<void> => {
-    await s3(session, { bucket, method: 'DELETE' });
-    setDeletions(deletions + 1);
-    close();
-  };
-  const askToOpen = (): void =>
-    setDialog(
-      <NameDialog
-        verb="Open"
-        hint="Any bucket that your key may list, also one of another account."
-        onName={open}
-        onClose={close}
-      />,
-    );
   const askToCreate = (): void =>
+    setDialog(<CreateDialog session={session} names={names} onCreated={reload} onClose={close} />);
+  const askToDelete = (bucket: string): void => {
+    setDeleted(undefined);
     setDialog(
-      <NameDialog
-        verb="Create"
-        hint="3 to 63 lower-case letters, digits, dots and hyphens."
-        onName={create}
-        onClose={close}
+      <EmptyBucketDialog
+        session={session}
+        bucket={bucket}
+        alsoDelete
+        onDone={() => setDeleted(bucket)}
+        onClose={() => {
+          close();
+          reload();
+        }}
       />,
     );
-  const askToDelete = (bucket: string): void =>
-    setDialog(
-      <Dialog title={`Delete ${bucket}?`} onClose={close}>
-        <Form verb="Delete" isDestructive onSubmit={() => remove(bucket)}>
-          <p class="quiet">Only an empty bucket can be deleted. Its settings are deleted with it.</p>
-        </Form>
-      </Dialog>,
-    );
+  };
   return (
     <>
-      <Heading
-        title="Buckets"
-        hint={
-          buckets === undefined
-            ? session.person.region
-            : `${counted(buckets.length, 'bucket')} in ${session.person.region}`
-        }
-      >
+      <Heading title="Buckets" hint={hintOf(reachable?.buckets, session.person.region)}>
         <div class="bar actions">
-          <button onClick={askToOpen}>Open by name</button>
-          <button class="primary" onClick={askToCreate}>
-            <Icon name="plus" />
-            New bucket
-          </button>
+          <button onClick={() => setDialog(<OpenDialog onClose={close} />)}>Open by name</button>
+          {reachable?.mayCreate !== false && (
+            <button class="primary" onClick={askToCreate}>
+              <Icon name="plus" />
+              New bucket
+            </button>
+          )}
         </div>
       </Heading>
-      <Alert message={error} />
-      {buckets?.length === 0 && (
-        <Empty icon="bucket" title="No buckets yet" hint="Create one, then drop files into it." />
-      )}
-      <ul class="buckets">
-        {buckets?.map(({ name, created }) => (
-          <li key={name} class="card">
-            <a href={hrefOf('buckets', { bucket: name })}>
-              <Icon name="bucket" />
-              <div class="grow">
-                <h2>{name}</h2>
-                <small>{readableTime(created)}</small>
-              </div>
-            </a>
-            <IconButton icon="trash" label={`Delete ${name}`} onClick={() => askToDelete(name)} />
-          </li>
-        ))}
-      </ul>
+      {deleted !== undefined && dialog === undefined && <Deleted bucket={deleted} />}
+      <When loaded={loaded}>
+        {({ buckets, mayCreate, isComplete }) => (
+          <>
+            {!isComplete && (
+              <p class="notice warn">
+                There are more buckets than this list can show. Open the others by name.
+              </p>
+            )}
+            {buckets.length > 0 ? (
+              <BucketCards buckets={buckets} route={route} onDelete={askToDelete} />
+            ) : mayCreate ? (
+              <Empty icon="bucket" title="No buckets yet" hint="Create one, then drop files into it." />
+            ) : (
+              <Empty
+                icon="lock"
+                title="You have no access to a bucket yet"
+                hint="Ask an administrator to give you a bucket or a folder. If you know the name of a public bucket, open it by name."
+              />
+            )}
+          </>
+        )}
+      </When>
       {dialog}
     </>
   );
 }
 
-function NameDialog(props: {
-  readonly verb: string;
-  readonly hint: string;
-  readonly onName: (name: string) => Promise<void>;
-  readonly onClose: () => void;
-}): VNode {
+/** Takes a limited person who has just arrived to their only place. The link to the list still leads to the list. */
+function goToOnlyHome(reachable: Reachable | undefined): void {
+  if (reachable?.isComplete !== true || reachable.mayCreate || !['', '#', '#/'].includes(location.hash))
+    return;
+  const [only, ...others] = reachable.buckets.filter((bucket) => homesOf(bucket).length > 0);
+  if (only !== undefined && others.length === 0) location.replace(hrefOf('buckets', { bucket: only.name }));
+}
+
+function hintOf(buckets: readonly AccountBucket[] | undefined, region: string): string {
+  if (buckets === undefined) return region;
+  const count = `${counted(buckets.length, 'bucket')} in ${region}`;
+  if (buckets.length === 0 || buckets.some(({ usage }) => usage === null)) return count;
+  return `${count} · ${readableBytes(buckets.reduce((sum, { usage }) => sum + (usage?.bytes ?? 0), 0))}`;
+}
+
+/** Takes the focus, because the button that had it is gone with its bucket. */
+function Deleted({ bucket }: { readonly bucket: string }): VNode {
+  const ref = useRef<HTMLParagraphElement>(null);
+  useLayoutEffect(() => ref.current?.focus(), []);
   return (
-    <Dialog title={`${props.verb} a bucket`} onClose={props.onClose}>
-      <Form verb={props.verb} onSubmit={(field) => props.onName(field('name'))}>
+    <p ref={ref} class="notice good" role="status" tabIndex={-1}>
+      The bucket {bucket} was deleted.
+    </p>
+  );
+}
+
+function OpenDialog({ onClose }: { readonly onClose: () => void }): VNode {
+  return (
+    <Dialog title="Open a bucket" onClose={onClose}>
+      <Form
+        verb="Open"
+        onSubmit={async (field) => location.assign(hrefOf('buckets', { bucket: field('name').trim() }))}
+      >
         <label>
           Name
           <input name="name" required autofocus autocomplete="off" autocapitalize="off" />
         </label>
-        <small>{props.hint}</small>
+        <small>Any bucket that you have access to, also a public one or one of another account.</small>
       </Form>
     </Dialog>
   );

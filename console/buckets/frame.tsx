@@ -1,24 +1,44 @@
 import type { VNode } from 'preact';
+import type { AccountBucket } from '../../admin/account/buckets_api.ts';
 import type { Session } from '../api/session.ts';
 import { Tabs } from '../ui/pages.tsx';
-import { Heading } from '../ui/parts.tsx';
+import { Name } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
+import { contentOf, Marks, Quota } from './marks.tsx';
+import { useBucket } from './summary.ts';
 
-/** Shows the name and the state of a bucket, and the links to its pages. */
-export function BucketHeader(props: {
-  readonly session: Session;
+interface HeaderProps {
   readonly bucket: string;
   readonly page: '' | 'settings';
-}): VNode {
-  const { bucket, page } = props;
+}
+
+/** Shows the name and the state of a bucket, and the links to its pages. */
+export function BucketHeader({ session, ...props }: HeaderProps & { readonly session: Session }): VNode {
+  return <LoadedHeader {...props} summary={useBucket(session, props.bucket).value} />;
+}
+
+/** @param props.summary undefined while it loads, and if it can't be loaded. The page below then shows the reason. */
+export function LoadedHeader(props: HeaderProps & { readonly summary: AccountBucket | undefined }): VNode {
+  const { bucket, page, summary } = props;
   const tabs = [
     { title: 'Objects', href: hrefOf('buckets', { bucket }), isCurrent: page === '' },
     { title: 'Settings', href: hrefOf('buckets/settings', { bucket }), isCurrent: page === 'settings' },
   ];
   return (
-    <>
-      <Heading title={bucket} hint="" />
+    <header class="bucket-header">
+      <div class="bar">
+        <h1>
+          <Name text={bucket} />
+        </h1>
+        {summary !== undefined && (
+          <>
+            <Marks bucket={summary} />
+            <p class="quiet">{contentOf(summary)}</p>
+            <Quota bucket={summary} />
+          </>
+        )}
+      </div>
       <Tabs label="Pages of the bucket" tabs={tabs} />
-    </>
+    </header>
   );
 }

@@ -125,6 +125,13 @@ describe('objects', () => {
   });
 });
 
+it('shows any key the buckets that it can reach', async () => {
+  const sent = { keys: otherKeys };
+  expect((await ok('GET /account/buckets', sent)).json).toMatchObject({ buckets: [{ name: 'theirs' }] });
+  expect((await ok('GET /account/buckets/theirs', sent)).json).toMatchObject({ usage: { versions: 0 } });
+  expect((await api.send('GET /account/buckets/mine', sent)).status).toBe(403);
+});
+
 it('lists the buckets of all accounts', async () => {
   await ok('POST /buckets?name=theirs-too&owner=other@example.com');
   const theirs = { name: 'theirs', owner: '222222222222', owner_name: 'other' };

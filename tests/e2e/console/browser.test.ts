@@ -257,7 +257,7 @@ test('the secret is not stored, and a key without admin rights sees only its own
   await page.getByText('No buckets yet').waitFor();
   expect(await page.getByRole('link', { name: 'Cluster' }).count()).toBe(0);
   await page.goto(`${fixture.url}#/buckets?bucket=projects`);
-  await page.getByText('Access Denied').waitFor();
+  await page.getByText('You may not look into this bucket').waitFor();
   await button(page, 'Sign out').click();
   await signIn(page, testKeys);
   await row('launch/').waitFor();
