@@ -180,6 +180,14 @@ test('the right to list buckets shows only their names', async () => {
   expect(page.buckets[3]).toMatchObject({ name: 'homes', places: [], usage: null, versioning: null });
 });
 
+test('rights on objects, and those of a narrowed key, are no right to create buckets', async () => {
+  const callers = [
+    user('homed', { policies: rightsOf(homeFolders) }),
+    user('limited', { policy: alice.policy, limits: [{ kind: 'key', policies: narrowed }] }),
+  ];
+  for (const caller of callers) expect((await list(caller)).may_create).toBe(false);
+});
+
 test('one bucket is described only to those who have access', async () => {
   const headers = basic(user('visitor'));
   const statusOf = async (name: string) => (await send(`GET /account/buckets/${name}`, headers)).status;

@@ -6,6 +6,7 @@ import type { Statement } from './document.ts';
 import { statementsAbout } from './evaluate.ts';
 import { coversPattern, isGranted } from './grants.ts';
 import { s3Arn } from './own_rights.ts';
+import { replaceVariables } from './pattern.ts';
 
 /** An action, in lower case, on a bucket or on its objects. */
 interface Scope {
@@ -42,13 +43,17 @@ export function mayBeGranted(credential: Credential, scope: Scope): boolean {
   );
 }
 
-/** Like `mayBeGranted`, for a bucket of any name. */
+/** Like `mayBeGranted`, for an action on a bucket of any name. The credential's limits must allow it somewhere too. */
 export function mayBeGrantedAnywhere(credential: Credential, action: string): boolean {
-  return identityOf(credential).some((rights) =>
+  const namesBucket = ({ effect, notResources, resourcePatterns }: Statement): boolean =>
+    effect === 'Allow' &&
+    (notResources || resourcePatterns.some((pattern) => !replaceVariables(pattern, () => '').includes('/')));
+  const mayAllow = (rights: Rights): boolean =>
     typeof rights === 'string'
-      ? statementsOf(rights, action).some(({ effect }) => effect === 'Allow')
-      : rights.some((grant) => isGranted([{ ...grant, bucket: '*' }], action, '')),
-  );
+      ? statementsOf(rights, action).some(namesBucket)
+      : rights.some((grant) => isGranted([{ ...grant, bucket: '*' }], action, ''));
+  const limits = (credential.limits ?? []).map(({ policies }) => rightsOf(policies));
+  return [identityOf(credential), ...limits].every((list) => list.some(mayAllow));
 }
 
 /**

@@ -87,10 +87,11 @@ export function Buckets({ session, route }: PageProps): VNode {
 
 /** Takes a limited person who has just arrived to their only place. The link to the list still leads to the list. */
 function goToOnlyHome(reachable: Reachable | undefined): void {
-  if (reachable?.isComplete !== true || reachable.mayCreate || !['', '#', '#/'].includes(location.hash))
-    return;
+  if (reachable?.isComplete !== true || !['', '#', '#/'].includes(location.hash)) return;
   const [only, ...others] = reachable.buckets.filter((bucket) => homesOf(bucket).length > 0);
-  if (only !== undefined && others.length === 0) location.replace(hrefOf('buckets', { bucket: only.name }));
+  if (only === undefined || others.length > 0) return;
+  const hasAll = only.places.some(({ prefix, list }) => prefix === '' && list);
+  if (!hasAll || !reachable.mayCreate) location.replace(hrefOf('buckets', { bucket: only.name }));
 }
 
 function hintOf(buckets: readonly AccountBucket[] | undefined, region: string): string {
