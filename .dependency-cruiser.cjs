@@ -42,6 +42,7 @@ const floors = {
     'connections',
     'locks',
     'users',
+    'keys',
     'access',
     'account',
     'apply',

@@ -8,6 +8,7 @@ import { connections } from './connections/api.ts';
 import { diagnostics } from './diagnostics/api.ts';
 import { anyObject, type AnswerOf, type Json, type PathNames, type Routes } from './http/route.ts';
 import { jobs } from './jobs/api.ts';
+import { keys } from './keys/api.ts';
 import { locks } from './locks/api.ts';
 import { maintenance } from './maintenance/api.ts';
 import { settings } from './settings/api.ts';
@@ -23,7 +24,7 @@ export const subjects = {
   objects,
   account,
   locks,
-  users: { ...users, ...minioUsers, ...access },
+  users: { ...users, ...keys, ...minioUsers, ...access },
   cluster,
   maintenance: { ...maintenance, ...jobs, ...usage },
   service: { ...health, ...settings, ...connections, ...apply, ...document },

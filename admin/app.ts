@@ -13,6 +13,7 @@ import { diagnosticsRoutes } from './diagnostics/routes.ts';
 import { healthRoutes } from './cluster/health_routes.ts';
 import { jobRoutes } from './jobs/routes.ts';
 import { joinRoutes } from './cluster/join_routes.ts';
+import { keyRoutes } from './keys/routes.ts';
 import { adminLockRoutes } from './locks/routes.ts';
 import { adminLogin } from './http/login.ts';
 import { LoginThrottle } from '../base/login_throttle.ts';
@@ -61,6 +62,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', adminLockRoutes(options));
   app.route('/', minioUserRoutes(options));
   app.route('/', userRoutes(options));
+  app.route('/', keyRoutes(options));
   app.route('/', accessRoutes(options));
   app.route('/', applyRoutes(options));
   app.route('/', bucketRoutes(options));

@@ -45,6 +45,10 @@ export interface AdminOptions {
   readonly console?: ConsoleOptions | undefined;
   /** Requests and log of this process. If absent, there are no routes under `/diagnostics`. */
   readonly diagnostics?: DiagnosticsSource | undefined;
+  /** Returns the CA that a client of this host name needs, and whether the certificate has the name. Absent without TLS. */
+  readonly clientTrust?:
+    | ((host: string) => Promise<{ readonly authority: string | undefined; readonly namesHost: boolean }>)
+    | undefined;
   /** The `[[buckets]]` of the config. Default: none. */
   readonly configuredBuckets?: readonly { readonly name: string; readonly pathname?: string | undefined }[];
   readonly backend: Backend;

@@ -59,6 +59,16 @@ export function Login({ error, onSession }: LoginProps): VNode {
         ))}
       </div>
       <LoginForm key={way.title} way={way} onSession={onSession} />
+      {way.title === 'Access key' && (
+        <details>
+          <summary>Where do I find my first key?</summary>
+          <p class="quiet">
+            In the store's config file, under <code>[[auth]]</code>. After <code>s3d init</code>, that is{' '}
+            <code>config/server.toml</code>. In the store's folder, <code>s3d env</code> prints it too. If
+            somebody else runs the store, ask them for a key or a password.
+          </p>
+        </details>
+      )}
     </main>
   );
 }

@@ -1,6 +1,7 @@
 import { Hono } from 'hono';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { accountBucketRoutes } from './bucket_routes.ts';
+import { clientRoutes } from './client_routes.ts';
 import { policyRoutes } from './policy_routes.ts';
 
 /** Returns the routes under `/account/`. Their callers need not be administrators, so each route asks `CallerRights`. */
@@ -11,6 +12,7 @@ export function accountRoutes(options: AdminOptions): Hono<AdminEnv> {
     return next();
   });
   app.route('/', accountBucketRoutes(options));
+  app.route('/', clientRoutes(options));
   app.route('/', policyRoutes());
   // The administrators' login would answer 401, which ends a console's session.
   app.all('/account/*', (c) => c.notFound());

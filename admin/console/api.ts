@@ -46,12 +46,18 @@ export interface Link {
 
 /** Answer to `GET /console/keys`. */
 export interface OwnKeys {
-  readonly keys: readonly Pick<
-    AccessKey,
-    'access_key_id' | 'disabled' | 'created' | 'expires' | 'description'
-  >[];
-  /** Reason why this session can't make a key. */
+  readonly keys: readonly (AccessKey & {
+    readonly expired: boolean;
+    readonly last_used?: string | undefined;
+  })[];
+  /** Reason why this session can't make a key, or change the policy or expiry of one. */
   readonly create_refusal?: string | undefined;
+  /** Reason why it can't disable or edit a key. */
+  readonly update_refusal?: string | undefined;
+  readonly delete_refusal?: string | undefined;
+  readonly enable_refusal?: string | undefined;
+  /** Reason why it can't choose the ID and secret of a new key. */
+  readonly choose_refusal?: string | undefined;
   /** Longest life of a new key, if there is a limit. */
   readonly max_days?: number | undefined;
   readonly has_password: boolean;

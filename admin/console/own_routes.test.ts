@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { OwnAccess } from '../../iam/login/own_access.ts';
 import { holderName } from '../../iam/store/people.ts';
 import { testActor } from '../../iam/testing/memory_directory.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
@@ -51,7 +52,12 @@ describe('a user', () => {
       { description: 'laptop', disabled: true, expires: inDays(1) },
     ]);
     await gateway.call(`DELETE /keys/${idOf(key)}`, ann);
-    expect((await gateway.call('GET /keys', ann)).json).toEqual({ keys: [], has_password: true });
+    expect((await gateway.call('GET /keys', ann)).json).toEqual({
+      keys: [],
+      has_password: true,
+      enable_refusal: expect.stringContaining('iam:UpdateAccessKey') as string,
+      choose_refusal: expect.stringContaining('administrator') as string,
+    });
   });
 
   test('changes no keys with a key, even with all rights on S3', async () => {
@@ -94,6 +100,144 @@ describe('a user', () => {
     expect((await change(password)).status).toBe(200);
     expect((await gateway.call('GET /session', ann)).status).toBe(401);
     expect((await gateway.signIn({ user_name: 'ann', password: 'another one' })).status).toBe(200);
+  });
+});
+
+describe('an edit of an own key', () => {
+  const reading = document('Allow', 's3:GetObject');
+  const managing = { name: 'keys', document: document('Allow', 'iam:*') };
+  const chosen = { access_key_id: 'my-own-id', secret_access_key: 'a secret of my own' };
+  const edit = (session: Session, key: Answer, body: object) =>
+    gateway.call(`POST /keys/${idOf(key)}/terms`, session, body);
+  const switchTo = (session: Session, key: Answer, state: 'enable' | 'disable') =>
+    gateway.call(`POST /keys/${idOf(key)}/${state}`, session);
+
+  /** Tries each way to more rights or a longer life, and returns the statuses. */
+  async function widenings(session: Session, key: Answer): Promise<number[]> {
+    const answers = [
+      await edit(session, key, { document: null }),
+      await edit(session, key, { document: document('Allow', '*') }),
+      await edit(session, key, { expires: null }),
+      await edit(session, key, { expires: inDays(400) }),
+      await switchTo(session, key, 'enable'),
+      await create(session, { chosen }),
+    ];
+    return answers.map(({ status }) => status);
+  }
+  const allRefused = Array.from({ length: 6 }, () => 403);
+
+  test('changes what it names, keeps the rest, and refuses bad terms', async () => {
+    const [ann, bob] = [await asUser('ann'), await asUser('bob')];
+    const key = await create(ann, { description: 'old', document: reading, expires: inDays(1) });
+    expect((await edit(bob, key, { document: null })).status).toBe(404);
+    expect((await edit(ann, key, { document: '{}' })).json['error']).toBe('MalformedPolicy');
+    expect((await edit(ann, key, { expires: inDays(-1) })).json['error']).toBe('Expired');
+    await edit(ann, key, { description: 'new', expires: inDays(2) });
+    const { json } = await gateway.call('GET /keys', ann);
+    expect(json['keys']).toMatchObject([{ description: 'new', document: reading, expires: inDays(2) }]);
+    expect(JSON.stringify(json)).not.toMatch(/secret/i);
+    expect((await find(key))?.limits).toHaveLength(1);
+    await edit(ann, key, { document: null, expires: null });
+    expect(await find(key)).not.toHaveProperty('limits');
+    expect(await find(key)).not.toHaveProperty('expiresMs');
+  });
+
+  test.each(['POST /keys/ID/terms', 'POST /keys/ID/enable'])(
+    'by %s needs a session and its token',
+    async (route) => {
+      const ann = await asUser('ann', { admin: true });
+      const line = route.replace('ID', idOf(await create(ann)));
+      for (const headers of [{}, { cookie: ann['cookie'] ?? '' }])
+        expect((await gateway.call(line, headers, {})).status).toBe(401);
+      expect((await gateway.call(line, ann, {})).status).toBe(200);
+    },
+  );
+
+  test('by a narrowed key widens neither itself nor another, even for an administrator', async () => {
+    const ann = await asUser('ann', { admin: true, hasAwsId: true, inlinePolicies: [managing] });
+    const terms = { document: managing.document, expires: inDays(2) };
+    const [key, other] = [await create(ann, terms), await create(ann, terms)];
+    const session = await asKey(key);
+    expect(await widenings(session, key)).toEqual(allRefused);
+    expect(await widenings(session, other)).toEqual(allRefused);
+    expect((await switchTo(session, other, 'disable')).status).toBe(200);
+  });
+
+  test('by a key that expires gives no key a longer life, and no longer-lived key more rights', async () => {
+    const ann = await asUser('ann', { inlinePolicies: [managing] });
+    const [short, lasting] = [
+      await create(ann, { expires: inDays(2) }),
+      await create(ann, { document: reading }),
+    ];
+    const session = await asKey(short);
+    expect(await widenings(session, lasting)).toEqual(allRefused);
+    expect((await edit(session, short, { expires: inDays(3) })).status).toBe(403);
+    expect((await edit(session, lasting, { description: 'only words' })).status).toBe(200);
+    expect((await edit(session, lasting, { document: null, expires: inDays(2) })).status).toBe(200);
+  });
+
+  test.each([
+    ['a boundary', { boundary: 'arn:aws:iam::aws:policy/AmazonS3FullAccess' }] as const,
+    ...['iam:CreateAccessKey', 'iam:UpdateAccessKey'].map(
+      (action) =>
+        [
+          `a Deny of ${action}`,
+          { inlinePolicies: [managing, { name: 'no', document: document('Deny', action) }] },
+        ] as const,
+    ),
+  ])('is bound by %s', async (_, fields) => {
+    const ann = await asUser('ann', { admin: true, hasAwsId: true, inlinePolicies: [managing] });
+    const key = await create(ann, { document: reading, expires: inDays(1) });
+    await gateway.editUser('ann', () => fields);
+    expect(await widenings(ann, key)).toEqual(allRefused);
+  });
+
+  test('is refused to a token', async () => {
+    const ann = await asUser('ann', { admin: true, inlinePolicies: [managing] });
+    const [key, narrow] = [await create(ann), await create(ann, { document: reading })];
+    const { nowMs } = gateway.world;
+    const credential = { ...(await find(key))!, temporary: { token: 't', issuedMs: nowMs } };
+    const own = new OwnAccess(gateway.directory, {
+      credential,
+      person: undefined,
+      client: undefined,
+      nowMs,
+      values: () => undefined,
+    });
+    await expect(own.createKey({})).rejects.toThrow('a token');
+    await expect(own.editKey(idOf(narrow), { policy: null })).rejects.toThrow('a token');
+    await expect(own.enableKey(idOf(narrow))).rejects.toThrow('a token');
+  });
+
+  test("by a provider's person needs a fresh login, and stays within its 30 days", async () => {
+    const session = await asPerson();
+    const key = await create(session, { document: reading, expires: inDays(1) });
+    for (const expires of [null, inDays(31)])
+      expect((await edit(session, key, { expires })).status).toBe(403);
+    expect((await edit(session, key, { expires: inDays(30) })).status).toBe(200);
+    gateway.world.nowMs += 16 * 60_000;
+    expect(await widenings(session, key)).toEqual(allRefused);
+  });
+
+  test('enables a key, or chooses its ID and secret, only if a policy allows it', async () => {
+    const ann = await asUser('ann', { hasAwsId: true });
+    const key = await create(ann);
+    await switchTo(ann, key, 'disable');
+    expect((await switchTo(ann, key, 'enable')).status).toBe(403);
+    expect((await create(ann, { chosen })).status).toBe(403);
+    await gateway.editUser('ann', () => ({ inlinePolicies: [managing] }));
+    await switchTo(ann, key, 'enable');
+    expect(await find(key)).toBeDefined();
+    expect(await find(await create(ann, { chosen }))).toMatchObject({
+      secretAccessKey: chosen.secret_access_key,
+    });
+    expect((await create(await asUser('bob', { admin: true }), { chosen })).json['error']).toBe(
+      'AlreadyExists',
+    );
+    const weak = { access_key_id: 'another', secret_access_key: 'minioadmin' };
+    expect((await create(ann, { chosen: weak })).status).toBe(400);
+    // The ID of this user's key is its aws:userid.
+    expect((await create(await asUser('cid', { inlinePolicies: [managing] }), { chosen })).status).toBe(403);
   });
 });
 

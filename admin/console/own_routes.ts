@@ -7,14 +7,19 @@ import { requestValues } from '../../iam/query/protocol.ts';
 import { signedRequest } from '../http/authenticate.ts';
 import { auditAction, auditedAs, clientOf } from '../http/login.ts';
 import { proofOf } from '../http/session_proof.ts';
+import { chosenKey, termsEdit } from '../keys/api.ts';
 import type { AdminEnv } from '../options.ts';
+import { describeKey } from '../users/user_json.ts';
 import type { OwnKeys, OwnNewKey } from './api.ts';
 import { Logins, password } from './logins.ts';
 import { jsonBody, required, smallBody, type RouteOptions } from './requests.ts';
 
 const dayMs = 86_400_000;
 const keyBody = z.strictObject({
-  description: z.string().min(1).max(256).optional(),
+  description: termsEdit.shape.description.unwrap(),
+  document: termsEdit.shape.document.unwrap(),
+  expires: termsEdit.shape.expires.unwrap(),
+  chosen: chosenKey.optional(),
   expires_s: z
     .int()
     .min(1)
@@ -54,26 +59,36 @@ export function ownRoutes(options: RouteOptions, throttle: LoginThrottle): Hono<
 
   app.get('/keys', (c) =>
     answer(c, async (own): Promise<OwnKeys> => {
-      const { keys, hasPassword, createRefusal, latestExpiryMs } = await own.describe();
+      const { keys, hasPassword, latestExpiryMs, ...refusals } = await own.describe();
       return {
-        keys: keys.map(({ accessKeyId, disabled, createdMs, terms }) => ({
-          access_key_id: accessKeyId,
-          disabled,
-          created: new Date(createdMs).toISOString(),
-          expires: isoTime(terms?.expiresMs),
-          description: terms?.description,
-        })),
+        keys: await Promise.all(
+          keys.map(async ({ sealedSecret: _, ...key }) => ({
+            ...describeKey(key),
+            expired: (key.terms?.expiresMs ?? Infinity) <= clock(),
+            last_used: isoTime((await directory.lastUse(key.accessKeyId))?.atMs),
+          })),
+        ),
         has_password: hasPassword,
-        create_refusal: createRefusal,
+        create_refusal: refusals.createRefusal,
+        update_refusal: refusals.updateRefusal,
+        delete_refusal: refusals.deleteRefusal,
+        enable_refusal: refusals.enableRefusal,
+        choose_refusal: refusals.chooseRefusal,
         max_days: latestExpiryMs && Math.ceil((latestExpiryMs - clock()) / dayMs),
       };
     }),
   );
 
   app.post('/keys', smallBody, async (c) => {
-    const { description, expires_s: seconds } = await jsonBody(c, keyBody);
+    const { description, expires_s: seconds, expires, document, chosen } = await jsonBody(c, keyBody);
     return answer(c, async (own): Promise<OwnNewKey> => {
-      const key = await own.createKey({ description, lifetimeMs: seconds && seconds * 1000 });
+      const key = await own.createKey({
+        description,
+        lifetimeMs: seconds && seconds * 1000,
+        expiresMs: expires,
+        policy: document,
+        chosen: chosen && { accessKeyId: chosen.access_key_id, secretAccessKey: chosen.secret_access_key },
+      });
       c.set('subject', { createdKey: key.accessKeyId });
       return {
         access_key_id: key.accessKeyId,
@@ -83,6 +98,14 @@ export function ownRoutes(options: RouteOptions, throttle: LoginThrottle): Hono<
     });
   });
 
+  app.post('/keys/:id/terms', smallBody, async (c) => {
+    const { expires, description, document } = await jsonBody(c, termsEdit);
+    const terms = { expiresMs: expires, description, policy: document };
+    c.set('subject', { terms });
+    return answer(c, (own) => own.editKey(c.req.param('id'), terms));
+  });
+
+  app.post('/keys/:id/enable', (c) => answer(c, (own) => own.enableKey(c.req.param('id'))));
   app.post('/keys/:id/disable', (c) => answer(c, (own) => own.disableKey(c.req.param('id'))));
   app.delete('/keys/:id', (c) => answer(c, (own) => own.deleteKey(c.req.param('id'))));
 

@@ -4,8 +4,11 @@ export interface PrefixAccess {
   readonly bucket: string;
   /** A folder. A missing `/` at its end is added, so that `ann` doesn't open `anna/`. Default: the whole bucket. */
   readonly prefix?: string | undefined;
-  /** `write` includes `read`, and deleting. It can't delete earlier versions, so versioning still protects them. */
-  readonly access: 'read' | 'write';
+  /**
+   * `write` includes `read`, and deleting. It can't delete earlier versions, so versioning still protects them.
+   * `upload` can add and replace objects, but not read, list or delete them.
+   */
+  readonly access: 'read' | 'write' | 'upload';
 }
 
 const patternSyntax = /\*|\$\{/;
@@ -33,6 +36,10 @@ const write = {
   ],
   listings: [...read.listings, 's3:ListBucketMultipartUploads'],
 };
+const upload = {
+  objects: ['s3:PutObject', 's3:PutObjectTagging', 's3:AbortMultipartUpload', 's3:ListMultipartUploadParts'],
+  listings: [],
+};
 
 /**
  * Returns the identity policy that gives access to one bucket or one of its folders. `?` and `$` in the prefix stand
@@ -49,13 +56,13 @@ export function prefixPolicy({ bucket, prefix = '', access }: PrefixAccess): str
   const folder = prefix === '' || prefix.endsWith('/') ? prefix : `${prefix}/`;
   const keys = `${folder.replace(/[?$]/g, (character) => `\${${character}}`)}*`;
   const arn = `arn:aws:s3:::${bucket}`;
-  const { objects, listings } = { read, write }[access];
+  const { objects, listings } = { read, write, upload }[access];
   const inFolder = folder === '' ? {} : { Condition: { StringLike: { 's3:prefix': keys } } };
   const statements = [
     { Sid: 'Objects', Effect: 'Allow', Action: objects, Resource: `${arn}/${keys}` },
     { Sid: 'Listings', Effect: 'Allow', Action: listings, Resource: arn, ...inFolder },
     { Sid: 'Location', Effect: 'Allow', Action: 's3:GetBucketLocation', Resource: arn },
-  ];
+  ].filter(({ Action }) => Action.length > 0);
   return JSON.stringify({ Version: '2012-10-17', Statement: statements }, undefined, 2);
 }
 

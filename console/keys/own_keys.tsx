@@ -1,132 +1,93 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { OwnKeys, OwnNewKey } from '../../admin/console/api.ts';
+import type { OwnKeys } from '../../admin/console/api.ts';
 import type { Session } from '../api/session.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
-import { counted, readableTime } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
-import { Icon, IconButton } from '../ui/icon.tsx';
+import { Icon } from '../ui/icon.tsx';
+import { lazy } from '../ui/lazy.tsx';
+import { When } from '../ui/loaded.tsx';
 import { NewPassword, newPasswordOf } from '../ui/new_password.tsx';
-import { Alert, Empty, Facts, Heading, Name, Table } from '../ui/parts.tsx';
+import { Heading, Name } from '../ui/parts.tsx';
+import { hrefOf } from '../ui/route.ts';
+import { KeyTable } from './key_table.tsx';
 
-const lifetimesDays = [1, 7, 30, 90, 365];
+const KeyDialog = lazy(async () => (await import('./key_dialog.tsx')).KeyDialog);
+const NewKey = lazy(async () => (await import('./key_forms.tsx')).NewKey);
 
 interface DialogProps {
   readonly session: Session;
   readonly onClose: () => void;
 }
 
-/** Lists, makes and deletes the person's own access keys, and changes their password. */
+/** Lets people manage their own access keys and password. */
 export function Keys({ session }: { readonly session: Session }): VNode {
   const [dialog, setDialog] = useState<VNode>();
-  const [round, setRound] = useState(0);
-  const { value, error } = useLoaded(() => session.json<OwnKeys>('/console/keys'), [round]);
+  const loaded = useLoaded(
+    async (signal) => ({
+      ...(await session.json<OwnKeys>('/console/keys', { signal })),
+      ...({ session, base: '/console/keys' } as const),
+    }),
+    [],
+  );
+  const { value: own } = loaded;
   const onClose = (): void => {
     setDialog(undefined);
-    setRound((count) => count + 1);
+    loaded.reload();
   };
-  const props = { session, onClose };
-  const rows = (value?.keys ?? []).map(({ access_key_id: id, disabled, description, created, expires }) => [
-    <Name text={disabled ? `${id} (disabled)` : id} />,
-    <Name text={description ?? ''} />,
-    readableTime(created),
-    expires === undefined ? 'Never' : readableTime(expires),
-    <IconButton
-      icon="trash"
-      label={`Delete ${id}`}
-      onClick={() => setDialog(<DeleteKey {...props} id={id} />)}
-    />,
-  ]);
+  const mayCreate = own !== undefined && own.create_refusal === undefined;
+  const { admin } = session.person;
   return (
     <>
       <Heading title="My keys" hint="Access keys for your S3 clients.">
         <div class="bar actions">
-          {value?.has_password === true && (
-            <button onClick={() => setDialog(<ChangePassword {...props} />)}>Change password</button>
+          {own?.has_password === true && (
+            <button onClick={() => setDialog(<ChangePassword session={session} onClose={onClose} />)}>
+              Change password
+            </button>
           )}
-          {value !== undefined && value.create_refusal === undefined && (
-            <button class="primary" onClick={() => setDialog(<NewKey {...props} maxDays={value.max_days} />)}>
+          {mayCreate && (
+            <button onClick={() => setDialog(<NewKey keeper={own} onClose={onClose} />)}>New key</button>
+          )}
+          {(mayCreate || admin) && (
+            <button
+              class="primary"
+              onClick={() => setDialog(<KeyDialog session={session} onClose={onClose} />)}
+            >
               <Icon name="plus" />
-              New key
+              Key for an application
             </button>
           )}
         </div>
       </Heading>
-      <Alert message={error} />
-      {value?.create_refusal !== undefined && (
+      {own?.create_refusal !== undefined && (
         <p class="notice quiet">
-          You can't make a key here: <Name text={value.create_refusal} />.
+          You can't make a key for yourself: <Name text={own.create_refusal} />.
         </p>
       )}
-      {value?.keys.length === 0 && value.create_refusal === undefined && (
-        <Empty icon="key" title="No keys yet" hint="A key has the same rights as you." />
+      {admin && (
+        <p class="quiet">
+          The keys of applications and other users are under{' '}
+          <a class="link" href={hrefOf('people/keys')}>
+            all keys
+          </a>
+          .
+        </p>
       )}
-      {rows.length > 0 && (
-        <Table title="Access keys" columns={['ID', 'Description', 'Created', 'Expires', '']} rows={rows} />
-      )}
+      <When loaded={loaded}>
+        {(keeper) =>
+          (mayCreate || keeper.keys.length > 0) && (
+            <KeyTable
+              keeper={keeper}
+              keys={keeper.keys}
+              emptyHint="A key has your rights, or fewer."
+              onChanged={loaded.reload}
+            />
+          )
+        }
+      </When>
       {dialog}
     </>
-  );
-}
-
-function NewKey({
-  session,
-  onClose,
-  maxDays,
-}: DialogProps & { readonly maxDays: number | undefined }): VNode {
-  const [key, setKey] = useState<OwnNewKey>();
-  const create = async (field: (name: string) => string): Promise<void> => {
-    const body = JSON.stringify({
-      description: field('description').trim() || undefined,
-      expires_s: Number(field('days')) * 86_400 || undefined,
-    });
-    setKey(await session.json<OwnNewKey>('/console/keys', { method: 'POST', body }));
-  };
-  return (
-    <Dialog title="New key" onClose={onClose}>
-      {key === undefined ? (
-        <Form verb="Create key" onSubmit={create}>
-          <label>
-            Description
-            <input name="description" maxLength={256} autofocus />
-          </label>
-          <label>
-            Expires after
-            <select name="days">
-              <option value={0}>{maxDays === undefined ? 'Never' : counted(maxDays, 'day')}</option>
-              {lifetimesDays
-                .filter((days) => days < (maxDays ?? Infinity))
-                .map((days) => (
-                  <option value={days}>{counted(days, 'day')}</option>
-                ))}
-            </select>
-          </label>
-        </Form>
-      ) : (
-        <>
-          <Facts
-            rows={[
-              ['Access key ID', key.access_key_id],
-              ['Secret', key.secret_access_key],
-              ['Expires', key.expires === undefined ? 'Never' : readableTime(key.expires)],
-            ]}
-          />
-          <p class="notice warn">Save the secret now. It is shown only this once.</p>
-        </>
-      )}
-    </Dialog>
-  );
-}
-
-function DeleteKey({ session, onClose, id }: DialogProps & { readonly id: string }): VNode {
-  const remove = (): Promise<void> =>
-    session.send(`/console/keys/${encodeURIComponent(id)}`, { method: 'DELETE' }).then(onClose);
-  return (
-    <Dialog title={`Delete ${id}?`} onClose={onClose}>
-      <Form verb="Delete" isDestructive onSubmit={remove}>
-        <p class="quiet">Clients and share links that use this key stop working.</p>
-      </Form>
-    </Dialog>
   );
 }
 

@@ -1,24 +1,91 @@
 import type { VNode } from 'preact';
+import type { OwnRights } from '../../admin/account/client_api.ts';
 import type { Session } from '../api/session.ts';
-import { Heading, Name, Table } from '../ui/parts.tsx';
+import { Code } from '../ui/code.tsx';
+import { useLoaded } from '../ui/hooks.ts';
+import { When } from '../ui/loaded.tsx';
+import { Badge, Empty, Heading, Name } from '../ui/parts.tsx';
+import { sentencesOf, type Rights } from './plain_rights.ts';
 
-/** Shows the person's grants, and the names of their IAM policies. */
-export function Policies({ session }: { readonly session: Session }): VNode {
-  const { policy, policies } = session.person;
-  const rows = policy.map(({ bucket, actions }) => [<Name text={bucket} />, actions.join(', ')]);
+const limitTitles = {
+  key: 'Limit of this key',
+  boundary: 'Limit of your user (permissions boundary)',
+  session: 'Limit of this session',
+};
+
+/** Says in plain words what the person's policies allow. */
+export function MyRights({ session }: { readonly session: Session }): VNode {
+  const loaded = useLoaded((signal) => session.json<OwnRights>('/account/rights', { signal }), []);
   return (
     <>
-      <Heading title="Policies" hint="Bucket policies and ACLs apply as well." />
-      {(rows.length > 0 || policies.length === 0) && (
-        <Table title="Granted to you" columns={['Buckets', 'Actions']} rows={rows} />
+      <Heading title="My rights" hint="A bucket's own policy or ACL can allow or forbid more." />
+      {session.person.admin && (
+        <p class="notice quiet">
+          You are an administrator: you also manage all people, keys and the cluster.
+        </p>
       )}
-      {policies.length > 0 && (
-        <Table
-          title="IAM policies"
-          columns={['Policy']}
-          rows={policies.map((name) => [<Name text={name} />])}
-        />
-      )}
+      <When loaded={loaded}>
+        {({ policies, limits }) => (
+          <>
+            {policies.length === 0 ? (
+              <Empty icon="policy" title="No policy gives you rights" hint="Ask an administrator for some." />
+            ) : (
+              <Policies title="Your policies" hint='"May not" wins over "May".' policies={policies} />
+            )}
+            {limits.map(({ kind, policies }) => (
+              <Policies
+                title={limitTitles[kind]}
+                hint="This adds nothing. Of the rights above, you keep those that it allows too."
+                policies={policies}
+              />
+            ))}
+          </>
+        )}
+      </When>
     </>
+  );
+}
+
+function Policies(props: Pick<OwnRights, 'policies'> & Readonly<Record<'title' | 'hint', string>>): VNode {
+  return (
+    <section class="card stack">
+      <div>
+        <h2>{props.title}</h2>
+        <small>{props.hint}</small>
+      </div>
+      {props.policies.map((one) => (
+        <div class="stack">
+          <Sentences rights={one} />
+          <details class="key-details">
+            <summary>
+              From <Name text={one.source} />
+            </summary>
+            <Code
+              label={`JSON of ${one.source}`}
+              text={one.document ?? JSON.stringify(one.policy, undefined, 2)}
+            />
+          </details>
+        </div>
+      ))}
+    </section>
+  );
+}
+
+export function Sentences({ rights }: { readonly rights: Rights }): VNode {
+  return (
+    <ul class="stack sentences">
+      {sentencesOf(rights).map(({ isDenied, what, where, when }) => (
+        <li>
+          <Badge tone={isDenied ? 'bad' : 'good'}>{isDenied ? 'May not' : 'May'}</Badge>
+          <div class="grow">
+            <Name text={what} />
+            <br />
+            <small>
+              <Name text={when === '' ? where : `${where}, if ${when}`} />
+            </small>
+          </div>
+        </li>
+      ))}
+    </ul>
   );
 }

@@ -4,7 +4,7 @@ import { Pages, type Page, type PageProps } from '../ui/pages.tsx';
 
 const pages: readonly [Page, ...Page[]] = [
   { id: '', title: 'Keys', View: lazy(async () => (await import('./own_keys.tsx')).Keys) },
-  { id: 'rights', title: 'My rights', View: lazy(async () => (await import('./own_rights.tsx')).Policies) },
+  { id: 'rights', title: 'My rights', View: lazy(async () => (await import('./own_rights.tsx')).MyRights) },
 ];
 
 export function KeysRoom(props: PageProps): VNode {

@@ -1,13 +1,13 @@
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess } from '../../auth/policy/access.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
-import { given } from '../../base/given.ts';
 import { ownUser } from '../credentials/rights.ts';
 import { arnOf } from '../store/arns.ts';
 import { actorOf } from '../store/audit.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
 import { nameOf, type AccessKey, type User } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
+import { refusePastExpiry, withEditedTerms, type TermsEdit } from '../store/key_terms.ts';
 import { holderName, type ExternalPerson } from '../store/people.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 import { findHolder, freshLoginMinutes, lastingKeyDays, openHolder } from './lasting_keys.ts';
@@ -57,6 +57,11 @@ export class OwnAccess {
     readonly keys: readonly AccessKey[];
     readonly hasPassword: boolean;
     readonly createRefusal: string | undefined;
+    /** Reason why the caller can't disable keys. */
+    readonly updateRefusal: string | undefined;
+    readonly deleteRefusal: string | undefined;
+    readonly enableRefusal: string | undefined;
+    readonly chooseRefusal: string | undefined;
     readonly latestExpiryMs: number | undefined;
   }> {
     const user = await this.#find(this.#directory);
@@ -64,6 +69,10 @@ export class OwnAccess {
       keys: this.#refusal('ListAccessKeys', user) === undefined ? (user?.keys ?? []) : [],
       hasPassword: user?.loginProfile !== undefined,
       createRefusal: this.#refusal('CreateAccessKey', user),
+      updateRefusal: this.#refusal('UpdateAccessKey', user),
+      deleteRefusal: this.#refusal('DeleteAccessKey', user),
+      enableRefusal: this.#enableRefusal(user),
+      chooseRefusal: this.#chooseRefusal(user),
       latestExpiryMs: this.#latestExpiryMs(),
     };
   }
@@ -72,29 +81,59 @@ export class OwnAccess {
   createKey(asked: {
     readonly description?: string | undefined;
     readonly lifetimeMs?: number | undefined;
+    readonly expiresMs?: number | undefined;
+    /** Narrows the caller's rights. */
+    readonly policy?: string | undefined;
+    readonly chosen?: NewKey | undefined;
   }): Promise<NewKey & { readonly expiresMs: number | undefined }> {
     return this.#change('CreateAccessKey', async (change, found) => {
       const { person } = this.#caller;
+      const { description, policy, chosen } = asked;
+      if (chosen !== undefined) refuse(this.#chooseRefusal(found));
+      refusePastExpiry(asked, change.nowMs);
       const user = person === undefined ? existing(found) : await openHolder(change, person);
       const endMs = Math.min(
         change.nowMs + (asked.lifetimeMs ?? Infinity),
+        asked.expiresMs ?? Infinity,
         this.#latestExpiryMs() ?? Infinity,
       );
       const expiresMs = endMs === Infinity ? undefined : endMs;
-      const terms = given({ expiresMs, description: asked.description });
-      const { pair, key } = change.makeKey();
+      const { pair, key } = change.makeKey(chosen);
       // All keys of a provider's person expire, so they would fill the user in the end.
       const kept = user.keys.filter(
         ({ terms }) => user.external === undefined || (terms?.expiresMs ?? 0) > change.nowMs,
       );
       await change.update(nameOf('user', user), () => ({
-        keys: [...kept, Object.keys(terms).length > 0 ? { ...key, terms } : key],
+        keys: [...kept, withEditedTerms(key, { expiresMs, description, policy })],
       }));
       return { ...pair, expiresMs };
     });
   }
 
-  /** Disables a key. There is no way back here, because the key may be one that an administrator has disabled. */
+  /** Changes the terms of a key. Afterwards the key has no more, and lives no longer, than a new one could. */
+  editKey(accessKeyId: string, edit: TermsEdit): Promise<void> {
+    return this.#replaceKey('UpdateAccessKey', {
+      accessKeyId,
+      by: (key, user) => {
+        const edited = withEditedTerms(key, edit);
+        if (edit.expiresMs === undefined && edit.policy === undefined) return [edited];
+        refuse(this.#refusal('CreateAccessKey', user) ?? this.#lifeRefusal(edited));
+        refusePastExpiry(edit, this.#caller.nowMs);
+        return [edited];
+      },
+    });
+  }
+
+  enableKey(accessKeyId: string): Promise<void> {
+    return this.#replaceKey('UpdateAccessKey', {
+      accessKeyId,
+      by: (key, user) => {
+        refuse(this.#enableRefusal(user) ?? this.#lifeRefusal(key));
+        return [{ ...key, disabled: false }];
+      },
+    });
+  }
+
   disableKey(accessKeyId: string): Promise<void> {
     return this.#replaceKey('UpdateAccessKey', { accessKeyId, by: (key) => [{ ...key, disabled: true }] });
   }
@@ -112,13 +151,16 @@ export class OwnAccess {
 
   #replaceKey(
     action: Action,
-    { accessKeyId, by }: { readonly accessKeyId: string; readonly by: (key: AccessKey) => AccessKey[] },
+    {
+      accessKeyId,
+      by,
+    }: { readonly accessKeyId: string; readonly by: (key: AccessKey, user: User) => AccessKey[] },
   ): Promise<void> {
     return this.#change(action, async (change, user) => {
       const named = user?.keys.find((key) => key.accessKeyId === accessKeyId);
       if (named === undefined) throw new UserRefusedError('NoSuchKey', 'you have no key with this ID');
       await change.update(nameOf('user', existing(user)), ({ keys }) => ({
-        keys: keys.flatMap((key) => (key.accessKeyId === accessKeyId ? by(key) : [key])),
+        keys: keys.flatMap((key) => (key.accessKeyId === accessKeyId ? by(key, existing(user)) : [key])),
       }));
     });
   }
@@ -134,8 +176,7 @@ export class OwnAccess {
 
   async #permitted(action: Action, view: DirectoryView): Promise<User | undefined> {
     const user = await this.#find(view);
-    const refusal = this.#refusal(action, user);
-    if (refusal !== undefined) throw new OwnAccessDeniedError(refusal);
+    refuse(this.#refusal(action, user));
     return user;
   }
 
@@ -145,12 +186,37 @@ export class OwnAccess {
     return person === undefined ? ownUser(view, credential) : findHolder(view, person);
   }
 
-  #refusal(action: Action, user: User | undefined): string | undefined {
+  /** The key may be one that an administrator has disabled, so a login alone isn't enough to enable it. */
+  #enableRefusal(user: User | undefined): string | undefined {
+    const refusal = this.#refusal('CreateAccessKey', user) ?? this.#refusal('UpdateAccessKey', user);
+    if (refusal !== undefined) return refusal;
+    if (this.#refusal('UpdateAccessKey', user, { needsAllow: true }) === undefined) return undefined;
+    return 'this needs a policy that allows iam:UpdateAccessKey; ask an administrator';
+  }
+
+  /** A chosen pair can bring a disabled key back. And where the ID is `aws:userid`, it could be somebody else's. */
+  #chooseRefusal(user: User | undefined): string | undefined {
+    const { credential } = this.#caller;
+    const isUserId = user !== undefined && !user.hasAwsId && user.external === undefined;
+    return isUserId && !credential.admin
+      ? "policies can know your user by its key's ID, so only an administrator may choose one"
+      : this.#enableRefusal(user);
+  }
+
+  #lifeRefusal({ terms }: AccessKey): string | undefined {
+    const latestMs = this.#latestExpiryMs();
+    if (latestMs === undefined || (terms?.expiresMs ?? Infinity) <= latestMs) return undefined;
+    return `the key must expire by ${new Date(latestMs).toISOString()}, like each key that this session makes`;
+  }
+
+  #refusal(action: Action, user: User | undefined, { needsAllow = false } = {}): string | undefined {
     const { credential, person, values, nowMs } = this.#caller;
     const isKey = credential.temporary === undefined;
     const named = user ?? (person && { ...holderName(person), path: '/' });
     if (named === undefined)
       return 'this key is in the config file, so it has no user that could hold others';
+    if (!isKey && person === undefined && credential.temporary.isLogin !== true)
+      return "a token can't manage keys or passwords";
     // The key may have been disabled since its session was verified.
     if (user?.keys.find((key) => key.accessKeyId === credential.accessKeyId)?.disabled === true)
       return 'this key is disabled';
@@ -161,7 +227,8 @@ export class OwnAccess {
     if (action === 'CreateAccessKey' && nowMs - (loginMs ?? nowMs) > freshLoginMinutes * 60_000) {
       return `your login is more than ${freshLoginMinutes} minutes old; sign out and in again`;
     }
-    const implied = !isKey || harmless.has(action) ? [{ source: 'own access', rights: allowAll }] : [];
+    const isImplied = !needsAllow && (!isKey || harmless.has(action));
+    const implied = isImplied ? [{ source: 'own access', rights: allowAll }] : [];
     const { decision, by } = evaluateAccess({
       credential: { ...credential, policies: [...(credential.policies ?? []), ...implied] },
       action: `iam:${action}`,
@@ -184,6 +251,10 @@ export class OwnAccess {
     if (temporary === undefined) return expiresMs;
     return person && temporary.issuedMs + lastingKeyDays * 86_400_000;
   }
+}
+
+function refuse(refusal: string | undefined): void {
+  if (refusal !== undefined) throw new OwnAccessDeniedError(refusal);
 }
 
 function existing(user: User | undefined): User {

@@ -13,6 +13,7 @@ import type {
   User,
 } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
+import { refusePastExpiry, withEditedTerms, type TermsEdit } from '../store/key_terms.ts';
 import { parseHolderName, unknownPerson } from '../store/people.ts';
 import { nameInSlot } from '../store/reader.ts';
 import type { SecretSealer } from '../store/sealed_secret.ts';
@@ -187,18 +188,27 @@ export class UserStore {
 
   /**
    * Creates another key for a user. With terms, it is a service-account key.
-   * @throws UserRefusedError NoSuchUser, TooManyKeys, Expired, MalformedPolicy
+   * @param chosen default: a random ID and secret
+   * @throws UserRefusedError NoSuchUser, TooManyKeys, Expired, MalformedPolicy, AlreadyExists
    */
-  async addKey(name: string, terms?: KeyTerms): Promise<NewKey> {
-    if (this.hasExpired(terms))
-      throw new UserRefusedError('Expired', 'the time of expiry has passed already');
+  async addKey(name: string, terms?: KeyTerms, chosen?: NewKey): Promise<NewKey> {
+    refusePastExpiry(terms, this.#options.clock());
     return this.#change(async (change) => {
-      const { pair, key } = change.makeKey();
+      const { pair, key } = change.makeKey(chosen);
       await change.update(await this.#userNamed(change, name), ({ keys }) => ({
         keys: [...keys, { ...key, terms }],
       }));
       return pair;
     });
+  }
+
+  /**
+   * Changes the terms of a key.
+   * @throws UserRefusedError NoSuchKey, TooManyKeys, Expired, MalformedPolicy
+   */
+  async editKey(accessKeyId: string, edit: TermsEdit): Promise<void> {
+    refusePastExpiry(edit, this.#options.clock());
+    await this.#change((change) => replaceKey(change, accessKeyId, (key) => [withEditedTerms(key, edit)]));
   }
 
   /**

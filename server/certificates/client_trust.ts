@@ -1,4 +1,5 @@
-/** Tells commands that read a config which authorities they need to verify its listeners. */
+/** Tells commands and clients which authorities they need to verify the listeners of a config. */
+import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { getCACertificates } from 'node:tls';
@@ -12,11 +13,43 @@ import { chooseByName, readCertificate } from './public_certificate.ts';
  * @throws CertificateError if a certificate of `[tls]` can't be read
  */
 export async function authorityFileFor(config: Config, host: string): Promise<string | undefined> {
+  return (await hasPublicCertificate(config, host)) ? config.public_ca : ownAuthorityFile(config);
+}
+
+/**
+ * Returns the certificates that a client of `host` must trust beside the system's, and whether the one that it gets names `host`.
+ * @param own the host's cluster certificate as PEM, and the file of its authority if a flag names one
+ * @throws CertificateError
+ */
+export async function clientTrust(
+  config: Config,
+  {
+    host,
+    own,
+  }: { readonly host: string; readonly own: { readonly cert: string; readonly caFile: string | undefined } },
+): Promise<{ readonly authority: string | undefined; readonly namesHost: boolean }> {
+  const isPublic = await hasPublicCertificate(config, host);
+  const file = isPublic ? config.public_ca : (own.caFile ?? ownAuthorityFile(config));
+  const pem = file === undefined ? '' : await readRequired(file, 'clients need it to trust the store');
+  // Everybody who signs in gets this, and an operator's file may hold a private key too.
+  const certificates = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
+  const certificate = new X509Certificate(own.cert);
+  const name = isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host);
+  return {
+    authority: certificates?.map((one) => `${one}\n`).join(''),
+    namesHost: isPublic || name !== undefined,
+  };
+}
+
+function ownAuthorityFile(config: Config): string {
+  return join(config.base_path, 'certs', 'ca.pem');
+}
+
+async function hasPublicCertificate(config: Config, host: string): Promise<boolean> {
   // Clients send no server name for an IP address.
   const offered = isIP(host) === 0 ? config.public_certificates : [];
   const certificates = await Promise.all(offered.map(({ cert }) => readCertificate(cert)));
-  const isPublic = chooseByName(certificates, host) !== undefined;
-  return isPublic ? config.public_ca : join(config.base_path, 'certs', 'ca.pem');
+  return chooseByName(certificates, host) !== undefined;
 }
 
 /**

@@ -20,6 +20,7 @@ import { jobMetrics } from '../metrics/jobs.ts';
 import { adminLoginMetric, s3Metrics } from '../metrics/requests.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { toCredential } from '../process/credentials.ts';
+import { clientTrust } from '../certificates/client_trust.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { StopNotice } from '../process/stop_notice.ts';
 import { readVersion } from '../version.ts';
@@ -100,6 +101,11 @@ export async function startGateway(
     users,
     directory,
     access: { configured: config.auth.map(toCredential), clock },
+    clientTrust:
+      config.tls && certificate !== undefined
+        ? (name: string) =>
+            clientTrust(config, { host: name, own: { cert: certificate.cert, caFile: context.flags.tlsCa } })
+        : undefined,
     configuredBuckets: config.buckets,
     maintenance: {
       version: readVersion,

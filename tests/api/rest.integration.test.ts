@@ -194,6 +194,13 @@ describe('the OpenAPI document', () => {
     await ok('POST /account/policies/check', { json: { kind: 'identity', document: '{}' } });
     await ok('POST /access/explain', { json: { caller: 'eve', action: 's3:GetObject', resource: 'b/k' } });
     const key = String((await ok('POST /users/eve/keys')).json['access_key_id']);
+    await ok(`POST /keys/${key}/terms`, { json: { description: 'a job', expires: null } });
+    const chosen = { access_key_id: 'chosen', secret_access_key: 'a secret of her own' };
+    await ok('POST /users/eve/chosen-keys', { json: { chosen } });
+    for (const path of [`/key-uses?ids=${key},chosen`, '/first-steps', '/account/rights'])
+      await ok(`GET ${path}`);
+    for (const query of ['trust?host=localhost', 'prefix-policy?bucket=b&prefix=p&access=upload'])
+      await ok(`GET /account/${query}`);
     for (const action of ['disable', 'enable', 'rotate']) await ok(`POST /keys/${key}/${action}`);
     for (const line of ['GET /users', `DELETE /keys/${key}`, 'DELETE /users/eve']) await ok(line);
   });

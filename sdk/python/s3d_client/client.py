@@ -189,6 +189,31 @@ class Client(Transport):
             headers={"If-Match": if_match},
         )
 
+    def get_prefix_policy(
+        self,
+        bucket: str,
+        access: Literal["read", "write", "upload"],
+        *,
+        prefix: str | None = None,
+    ) -> models.PrefixPolicy:
+        """Returns the policy that gives access to one bucket or one of its folders. It changes nothing.
+
+        :param access: write includes read and delete; upload has neither.
+        """
+        return self._json(
+            "GET",
+            "/account/prefix-policy",
+            query={"bucket": bucket, "prefix": prefix, "access": access},
+        )
+
+    def get_client_trust(self, host: str) -> models.ClientTrust:
+        """Says what a client must trust when it connects to the S3 listener by a name or an address."""
+        return self._json("GET", "/account/trust", query={"host": host})
+
+    def get_own_rights(self) -> models.OwnRights:
+        """Returns the caller's own policies and limits."""
+        return self._json("GET", "/account/rights")
+
     def check_policy(
         self,
         kind: Literal["identity", "session", "trust", "bucket"],
@@ -440,6 +465,54 @@ class Client(Transport):
     def delete_key(self, id: str) -> models.Outcome:
         """Deletes a key."""
         return self._json("DELETE", "/keys/{id}", path={"id": id})
+
+    def create_chosen_key(
+        self,
+        name: str,
+        chosen: models.ChosenKey,
+        *,
+        expires: str | None = None,
+        description: str | None = None,
+        document: str | None = None,
+    ) -> models.NewKey:
+        """Gives a user a key whose ID and secret the caller has chosen.
+
+        :param name: NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here.
+        :param document: An IAM policy document in place of policy.
+        """
+        return self._json(
+            "POST",
+            "/users/{name}/chosen-keys",
+            path={"name": name},
+            fields={"chosen": chosen, "expires": expires, "description": description, "document": document},
+        )
+
+    def set_key_terms(
+        self,
+        id: str,
+        *,
+        expires: str | None | None = None,
+        description: str | None | None = None,
+        document: str | None | None = None,
+    ) -> models.Outcome:
+        """Changes the expiry, description or policy of a key. An omitted field stays; null removes it."""
+        return self._json(
+            "POST",
+            "/keys/{id}/terms",
+            path={"id": id},
+            fields={"expires": expires, "description": description, "document": document},
+        )
+
+    def list_key_uses(self, ids: str) -> models.KeyUses:
+        """Returns when keys were last used, up to five minutes behind. Keys without a recorded use are left out.
+
+        :param ids: Up to 100 access key IDs, separated by commas.
+        """
+        return self._json("GET", "/key-uses", query={"ids": ids})
+
+    def get_first_steps(self) -> models.FirstSteps:
+        """Says whether the store has its first bucket, key and object."""
+        return self._json("GET", "/first-steps")
 
     def import_minio_users(
         self,

@@ -158,6 +158,18 @@ ChangedField = TypedDict("ChangedField", {
     "to": NotRequired[str],
 })
 
+ChosenKey = TypedDict("ChosenKey", {
+    "access_key_id": str,
+    "secret_access_key": str,
+})
+
+ClientTrust = TypedDict("ClientTrust", {
+    # The CA's certificate as PEM. Absent without TLS, or for a public CA.
+    "authority": NotRequired[str],
+    # False if the S3 listener's certificate isn't valid for this host.
+    "names_host": bool,
+})
+
 Cluster = TypedDict("Cluster", {
     "cluster_id": str,
     "db": "list[DatabaseReplica]",
@@ -254,6 +266,16 @@ FailedDisk = TypedDict("FailedDisk", {
     "reason": str,
 })
 
+FirstSteps = TypedDict("FirstSteps", {
+    # Whether the caller may create and fill buckets. If not, the rest is false.
+    "allowed": bool,
+    "has_bucket": bool,
+    # Whether there is a key beside those of the config.
+    "has_key": bool,
+    # A store with more than five buckets is taken to have one.
+    "has_object": bool,
+})
+
 FolderPage = TypedDict("FolderPage", {
     "folders": "list[FolderUsage]",
     # Marker of the next page; null on the last one.
@@ -299,6 +321,13 @@ Health = TypedDict("Health", {
     "protection": NotRequired["Protection | None"],
     # Weaknesses of the layout.
     "notes": NotRequired[list[str]],
+})
+
+HeldPolicy = TypedDict("HeldPolicy", {
+    "source": str,
+    "policy": NotRequired["list[PolicyGrant]"],
+    # An IAM policy document in place of policy.
+    "document": NotRequired[str],
 })
 
 IdentityTag = TypedDict("IdentityTag", {
@@ -365,6 +394,15 @@ JoinConfig = TypedDict("JoinConfig", {
 
 KeyList = TypedDict("KeyList", {
     "keys": "list[UserKey]",
+})
+
+KeyUse = TypedDict("KeyUse", {
+    "access_key_id": str,
+    "last_used": str,
+})
+
+KeyUses = TypedDict("KeyUses", {
+    "uses": "list[KeyUse]",
 })
 
 LeavingNode = TypedDict("LeavingNode", {
@@ -542,6 +580,12 @@ Outcome = TypedDict("Outcome", {
     "status": Literal["ok", "done", "accepted"],
 })
 
+OwnRights = TypedDict("OwnRights", {
+    "policies": "list[HeldPolicy]",
+    # Each limit must allow a request too.
+    "limits": "list[RightsLimit]",
+})
+
 PartLayout = TypedDict("PartLayout", {
     "number": int,
     "content_id": str,
@@ -669,6 +713,10 @@ PortableUser = TypedDict("PortableUser", {
     "iam_user": NotRequired[bool],
 })
 
+PrefixPolicy = TypedDict("PrefixPolicy", {
+    "document": str,
+})
+
 Protection = TypedDict("Protection", {
     # What may fail now with all objects readable.
     "may_fail": "MayFail",
@@ -779,6 +827,11 @@ RequestTotals = TypedDict("RequestTotals", {
     "groups": "list[RequestGroup]",
     "running_count": int,
     "running": "list[RequestRecord]",
+})
+
+RightsLimit = TypedDict("RightsLimit", {
+    "kind": Literal["key", "boundary", "session"],
+    "policies": "list[HeldPolicy]",
 })
 
 Ring = TypedDict("Ring", {

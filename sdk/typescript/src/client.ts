@@ -159,6 +159,18 @@ export interface ChangedField {
   to?: string | undefined;
 }
 
+export interface ChosenKey {
+  access_key_id: string;
+  secret_access_key: string;
+}
+
+export interface ClientTrust {
+  /** The CA's certificate as PEM. Absent without TLS, or for a public CA. */
+  authority?: string | undefined;
+  /** False if the S3 listener's certificate isn't valid for this host. */
+  names_host: boolean;
+}
+
 export interface Cluster {
   cluster_id: string;
   db: DatabaseReplica[];
@@ -255,6 +267,16 @@ export interface FailedDisk {
   reason: string;
 }
 
+export interface FirstSteps {
+  /** Whether the caller may create and fill buckets. If not, the rest is false. */
+  allowed: boolean;
+  has_bucket: boolean;
+  /** Whether there is a key beside those of the config. */
+  has_key: boolean;
+  /** A store with more than five buckets is taken to have one. */
+  has_object: boolean;
+}
+
 export interface FolderPage {
   folders: FolderUsage[];
   /** Marker of the next page; null on the last one. */
@@ -300,6 +322,13 @@ export interface Health {
   protection?: Protection | null | undefined;
   /** Weaknesses of the layout. */
   notes?: string[] | undefined;
+}
+
+export interface HeldPolicy {
+  source: string;
+  policy?: PolicyGrant[] | undefined;
+  /** An IAM policy document in place of policy. */
+  document?: string | undefined;
 }
 
 export interface IdentityTag {
@@ -366,6 +395,15 @@ export interface JoinConfig {
 
 export interface KeyList {
   keys: UserKey[];
+}
+
+export interface KeyUse {
+  access_key_id: string;
+  last_used: string;
+}
+
+export interface KeyUses {
+  uses: KeyUse[];
 }
 
 export interface LeavingNode {
@@ -543,6 +581,12 @@ export interface Outcome {
   status: 'ok' | 'done' | 'accepted';
 }
 
+export interface OwnRights {
+  policies: HeldPolicy[];
+  /** Each limit must allow a request too. */
+  limits: RightsLimit[];
+}
+
 export interface PartLayout {
   number: number;
   content_id: string;
@@ -670,6 +714,10 @@ export interface PortableUser {
   iam_user?: boolean | undefined;
 }
 
+export interface PrefixPolicy {
+  document: string;
+}
+
 export interface Protection {
   /** What may fail now with all objects readable. */
   may_fail: MayFail;
@@ -780,6 +828,11 @@ export interface RequestTotals {
   groups: RequestGroup[];
   running_count: number;
   running: RequestRecord[];
+}
+
+export interface RightsLimit {
+  kind: 'key' | 'boundary' | 'session';
+  policies: HeldPolicy[];
 }
 
 export interface Ring {
@@ -1207,6 +1260,39 @@ export class Client {
     });
   }
 
+  /** Returns the policy that gives access to one bucket or one of its folders. It changes nothing. */
+  getPrefixPolicy(
+    request: {
+      bucket: string;
+      prefix?: string | undefined;
+      /** write includes read and delete; upload has neither. */
+      access: 'read' | 'write' | 'upload';
+    },
+    options?: CallOptions,
+  ): Promise<PrefixPolicy> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/account/prefix-policy',
+      query: { bucket: request.bucket, prefix: request.prefix, access: request.access },
+      options,
+    });
+  }
+
+  /** Says what a client must trust when it connects to the S3 listener by a name or an address. */
+  getClientTrust(request: { host: string }, options?: CallOptions): Promise<ClientTrust> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/account/trust',
+      query: { host: request.host },
+      options,
+    });
+  }
+
+  /** Returns the caller's own policies and limits. */
+  getOwnRights(options?: CallOptions): Promise<OwnRights> {
+    return this.#transport.json({ method: 'GET', route: '/account/rights', options });
+  }
+
   /** Finds the mistakes in a policy, with their lines. It stores nothing, and needs no rights. */
   checkPolicy(
     request: {
@@ -1563,6 +1649,68 @@ export class Client {
   /** Deletes a key. */
   deleteKey(request: { id: string }, options?: CallOptions): Promise<Outcome> {
     return this.#transport.json({ method: 'DELETE', route: '/keys/{id}', path: { id: request.id }, options });
+  }
+
+  /** Gives a user a key whose ID and secret the caller has chosen. */
+  createChosenKey(
+    request: {
+      /** NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here. */
+      name: string;
+      chosen: ChosenKey;
+      expires?: string | undefined;
+      description?: string | undefined;
+      /** An IAM policy document in place of policy. */
+      document?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<NewKey> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/users/{name}/chosen-keys',
+      path: { name: request.name },
+      fields: {
+        chosen: request.chosen,
+        expires: request.expires,
+        description: request.description,
+        document: request.document,
+      },
+      options,
+    });
+  }
+
+  /** Changes the expiry, description or policy of a key. An omitted field stays; null removes it. */
+  setKeyTerms(
+    request: {
+      id: string;
+      expires?: string | null | undefined;
+      description?: string | null | undefined;
+      document?: string | null | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/keys/{id}/terms',
+      path: { id: request.id },
+      fields: { expires: request.expires, description: request.description, document: request.document },
+      options,
+    });
+  }
+
+  /** Returns when keys were last used, up to five minutes behind. Keys without a recorded use are left out. */
+  listKeyUses(
+    request: {
+      /** Up to 100 access key IDs, separated by commas. */
+      ids: string;
+    },
+    options?: CallOptions,
+  ): Promise<KeyUses> {
+    return this.#transport.json({ method: 'GET', route: '/key-uses', query: { ids: request.ids }, options });
+  }
+
+  /** Says whether the store has its first bucket, key and object. */
+  getFirstSteps(options?: CallOptions): Promise<FirstSteps> {
+    return this.#transport.json({ method: 'GET', route: '/first-steps', options });
   }
 
   /** Creates the users, keys, groups and policies of MinIO's export: all or none. Those that exist and differ need overwrite. */
