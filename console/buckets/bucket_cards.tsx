@@ -103,7 +103,7 @@ function Card({
           <Icon name={bucket.public === true ? 'globe' : 'bucket'} />
           <div class="grow">
             <h2>{name}</h2>
-            <p class="quiet">{contentOf(bucket)}</p>
+            <small>{contentOf(bucket)}</small>
           </div>
         </a>
         {bucket.may_delete && <IconButton icon="trash" label={`Delete ${name}`} onClick={onDelete} />}

@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { AccountBucket } from '../../admin/account/buckets_api.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
+import { FirstRun } from '../first_run/first_run.tsx';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
@@ -61,6 +62,11 @@ export function Buckets({ session, route }: PageProps): VNode {
       <When loaded={loaded}>
         {({ buckets, mayCreate, isComplete }) => (
           <>
+            <FirstRun
+              session={session}
+              buckets={buckets.filter(({ shared }) => !shared).map(({ name }) => name)}
+              onNewBucket={askToCreate}
+            />
             {!isComplete && (
               <p class="notice warn">
                 There are more buckets than this list can show. Open the others by name.

@@ -163,6 +163,11 @@ onEachBackend((visit) => {
     await card('team').getByText('Limited access').waitFor();
     expect(await page.getByRole('button', { name: /^(?:Delete|New bucket)/ }).count()).toBe(0);
 
+    await s3.send(new PutObjectCommand({ Bucket: 'team', Key: 'log-monday.txt', Body: 'x' }));
+    await visit.signInAs(await addUser('logger', ...folder('log-')));
+    await page.getByText('You have access to the names that begin with log-').waitFor();
+    await page.getByText('monday.txt').waitFor();
+
     await visit.signInAs(eve);
     await page.getByText('You have no access to a bucket yet').waitFor();
     await inspect(visit, 'bucket-none');
