@@ -24,14 +24,12 @@ export interface ZipEntry extends SourceObject {
   readonly path: string;
 }
 
-type Source = Pick<ZipSource, 'list' | 'head' | 'content'>;
-
 /**
  * Returns the entries of a zip. It tries the right to read each selected object, and the first one of each folder.
  * @throws HttpError
  */
 export async function zipEntries(
-  source: Source,
+  source: Pick<ZipSource, 'list' | 'head'>,
   { prefix, objects, folders }: Selection,
 ): Promise<ZipEntry[]> {
   const entries = new Map<string, ZipEntry>();
@@ -63,7 +61,10 @@ export async function zipEntries(
 }
 
 /** Returns the zip, which reads one object at a time and only as fast as it is read itself. Nothing is compressed. */
-export async function zipOf(source: Source, entries: readonly ZipEntry[]): Promise<Required<ReplyStream>> {
+export async function zipOf(
+  source: Pick<ZipSource, 'content'>,
+  entries: readonly ZipEntry[],
+): Promise<Required<ReplyStream>> {
   const { makeZip, predictLength } = await import('client-zip');
   const described = entries.map((entry) => {
     const lastModified = new Date(Math.min(Math.max(entry.modified.getTime(), firstDateMs), lastDateMs));

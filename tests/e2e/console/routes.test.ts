@@ -68,6 +68,7 @@ test('every request needs both the cookie and its token, and must come from the 
     'DELETE /console/session',
     'GET /console/events',
     'GET /console/content?bucket=files&key=key',
+    'GET /console/zip?bucket=files',
     'GET /users',
     s3('GET /files/key'),
     `${s3('DELETE /files/key')}&token=${admin.link}`,
@@ -109,6 +110,8 @@ test("policies see the person's key, address and TLS connection", async () => {
       await status(s3('PUT /files?policy'), { ...admin, body: { Version: '2012-10-17', Statement } }),
     ).toBe(204);
     expect(await status(s3('GET /files/key'), other)).toBe(expected);
+    expect(await status('GET /console/zip?bucket=files&object=key', other)).toBe(expected);
+    expect(await status('GET /console/zip?bucket=files', other)).toBe(403);
     expect(await status(s3('DELETE /files/key'), other)).toBe(403);
   }
 });
@@ -143,6 +146,59 @@ test.each(['a/../key', '/a//b', "ü +%2F?#&'(*)\\"])(
     expect(await (await fetch(url, { dispatcher })).text()).toBe(key);
   },
 );
+
+test('only an answer with the type of a PDF leaves the sandbox', async () => {
+  await call(s3('PUT /files/x.pdf'), {
+    headers: { ...admin.headers, 'content-type': 'text/html' },
+    body: '<p>',
+  });
+  const answer = await call('GET /console/content?bucket=files&key=x.pdf&type=application/pdf', admin);
+  expect(Object.fromEntries(answer.headers)).toMatchObject({
+    'content-type': 'application/pdf',
+    'content-security-policy': "default-src 'none'; frame-ancestors 'self'",
+    'x-content-type-options': 'nosniff',
+  });
+});
+
+test('an old version is downloaded and shared', async () => {
+  await call(s3('PUT /history'), admin);
+  const body = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
+  await call(s3('PUT /history?versioning'), { ...admin, body });
+  const old = await call(s3('PUT /history/key'), { ...admin, body: 'old' });
+  await call(s3('PUT /history/key'), { ...admin, body: 'new' });
+  const fields = { bucket: 'history', key: 'key', version_id: old.headers.get('x-amz-version-id')! };
+  const content = await call(`GET /console/content?${new URLSearchParams(fields).toString()}`, admin);
+  expect(await content.text()).toBe('old');
+  const { url } = (await (await share(fields)).json()) as { url: string };
+  expect(await (await fetch(url, { dispatcher })).text()).toBe('old');
+  expect((await fetch(url.replace(/versionId=[^&]*&/, ''), { dispatcher })).status).toBe(403);
+});
+
+test('zips are limited, and end when an object is lost, the browser leaves or the session ends', async () => {
+  await call(s3('PUT /zips'), admin);
+  // It is larger than the buffers of a connection, so a zip that isn't read stays in this object.
+  await call(s3('PUT /zips/a'), { ...admin, body: 'a'.repeat(32 * 1024 ** 2) });
+  await call(s3('PUT /zips/b'), { ...admin, body: 'b' });
+  const zip = 'GET /console/zip?bucket=zips';
+  const check = () => status(`${zip}&check=true`, admin);
+  const leaving = await signIn(testKeys);
+  const [broken, left, ended] = await Promise.all([call(zip, admin), call(zip, admin), call(zip, leaving)]);
+  expect(await check()).toBe(429);
+  await call('DELETE /console/session', leaving);
+  await expect.poll(check, { timeout: 60_000 }).toBe(200);
+  await expect(ended.arrayBuffer()).rejects.toThrow('terminated');
+
+  const third = await call(zip, admin);
+  expect(await check()).toBe(429);
+  await Promise.all([left.body?.cancel(), third.body?.cancel()]);
+  await expect.poll(check, { timeout: 60_000 }).toBe(200);
+
+  await call(s3('DELETE /zips/b'), admin);
+  await expect(broken.arrayBuffer()).rejects.toThrow('terminated');
+  expect(await status(`${zip}&object=b`, admin)).toBe(404);
+  for (const wrong of ['&folder=none/', '&object=', '&folder=a'.repeat(1001)])
+    expect(await status(zip + wrong, admin)).toBe(400);
+});
 
 test('a share link expires', async () => {
   const { url } = (await (await share({ expires_s: 1 })).json()) as { url: string };
