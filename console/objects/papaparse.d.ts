@@ -1,5 +1,5 @@
 // The library's published types would bring those of Node.js into the browser's code.
-declare module 'papaparse/papaparse.js' {
+declare module 'papaparse/papaparse.min.js' {
   const Papa: {
     parse(
       text: string,
