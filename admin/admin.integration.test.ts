@@ -57,6 +57,7 @@ function controlThatNotes(changes: string[]): ClusterControl {
     locate: ({ id }) => note('locate', id),
     balance: () => note('balance', 0),
     changeSet: (id, change) => note(`${change} set`, id),
+    replaceDisk: () => Promise.reject(new Error('no disk has failed')),
     resumeAudit: () => note('resume', 0),
     approveAudit: () => note('approve', 0),
   };

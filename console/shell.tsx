@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Session } from './api/session.ts';
+import { AttentionMark } from './cluster/attention.tsx';
 import { rooms } from './rooms.tsx';
 import { useAction } from './ui/hooks.ts';
 import { Icon, IconButton } from './ui/icon.tsx';
@@ -32,6 +33,7 @@ export function Shell({ session }: { readonly session: Session }): VNode {
           <a href={hrefOf(id)} aria-current={id === room.id}>
             <Icon name={icon} />
             {title}
+            {id === 'cluster' && <AttentionMark session={session} />}
           </a>
         ))}
       </nav>

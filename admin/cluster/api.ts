@@ -158,6 +158,66 @@ const clusterState = named('Cluster', {
 });
 export type Cluster = Json<typeof clusterState>;
 
+const finding = named('Finding', {
+  severity: z
+    .enum(['error', 'warning', 'note'])
+    .describe('error: requests fail. warning: they work, but the operator is needed. note: good to know.'),
+  problem: text,
+  remedy: text.optional().describe('Absent if problem says what to do.'),
+  commands: z.array(text).describe('Arguments of s3d for the next step. They only show things.'),
+  failed_disk: failedDisk.optional(),
+});
+export type Finding = Json<typeof finding>;
+
+const findingList = named('FindingList', {
+  findings: z.array(finding).describe('The gravest first. The store is healthy if all are notes.'),
+  whole: z
+    .boolean()
+    .describe('Whether all disks, nodes and replicas serve, and all shards are verified to exist.'),
+  may_fail: z.array(text).describe('Failures that are tolerated now, one line each.'),
+});
+export type FindingList = Json<typeof findingList>;
+
+const dataDirectory = named('DataDirectory', {
+  role: z.enum(['node', 'db', 'content', 'metadata', 'bucket']),
+  id: z.int().optional().describe('ID of the shard node or database replica.'),
+  bucket: text.optional().describe('Bucket that serves the directory.'),
+  host: text,
+  path: text,
+  size_bytes: z.int().nullable().describe('Size of its file system.'),
+  free_bytes: z.int().nullable(),
+  version: text.optional().describe('Version of the process that last recorded the directory.'),
+  started: time.optional().describe('Start of that process.'),
+});
+export type DataDirectory = Json<typeof dataDirectory>;
+
+const capacity = named('Capacity', {
+  raw_bytes: z.int().describe('Size of the file systems that hold content. A shared one counts once.'),
+  raw_free_bytes: z.int().describe('Without the space of nodes that take no new shards.'),
+  usable_bytes: z.int().describe('raw_bytes without the share of parity.'),
+  usable_free_bytes: z.int().describe('Upper bound for new objects of the class STANDARD.'),
+  uncounted: z.int().describe('Number of disks that are left out, because they do not answer.'),
+});
+export type Capacity = Json<typeof capacity>;
+
+const diskList = named('DiskList', {
+  directories: z
+    .array(dataDirectory)
+    .describe(
+      'Lacks those of earlier versions, of processes that run only a database, and, without the metadata, of other processes.',
+    ),
+  capacity: capacity,
+});
+export type DiskList = Json<typeof diskList>;
+
+const diskReplacement = named('DiskReplacement', {
+  path: text.describe('Path of the disk, as the command disk replace takes it.'),
+  marked: z.array(text).describe('Directories that got a mark. They are used within seconds.'),
+  unchanged: z.array(text).describe('Directories that have a mark already.'),
+  warnings: z.array(text),
+});
+export type DiskReplacement = Json<typeof diskReplacement>;
+
 const joinConfig = named('JoinConfig', { config: anyObject() });
 export type JoinConfig = Json<typeof joinConfig>;
 
@@ -182,6 +242,30 @@ export const cluster = {
     id: 'listNodes',
     summary: 'Returns the state of shard nodes and repair.',
     answer: nodeList,
+  },
+  'GET /findings': {
+    id: 'listFindings',
+    summary: 'Returns what is wrong in the view of this gateway, and what to do about it.',
+    answer: findingList,
+  },
+  'GET /disks': {
+    id: 'listDisks',
+    summary: 'Returns the directories that hold data, and the capacity of the store.',
+    answer: diskList,
+  },
+  'POST /disks/replace': {
+    id: 'replaceDisk',
+    summary:
+      'Puts the empty disk into service that was mounted in the place of a failed one. Deletes nothing.',
+    body: z.strictObject({
+      role: z.enum(['node', 'db']),
+      id: id.describe('ID of a shard node or database replica on the failed disk.'),
+      system_disk: z
+        .boolean()
+        .optional()
+        .describe("Accepts a path on the system disk, although the host's other nodes have their own disks."),
+    }),
+    answer: diskReplacement,
   },
   'POST /nodes': {
     id: 'addNode',

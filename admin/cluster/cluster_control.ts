@@ -1,3 +1,5 @@
+import type { DiskReplacement } from './api.ts';
+
 /** Decisions about orphans, for both backends. A refused change throws ControlRefusedError. */
 export interface AuditControl {
   /**
@@ -27,6 +29,15 @@ export interface ClusterControl extends AuditControl {
   balance(): Promise<void>;
   /** Changes all nodes of an erasure set at once. */
   changeSet(id: number, change: 'drain' | 'activate' | 'remove'): Promise<void>;
+  /** Has the process of a failed disk mark the empty one in its place. */
+  replaceDisk(order: DiskOrder): Promise<DiskReplacement>;
+}
+
+/** Names a failed disk by one of its users. The path always comes from the config of that user's process. */
+export interface DiskOrder {
+  readonly role: 'node' | 'db';
+  readonly id: number;
+  readonly allowsSystemDisk: boolean;
 }
 
 interface HostPlace {

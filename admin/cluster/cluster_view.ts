@@ -18,6 +18,8 @@ export interface ClusterView {
   /** Further reasons why new objects can't be stored now, one line each. Everybody may read them. */
   writeObstacles(): Promise<readonly string[]>;
   disks(): Promise<readonly DiskView[]>;
+  /** Directories that hold data, as far as they are known. */
+  directories?(): Promise<readonly DirectoryView[]>;
   /** Directories of all hosts that are out of service while their processes run. Absent for the filesystem backend. */
   failedDisks?(): Promise<readonly FailedDiskView[]>;
   /** Problems that don't stop requests but need the operator, one line each. */
@@ -56,6 +58,22 @@ export interface DiskView {
   readonly freeBytes: number | undefined;
   /** Whether only the reserve is left, so that new data is refused. */
   readonly isFull: boolean;
+}
+
+export interface DirectoryView {
+  readonly role: 'node' | 'db' | 'content' | 'metadata' | 'bucket';
+  /** ID of the node or replica. */
+  readonly id?: number;
+  readonly bucket?: string;
+  readonly host: string;
+  readonly path: string;
+  /** Number of its file system on that host. Undefined if it wasn't measured, like `sizeBytes`. */
+  readonly device?: number | undefined;
+  readonly sizeBytes?: number | undefined;
+  readonly freeBytes?: number | undefined;
+  /** Version of the process that last recorded the directory, and its start in milliseconds since 1970. */
+  readonly version?: string;
+  readonly startedMs?: number;
 }
 
 /** Directory of a shard node or database replica that is out of service because of its disk. */

@@ -1,10 +1,12 @@
 import type { Context, Hono, MiddlewareHandler } from 'hono';
 import { BackendError } from '../../backend/errors.ts';
 import { Router } from '../http/router.ts';
-import { health, type Health, type Readiness } from './api.ts';
+import { health, type FindingList, type Health, type Readiness } from './api.ts';
 import type { ClusterView } from './cluster_view.ts';
 import { describeDisk, describeNode, describeRepair, describeRisks } from './descriptions.ts';
+import { bySeverity, findingsOf, isWhole } from './findings.ts';
 import { knownRepair } from './known_repair.ts';
+import { protectionLines } from './protection.ts';
 import type { AdminEnv } from '../options.ts';
 
 /**
@@ -30,6 +32,16 @@ export function healthRoutes(view: ClusterView, login: MiddlewareHandler<AdminEn
 /** Returns a function that tells whether `/health/ready` or `/health/write` would answer 200. */
 export function healthOf(view: ClusterView): (check: 'ready' | 'write') => Promise<boolean> {
   return async (check) => (await (check === 'ready' ? view.obstacles() : writeObstacles(view))).length === 0;
+}
+
+/** Returns the answer to `GET /findings`. */
+export async function describeFindings(view: ClusterView): Promise<FindingList> {
+  const [ready, details] = await Promise.all([readiness(view, view.obstacles()), describeHealth(view)]);
+  return {
+    findings: findingsOf({ ...ready, ...details }).sort(bySeverity),
+    whole: ready.status === 'ok' && isWhole(details),
+    may_fail: protectionLines(details.protection),
+  };
 }
 
 function answer(c: Context, body: Health): Health {

@@ -2,13 +2,17 @@ import type { Hono } from 'hono';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { cluster } from './api.ts';
+import { describeDisks } from './capacity.ts';
 import { describeCluster, describeNodes } from './descriptions.ts';
+import { describeFindings } from './health_routes.ts';
 
 /** Routes that show the cluster, change its shard nodes and erasure sets, and decide about orphans. */
-export function nodeRoutes({ view, control }: AdminOptions): Hono<AdminEnv> {
+export function nodeRoutes({ view, control, maintenance }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(cluster);
   router.serve('GET /cluster', () => describeCluster(view));
   router.serve('GET /nodes', () => describeNodes(view));
+  router.serve('GET /findings', () => describeFindings(view));
+  router.serve('GET /disks', () => describeDisks(view, maintenance?.cluster?.code));
   if (control === undefined) return router;
 
   router.serve('POST /audit/resume', () => accepted(control.resumeAudit()));
@@ -16,6 +20,10 @@ export function nodeRoutes({ view, control }: AdminOptions): Hono<AdminEnv> {
   // The filesystem backend has no nodes to change.
   if (!('add' in control)) return router;
 
+  router.serve('POST /disks/replace', ({ body: { role, id, system_disk: allowsSystemDisk = false } }, c) => {
+    c.set('subject', { [role]: id, allowsSystemDisk });
+    return control.replaceDisk({ role, id, allowsSystemDisk });
+  });
   router.serve('POST /nodes', ({ body }, c) => {
     c.set('subject', { node: body.id, host: body.host, port: body.port });
     return accepted(control.add(body));

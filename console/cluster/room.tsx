@@ -3,7 +3,8 @@ import { lazy } from '../ui/lazy.tsx';
 import { Pages, type Page, type PageProps } from '../ui/pages.tsx';
 
 const pages: readonly [Page, ...Page[]] = [
-  { id: '', title: 'Overview', View: lazy(async () => (await import('./cluster.tsx')).Cluster) },
+  { id: '', title: 'Overview', View: lazy(async () => (await import('./overview.tsx')).Overview) },
+  { id: 'disks', title: 'Disks', View: lazy(async () => (await import('./disks.tsx')).Disks) },
   {
     id: 'events',
     title: 'Events',

@@ -22,7 +22,7 @@ import { refuseWhileHalted } from '../../admin/cluster/audit_view.ts';
 import type { ClusterControl } from '../../admin/cluster/cluster_control.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 
-interface ControlParts {
+interface ControlParts extends Pick<ClusterControl, 'replaceDisk'> {
   readonly registry: MemberRegistry;
   readonly state: GlobalState;
   readonly nodes: Membership;
@@ -55,6 +55,7 @@ export function clusterControl(parts: ControlParts): ClusterControl {
     locate: (at) => change((set) => locateHost(set, at)),
     balance: () => change((set) => balanceMembers(set)),
     changeSet: (id, how) => change((set) => changeErasureSet(set, { id, change: how })),
+    replaceDisk: parts.replaceDisk,
     resumeAudit: () => lineage.resume(marks.stores()),
     approveAudit: async () => {
       await refuseWhileHalted(state);

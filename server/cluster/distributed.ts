@@ -14,8 +14,11 @@ import { garbageOptions } from './garbage_options.ts';
 import { clockObstacles, SkewWatch } from '../shard_host/clock_skew.ts';
 import type { Config } from '../config/config.ts';
 import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
+import { publishDirectories, viewDirectories } from '../disks/directory_rows.ts';
+import { DiskOrders } from '../disks/disk_orders.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
+import { ownDiskReplacer } from '../disks/replace_own_disk.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
 import { connectDatabase, type ConnectedDatabase, type OwnReplica } from '../database/databases.ts';
@@ -205,6 +208,7 @@ export async function startDistributed(
   const cluster = distributedView(sources);
   const view = {
     ...cluster,
+    directories: viewDirectories({ state, disks }),
     failedDisks: viewFailedDisks({ state, disks, nodes, database }),
     writeObstacles: async () => [
       ...(await cluster.writeObstacles()),
@@ -223,7 +227,12 @@ export async function startDistributed(
   jobs.link('gc', { progress: garbage });
   const maintenance = clusterMaintenance(context, { state, nodes, own, registry: members });
   linkClusterJobs(jobs, { state, view, cluster: maintenance });
+  publishDirectories(context, { state, disks });
+  const diskOrders = new DiskOrders({ state, disks, logger, replaceOwn: ownDiskReplacer(context, disks) });
+  shutdown.add('orders for disks', () => diskOrders.close());
+  diskOrders.start();
   const control = clusterControl({
+    replaceDisk: (order) => diskOrders.replace(order),
     registry: members,
     state,
     nodes: () => nodes.members,

@@ -1,7 +1,10 @@
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { inText, shellQuote } from '../../base/shell_quote.ts';
 import { givenValue } from './arguments.ts';
+
+export { inText, shellQuote };
 
 /** Properties of the shell that determine how the program can be called in it. */
 interface Shell {
@@ -9,12 +12,6 @@ interface Shell {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Real path of `bin/s3d`. */
   readonly launcher: string;
-}
-
-/** Returns the text as one word of a POSIX shell. It is quoted only if the shell would otherwise change it. */
-export function shellQuote(text: string): string {
-  if (/^[A-Za-z0-9_./:,@%+=-]+$/.test(text)) return text;
-  return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 /** Returns a command line that runs s3d with these arguments in the shell from which this process was started. */
@@ -65,11 +62,6 @@ export function completeCommands(
     });
     return inText([s3dCommand(), words, ...flags.map(shellQuote)].join(' '));
   });
-}
-
-/** Puts quotes around a command that is part of a sentence. */
-export function inText(command: string): string {
-  return command.includes("'") ? `\`${command}\`` : `'${command}'`;
 }
 
 /** Returns the flag that selects a config file. The path is absolute, because the reader may be in another folder. */

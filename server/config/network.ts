@@ -2,7 +2,10 @@
 import { isIP } from 'node:net';
 import { z } from 'zod';
 import { forwardedHeaders } from '../../base/proxy/forwarded_headers.ts';
+import { isLoopback } from '../../base/address.ts';
 import { parseNetwork } from '../../base/proxy/networks.ts';
+
+export { isLoopback };
 
 const path = z.string().min(1);
 
@@ -114,11 +117,6 @@ export const bindSchema = z
   )
   .optional()
   .describe('IP address to listen on. Default: `host`');
-
-/** Returns whether the address is 127.0.0.0/8, ::1 or localhost. */
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host);
-}
 
 interface Listener {
   readonly host: string;

@@ -18,6 +18,11 @@ const retryMs = 2000;
 /** Interval at which the rows are compared with the disks without a change. A restore brings back old rows. */
 const refreshMs = 60_000;
 
+interface RecordedDisk extends FailedDiskView {
+  /** `OwnDisks.startId` of the process that takes orders for the disk. Earlier versions take none, and leave it out. */
+  readonly owner?: string | undefined;
+}
+
 /** Keeps the rows of this process's directories up to date. */
 export function publishFailedDisks(
   { shutdown, logger }: Pick<ProcessContext, 'shutdown' | 'logger'>,
@@ -27,7 +32,7 @@ export function publishFailedDisks(
   const loop = new WorkLoop({
     name: 'the record of failed disks',
     turn: async (signal) => {
-      const { failed } = disks;
+      const failed = disks.failed.map((disk) => ({ ...disk, owner: disks.startId }));
       const stored = await readFailedDisks(state, signal);
       const operations = disks.directories.flatMap((directory) =>
         change(directory, {
@@ -49,7 +54,7 @@ export function publishFailedDisks(
 }
 
 /** Returns the failed disks as their processes last recorded them. */
-export async function readFailedDisks(state: GlobalState, signal?: AbortSignal): Promise<FailedDiskView[]> {
+export async function readFailedDisks(state: GlobalState, signal?: AbortSignal): Promise<RecordedDisk[]> {
   const request = { table: 'state', prefix: Buffer.from(prefix), limit: maxRows } as const;
   const { items } = await state.scan(request, { deadlineMs: readMs, ...(signal && { signal }) });
   return items.map(({ value }) => decode(value));
@@ -64,9 +69,10 @@ export function isSame(
 
 function change(
   { role, id }: DataDirectory,
-  { from, to }: { readonly from: FailedDiskView | undefined; readonly to: FailedDiskView | undefined },
+  { from, to }: { readonly from: RecordedDisk | undefined; readonly to: RecordedDisk | undefined },
 ): Operation[] {
-  if (from?.state === to?.state && from?.reason === to?.reason && from?.path === to?.path) return [];
+  if ((['state', 'reason', 'path', 'owner'] as const).every((field) => from?.[field] === to?.[field]))
+    return [];
   const row = { table: 'state', key: Buffer.from(`${prefix}${role}/${id}`) };
   return [
     to === undefined
@@ -75,7 +81,7 @@ function change(
   ];
 }
 
-function decode(value: Uint8Array): FailedDiskView {
+function decode(value: Uint8Array): RecordedDisk {
   const fields = decodeRecord(value, { kind: 'failed disk', newest: version });
   const role = fields.text('role');
   if (role !== 'node' && role !== 'db') throw new CorruptRecordError(`a failed disk has the role '${role}'`);
@@ -87,5 +93,6 @@ function decode(value: Uint8Array): FailedDiskView {
     // A later version may know more states.
     state: states.find((state) => state === fields.text('state')) ?? 'failing',
     reason: fields.text('reason'),
+    owner: fields.optionalText('owner'),
   };
 }

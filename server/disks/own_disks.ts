@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { isolateDisks } from '../../base/level/threads/disk_threads.ts';
@@ -35,6 +36,8 @@ const sharedLibrary =
 
 /** The directories of this process's shard nodes and replicas. Each one goes out of service alone if its disk fails. */
 export class OwnDisks {
+  /** Differs for each start of a process. */
+  readonly startId: string = randomUUID();
   #directories: readonly DataDirectory[];
   readonly #supervisors = new Map<DataDirectory, Pick<Supervisor<unknown>, 'problem' | 'error'>>();
   readonly #listeners: (() => void)[] = [];

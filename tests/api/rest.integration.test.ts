@@ -289,6 +289,9 @@ describe('the OpenAPI document', () => {
     }
     await ok('POST /nodes/5/locate', { json: { zone: 'a' } });
     await ok('POST /nodes/balance');
+    for (const line of ['GET /findings', 'GET /disks']) await ok(line);
+    const working = await api.send('POST /disks/replace', { json: { role: 'node', id: 0 } });
+    expect([working.status, working.text]).toEqual([409, expect.stringContaining('disk_in_service')]);
     for (const line of ['GET /nodes', 'POST /audit/resume', 'POST /audit/approve']) await ok(line);
   });
 

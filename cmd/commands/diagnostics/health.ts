@@ -1,15 +1,13 @@
-import type { Health } from '../../../admin/cluster/api.ts';
+import type { Finding, Health } from '../../../admin/cluster/api.ts';
+import { bySeverity, findingsOf } from '../../../admin/cluster/findings.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
 import type { Call } from '../../cli/call.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
-import { findingsOf, type Finding } from './findings.ts';
 import { askEach, Gateway } from './gateway.ts';
 
 /** A finding with the gateways that have it. Its commands are whole command lines. */
 export type SharedFinding = Finding & { readonly gateways: readonly string[] };
-
-const severities = ['error', 'warning', 'note'];
 
 /** `s3d admin health`. */
 export async function health(call: Call): Promise<number> {
@@ -27,9 +25,7 @@ export async function health(call: Call): Promise<number> {
       byProblem.set(finding.problem, { ...known, gateways: [...known.gateways, gateway.name] });
     }
   }
-  const findings = [...byProblem.values()].sort(
-    (a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity),
-  );
+  const findings = [...byProblem.values()].sort(bySeverity);
   const healthy = findings.every(({ severity }) => severity === 'note');
   const names = gateways.map(({ name }) => name);
   // Gateways may not reach the same nodes. The one that sees the least is right for its clients.

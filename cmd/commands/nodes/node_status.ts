@@ -1,3 +1,4 @@
+import { roomText } from '../../../admin/cluster/findings.ts';
 import { auditWarnings } from '../../../admin/cluster/audit_view.ts';
 import type { NodeList, Rebalance, Repair } from '../../../admin/cluster/api.ts';
 import { failedDiskText } from '../../../admin/cluster/failed_disks.ts';
@@ -92,10 +93,6 @@ export function misplacement(rebalance: Rebalance): string[] {
     ...(unchecked === true ? ['the places of the shards are being checked'] : []),
     ...(full.length === 0 ? [] : [`${roomText(full)}; add a node or space, or delete objects`]),
   ];
-}
-
-export function roomText(fullNodes: readonly number[]): string {
-  return `shards wait for room: ${fullNodes.map((id) => `node ${id}`).join(', ')} ${fullNodes.length === 1 ? 'is' : 'are'} full`;
 }
 
 export function moves(repair: Pick<Repair, 'rebalance' | 'reasons' | 'objects'>): string[] {

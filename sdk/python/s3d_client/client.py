@@ -606,6 +606,32 @@ class Client(Transport):
             },
         )
 
+    def list_findings(self) -> models.FindingList:
+        """Returns what is wrong in the view of this gateway, and what to do about it."""
+        return self._json("GET", "/findings")
+
+    def list_disks(self) -> models.DiskList:
+        """Returns the directories that hold data, and the capacity of the store."""
+        return self._json("GET", "/disks")
+
+    def replace_disk(
+        self,
+        role: Literal["node", "db"],
+        id: int,
+        *,
+        system_disk: bool | None = None,
+    ) -> models.DiskReplacement:
+        """Puts the empty disk into service that was mounted in the place of a failed one. Deletes nothing.
+
+        :param id: ID of a shard node or database replica on the failed disk.
+        :param system_disk: Accepts a path on the system disk, although the host's other nodes have their own disks.
+        """
+        return self._json(
+            "POST",
+            "/disks/replace",
+            fields={"role": role, "id": id, "system_disk": system_disk},
+        )
+
     def drain_node(self, id: int) -> models.Outcome:
         """Moves all shards off a node."""
         return self._json("POST", "/nodes/{id}/drain", path={"id": id})

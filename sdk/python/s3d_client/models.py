@@ -150,6 +150,19 @@ BucketUsage = TypedDict("BucketUsage", {
     "versions": int,
 })
 
+Capacity = TypedDict("Capacity", {
+    # Size of the file systems that hold content. A shared one counts once.
+    "raw_bytes": int,
+    # Without the space of nodes that take no new shards.
+    "raw_free_bytes": int,
+    # raw_bytes without the share of parity.
+    "usable_bytes": int,
+    # Upper bound for new objects of the class STANDARD.
+    "usable_free_bytes": int,
+    # Number of disks that are left out, because they do not answer.
+    "uncounted": int,
+})
+
 ChangedField = TypedDict("ChangedField", {
     "field": str,
     # The old value as JSON. Absent if there was none.
@@ -204,6 +217,23 @@ ConnectionList = TypedDict("ConnectionList", {
     "connections": "list[Connection]",
 })
 
+DataDirectory = TypedDict("DataDirectory", {
+    "role": Literal["node", "db", "content", "metadata", "bucket"],
+    # ID of the shard node or database replica.
+    "id": NotRequired[int],
+    # Bucket that serves the directory.
+    "bucket": NotRequired[str],
+    "host": str,
+    "path": str,
+    # Size of its file system.
+    "size_bytes": int | None,
+    "free_bytes": int | None,
+    # Version of the process that last recorded the directory.
+    "version": NotRequired[str],
+    # Start of that process.
+    "started": NotRequired[str],
+})
+
 DatabaseReplica = TypedDict("DatabaseReplica", {
     "id": int,
     "role": Literal["leader", "follower", "candidate", "learner", "unknown"],
@@ -235,6 +265,22 @@ Disk = TypedDict("Disk", {
     "full": bool,
 })
 
+DiskList = TypedDict("DiskList", {
+    # Lacks those of earlier versions, of processes that run only a database, and, without the metadata, of other processes.
+    "directories": "list[DataDirectory]",
+    "capacity": "Capacity",
+})
+
+DiskReplacement = TypedDict("DiskReplacement", {
+    # Path of the disk, as the command disk replace takes it.
+    "path": str,
+    # Directories that got a mark. They are used within seconds.
+    "marked": list[str],
+    # Directories that have a mark already.
+    "unchanged": list[str],
+    "warnings": list[str],
+})
+
 ErasureCode = TypedDict("ErasureCode", {
     "data": int,
     "parity": int,
@@ -264,6 +310,26 @@ FailedDisk = TypedDict("FailedDisk", {
     "path": str,
     "state": Literal["missing", "read-only", "hanging", "failing", "opening"],
     "reason": str,
+})
+
+Finding = TypedDict("Finding", {
+    # error: requests fail. warning: they work, but the operator is needed. note: good to know.
+    "severity": Literal["error", "warning", "note"],
+    "problem": str,
+    # Absent if problem says what to do.
+    "remedy": NotRequired[str],
+    # Arguments of s3d for the next step. They only show things.
+    "commands": list[str],
+    "failed_disk": NotRequired["FailedDisk"],
+})
+
+FindingList = TypedDict("FindingList", {
+    # The gravest first. The store is healthy if all are notes.
+    "findings": "list[Finding]",
+    # Whether all disks, nodes and replicas serve, and all shards are verified to exist.
+    "whole": bool,
+    # Failures that are tolerated now, one line each.
+    "may_fail": list[str],
 })
 
 FirstSteps = TypedDict("FirstSteps", {

@@ -151,6 +151,19 @@ export interface BucketUsage {
   versions: number;
 }
 
+export interface Capacity {
+  /** Size of the file systems that hold content. A shared one counts once. */
+  raw_bytes: number;
+  /** Without the space of nodes that take no new shards. */
+  raw_free_bytes: number;
+  /** raw_bytes without the share of parity. */
+  usable_bytes: number;
+  /** Upper bound for new objects of the class STANDARD. */
+  usable_free_bytes: number;
+  /** Number of disks that are left out, because they do not answer. */
+  uncounted: number;
+}
+
 export interface ChangedField {
   field: string;
   /** The old value as JSON. Absent if there was none. */
@@ -205,6 +218,23 @@ export interface ConnectionList {
   connections: Connection[];
 }
 
+export interface DataDirectory {
+  role: 'node' | 'db' | 'content' | 'metadata' | 'bucket';
+  /** ID of the shard node or database replica. */
+  id?: number | undefined;
+  /** Bucket that serves the directory. */
+  bucket?: string | undefined;
+  host: string;
+  path: string;
+  /** Size of its file system. */
+  size_bytes: number | null;
+  free_bytes: number | null;
+  /** Version of the process that last recorded the directory. */
+  version?: string | undefined;
+  /** Start of that process. */
+  started?: string | undefined;
+}
+
 export interface DatabaseReplica {
   id: number;
   role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
@@ -236,6 +266,22 @@ export interface Disk {
   full: boolean;
 }
 
+export interface DiskList {
+  /** Lacks those of earlier versions, of processes that run only a database, and, without the metadata, of other processes. */
+  directories: DataDirectory[];
+  capacity: Capacity;
+}
+
+export interface DiskReplacement {
+  /** Path of the disk, as the command disk replace takes it. */
+  path: string;
+  /** Directories that got a mark. They are used within seconds. */
+  marked: string[];
+  /** Directories that have a mark already. */
+  unchanged: string[];
+  warnings: string[];
+}
+
 export interface ErasureCode {
   data: number;
   parity: number;
@@ -265,6 +311,26 @@ export interface FailedDisk {
   path: string;
   state: 'missing' | 'read-only' | 'hanging' | 'failing' | 'opening';
   reason: string;
+}
+
+export interface Finding {
+  /** error: requests fail. warning: they work, but the operator is needed. note: good to know. */
+  severity: 'error' | 'warning' | 'note';
+  problem: string;
+  /** Absent if problem says what to do. */
+  remedy?: string | undefined;
+  /** Arguments of s3d for the next step. They only show things. */
+  commands: string[];
+  failed_disk?: FailedDisk | undefined;
+}
+
+export interface FindingList {
+  /** The gravest first. The store is healthy if all are notes. */
+  findings: Finding[];
+  /** Whether all disks, nodes and replicas serve, and all shards are verified to exist. */
+  whole: boolean;
+  /** Failures that are tolerated now, one line each. */
+  may_fail: string[];
 }
 
 export interface FirstSteps {
@@ -1808,6 +1874,35 @@ export class Client {
         zone: request.zone,
         rack: request.rack,
       },
+      options,
+    });
+  }
+
+  /** Returns what is wrong in the view of this gateway, and what to do about it. */
+  listFindings(options?: CallOptions): Promise<FindingList> {
+    return this.#transport.json({ method: 'GET', route: '/findings', options });
+  }
+
+  /** Returns the directories that hold data, and the capacity of the store. */
+  listDisks(options?: CallOptions): Promise<DiskList> {
+    return this.#transport.json({ method: 'GET', route: '/disks', options });
+  }
+
+  /** Puts the empty disk into service that was mounted in the place of a failed one. Deletes nothing. */
+  replaceDisk(
+    request: {
+      role: 'node' | 'db';
+      /** ID of a shard node or database replica on the failed disk. */
+      id: number;
+      /** Accepts a path on the system disk, although the host's other nodes have their own disks. */
+      system_disk?: boolean | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<DiskReplacement> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/disks/replace',
+      fields: { role: request.role, id: request.id, system_disk: request.system_disk },
       options,
     });
   }

@@ -156,6 +156,10 @@ test.each([
   const parts = await watchParts(page, 2);
   await chooseFile(page, { button: 'Upload files', path });
   await expect.poll(() => parts.stored.length, patience).toBe(2);
+  await page.getByText('Requests are failing').waitFor();
+  await page.getByRole('link', { name: 'Disks', exact: true }).click();
+  await page.getByText('Repair is unknown').waitFor();
+  await page.getByLabel('Node 4', { exact: true }).getByText('down').waitFor();
   await button(page, 'Pause').click();
   await button(page, 'Resume').waitFor();
 
@@ -271,21 +275,15 @@ test('the session works on another gateway', async () => {
   );
 });
 
-test('the cluster view follows traffic, a lost node and a lost quorum', async () => {
+test('the cluster view follows a lost node and a lost quorum', async () => {
   const { cluster, url } = fixture;
   await page.goto(`${url}#/cluster`);
   await page.getByRole('cell', { name: 'leader' }).waitFor();
-  await page.request.get(cluster.nodes.get(0)!.url);
-  await page
-    .getByLabel('Sent')
-    .getByText(/peak [1-9]/)
-    .waitFor();
   await cluster.nodes.get(4)!.kill('SIGKILL');
-  await page.getByText('Degraded').waitFor();
+  await page.getByText('The store works, but needs attention').waitFor();
   await page
-    .getByLabel('Shard nodes')
-    .getByText(/down|suspect/)
-    .last()
+    .getByLabel('Health')
+    .getByText(/node 4 on \S+ is (?:down|suspect)/)
     .waitFor();
   await screenshot(page, 'cluster');
   for (const id of [1, 2]) await cluster.databases.get(id)!.kill('SIGKILL');

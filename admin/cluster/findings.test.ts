@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import type { Health } from '../../../admin/cluster/api.ts';
-import { describeRepair } from '../../../admin/cluster/descriptions.ts';
-import { nothingToMove, nothingToRepair, type RepairView } from '../../../admin/cluster/cluster_view.ts';
-import { findingsOf } from './findings.ts';
+import type { Health } from './api.ts';
+import { describeRepair } from './descriptions.ts';
+import { nothingToMove, nothingToRepair, type RepairView } from './cluster_view.ts';
+import { findingsOf, isWhole } from './findings.ts';
 
 const repair = (view: Partial<RepairView>): object => ({
   repair: describeRepair({ ...nothingToRepair, ...view }),
@@ -111,4 +111,17 @@ it.each([
 ])('says when repair ends while a node is %s', (state, remedy) => {
   const answer: object = { ...repair({ objects: 1 }), nodes: [{ ...node, state }] };
   expect(findingsOf(answer as Health).at(-1)?.remedy).toBe(remedy);
+});
+
+it.each<[object, boolean]>([
+  [{ warnings: ['a certificate ends soon'] }, true],
+  [{ failed_disks: [failed] }, false],
+  [{ nodes: [node] }, false],
+  [{ replication: [{ id: 2, up: false }] }, false],
+  [repair({ objects: 1 }), false],
+  [{ protection: null }, false],
+  [{ protection: { may_fail: {}, at_best: {}, nodes_with_losses: [1], unverified: [] } }, false],
+  [{ protection: { may_fail: {}, at_best: {}, nodes_with_losses: [], unverified: ['x'] } }, false],
+])('says whether %j is whole', (answer, expected) => {
+  expect(isWhole({ ...repair({}), ...answer })).toBe(expected);
 });

@@ -1,22 +1,12 @@
-import { basename, dirname } from 'node:path';
-import type { FailedDisk, Health } from '../../../admin/cluster/api.ts';
-import { failedDiskText } from '../../../admin/cluster/failed_disks.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
-import { counted } from '../../../base/counted.ts';
-import { inText, shellQuote } from '../../../server/config/command_line.ts';
-import { isLoopback } from '../../../server/config/network.ts';
-import { roomText } from '../nodes/node_status.ts';
+/** Rules that find what is wrong. `GET /findings` applies them, and so does `s3d admin health`, which also asks earlier gateways. */
+import { isLoopback } from '../../base/address.ts';
+import { readableBytes } from '../../base/byte_sizes.ts';
+import { counted } from '../../base/counted.ts';
+import { inText, shellQuote } from '../../base/shell_quote.ts';
+import type { FailedDisk, Finding, Health } from './api.ts';
+import { failedDiskText, replacedPath } from './failed_disks.ts';
 
-export interface Finding {
-  /** `error`: requests fail. `warning`: they work, but the operator is needed. `note`: good to know. */
-  readonly severity: 'error' | 'warning' | 'note';
-  readonly problem: string;
-  /** Absent if `problem` says what to do. */
-  readonly remedy?: string;
-  /** Arguments of s3d for the next step. They only show things, so that pasting them can do no harm. */
-  readonly commands: readonly string[];
-}
-
+const severities = ['error', 'warning', 'note'];
 const lowDiskBytes = 1024 ** 3;
 /** Entries by which a replica may be behind the leader under load. */
 const maxLagEntries = 10_000;
@@ -33,6 +23,11 @@ const databaseSpace =
 const nodeStatus = 'admin node status';
 const dbStatus = 'admin db status';
 const recentProblems = 'admin logs -level warn';
+
+/** Sorts the gravest first. */
+export function bySeverity(a: Finding, b: Finding): number {
+  return severities.indexOf(a.severity) - severities.indexOf(b.severity);
+}
 
 /** Returns what is wrong in the view of one gateway. */
 export function findingsOf(health: Health): Finding[] {
@@ -51,6 +46,15 @@ export function findingsOf(health: Health): Finding[] {
     ...warnings.map((problem): Finding => ({ severity: 'warning', problem, commands: [] })),
     ...(health.notes ?? []).map((problem): Finding => ({ severity: 'note', problem, commands: [] })),
   ];
+}
+
+/** Returns whether the store has all its redundancy, whatever else needs attention. */
+export function isWhole(details: Omit<Health, 'status'>): boolean {
+  const { failed_disks: failed = [], protection, repair } = details;
+  if (protection === null || repair?.objects !== 0) return false;
+  const health = { ...details, status: 'ok' } as const;
+  const gaps = [failed, refillFindings(health), databaseFindings(health), nodeFindings(health)];
+  return [...gaps, protection?.unverified ?? []].every(({ length }) => length === 0);
 }
 
 function obstacle(effect: string, text: string): Finding {
@@ -72,13 +76,6 @@ function obstacle(effect: string, text: string): Finding {
   return { ...found, commands: [recentProblems] };
 }
 
-/** Returns the path for `disk replace`. `init` puts `shards` and `db` side by side on a disk, and one command serves both. */
-function replacedPath({ host, path }: FailedDisk, all: readonly FailedDisk[]): string {
-  const disk = dirname(path);
-  const isOfInit = all.some((one) => one.host === host && one.path === `${disk}/shards`);
-  return isOfInit && ['shards', 'db'].includes(basename(path)) ? disk : path;
-}
-
 function failedDiskFinding(disk: FailedDisk, all: readonly FailedDisk[]): Finding {
   const command = `s3d disk replace ${shellQuote(replacedPath(disk, all))}`;
   // A command in single quotes is completed for this shell, which would be wrong for another host.
@@ -88,7 +85,7 @@ function failedDiskFinding(disk: FailedDisk, all: readonly FailedDisk[]): Findin
       ? 'wait; it is used as soon as it has been read'
       : `mount the disk again, and it is used by itself; or mount an empty one, and run ${replace} on ${disk.host}`;
   const commands = [disk.role === 'db' ? dbStatus : nodeStatus];
-  return { severity: 'warning', problem: failedDiskText(disk), remedy, commands };
+  return { severity: 'warning', problem: failedDiskText(disk), remedy, commands, failed_disk: disk };
 }
 
 /** Returns whether the finding about its disk explains why a node or database doesn't answer. Its process runs then. */
@@ -217,4 +214,8 @@ function placementFindings({ repair }: Health): Finding[] {
   if (full.length > 0)
     findings.push({ ...found, problem: roomText(full), remedy: `add a node or space, or ${deleteObjects}` });
   return findings;
+}
+
+export function roomText(fullNodes: readonly number[]): string {
+  return `shards wait for room: ${fullNodes.map((id) => `node ${id}`).join(', ')} ${fullNodes.length === 1 ? 'is' : 'are'} full`;
 }

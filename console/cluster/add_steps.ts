@@ -1,0 +1,83 @@
+import { formatAddress } from '../../base/address.ts';
+import { shellQuote } from '../../base/shell_quote.ts';
+
+export interface NewDisk {
+  readonly id: number;
+  readonly host: string;
+  readonly port: number;
+  /** Directory of the shard node. */
+  readonly path: string;
+  readonly weight?: number | undefined;
+  readonly set?: number | undefined;
+  readonly zone?: string | undefined;
+  readonly rack?: string | undefined;
+}
+
+export interface Step {
+  readonly text: string;
+  readonly label?: string;
+  readonly code?: string;
+}
+
+interface Store {
+  /** Hosts that have a shard node. */
+  readonly hosts: readonly string[];
+  readonly adminUrl: string;
+  readonly region: string;
+}
+
+/** Returns what the operator does on the hosts. A process takes its directories only from its config, at its start. */
+export function stepsToAdd(disk: NewDisk, { hosts, adminUrl, region }: Store): Step[] {
+  const { id, host, port, path, weight, set, zone, rack } = disk;
+  // JSON's strings and numbers are also TOML's.
+  const entry = Object.entries({ id, host, port, path, require_mark: true, weight, set, zone, rack })
+    .filter(([, value]) => value !== undefined)
+    .map(([key, value]) => `${key} = ${JSON.stringify(value)}`);
+  const table = { label: 'Config lines', code: ['[[nodes]]', ...entry].join('\n') };
+  const certificate = {
+    text: "On the machine that has the CA's key, in the folder with the config, make the host's certificate.",
+    label: 'Certificate commands',
+    code: [command('certs', '-node', id, '-host', host), command('certs', 'bundle', host)].join('\n'),
+  };
+  const format = { label: 'Format command', code: command('format', '-node', id) };
+  if (!hosts.includes(host)) {
+    const join = ['join', adminUrl, '-node', id, '-address', formatAddress(disk), '-region', region];
+    return [
+      certificate,
+      {
+        text: `Copy the contents of bundles/${host} into a folder data/ on ${host}, with the key_file if the config names one. Then fetch the config there.`,
+        label: 'Join command',
+        code: command(...join),
+      },
+      { text: 'In the new cluster.toml, replace the last [[nodes]] with these lines.', ...table },
+      {
+        text: 'Mount the disk, mark it, and start the node.',
+        label: 'Start commands',
+        code: [format.code, command('-config', 'cluster.toml', '-node-host', host)].join('\n'),
+      },
+    ];
+  }
+  const isOneMachine = hosts.every((other) => other === host);
+  return [
+    { text: `Mount the disk on ${host}, and add these lines to the end of the config there.`, ...table },
+    ...(isOneMachine
+      ? []
+      : [
+          {
+            ...certificate,
+            text: `${certificate.text} Copy the contents of bundles/${host} into base_path on ${host}.`,
+          },
+        ]),
+    {
+      text: 'Mark the disk, as the user that runs s3d. Add -config FILE if s3d is started with it.',
+      ...format,
+    },
+    {
+      text: `Restart s3d on ${host}${isOneMachine ? '; the store is offline meanwhile' : ', while the overview says that a host may fail'}. If each node there has its own process, start one with -node ${id} and its own -port instead.`,
+    },
+  ];
+}
+
+function command(...words: readonly (string | number)[]): string {
+  return ['s3d', ...words.map((word) => shellQuote(String(word)))].join(' ');
+}

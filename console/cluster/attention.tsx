@@ -1,0 +1,46 @@
+import type { VNode } from 'preact';
+import { useLayoutEffect, useState } from 'preact/hooks';
+import type { Finding, FindingList } from '../../admin/cluster/api.ts';
+import type { Session } from '../api/session.ts';
+import { useLoaded } from '../ui/hooks.ts';
+
+/** Event on `window` by which a page that has newer findings updates the mark. */
+const eventName = 's3d-verdict';
+const everyMs = 30_000;
+
+type Verdict = 'good' | 'warn' | 'bad';
+
+export function toneOf({ severity }: Finding): Verdict {
+  return ({ error: 'bad', warning: 'warn', note: 'good' } as const)[severity];
+}
+
+/** The gravest finding comes first. */
+export function verdictOf({ findings: [first] }: FindingList): Verdict {
+  return first === undefined ? 'good' : toneOf(first);
+}
+
+export async function loadFindings(session: Session, signal: AbortSignal): Promise<FindingList> {
+  const announce = (detail: Verdict): boolean => dispatchEvent(new CustomEvent(eventName, { detail }));
+  try {
+    const list = await session.json<FindingList>('/findings', { signal });
+    announce(verdictOf(list));
+    return list;
+  } catch (error) {
+    if (!signal.aborted) announce('bad');
+    throw error;
+  }
+}
+
+/** Mark in the navigation that shows on every page that the store needs an administrator. */
+export function AttentionMark({ session }: { readonly session: Session }): VNode | null {
+  const [verdict, setVerdict] = useState<Verdict>('good');
+  useLayoutEffect(() => {
+    const update = (event: Event): void => setVerdict((event as CustomEvent<Verdict>).detail);
+    addEventListener(eventName, update);
+    return () => removeEventListener(eventName, update);
+  }, []);
+  useLoaded((signal) => loadFindings(session, signal), [], everyMs);
+  if (verdict === 'good') return null;
+  const label = verdict === 'bad' ? 'requests fail' : 'needs attention';
+  return <span class={`attention ${verdict}`} role="img" aria-label={label} title={label} />;
+}

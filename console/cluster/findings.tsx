@@ -1,0 +1,118 @@
+import type { VNode } from 'preact';
+import type { FailedDisk, Finding, FindingList } from '../../admin/cluster/api.ts';
+import type { Loaded } from '../ui/hooks.ts';
+import { Icon } from '../ui/icon.tsx';
+import { When } from '../ui/loaded.tsx';
+import { Badge } from '../ui/parts.tsx';
+import { hrefOf } from '../ui/route.ts';
+import { toneOf, verdictOf } from './attention.tsx';
+import { Sentence } from './parts.tsx';
+
+const verdicts = {
+  good: ['Everything is fine', 'Reads and writes work, and nothing needs you.'],
+  warn: ['The store works, but needs attention', 'Requests are served. Look after the points below.'],
+  bad: ['Requests are failing', 'Begin with the first point below.'],
+} as const;
+const severities = { error: 'Error', warning: 'Warning', note: 'Note' };
+const shownAtFirst = 6;
+
+/** The pages that do what a finding's command does. The first that it names wins. */
+const pages: readonly (readonly [command: string, title: string, href: string])[] = [
+  ['admin audit', 'Review orphans', hrefOf('cluster/disks', { show: 'orphans' })],
+  ['admin jobs', 'Open jobs', hrefOf('cluster/jobs')],
+  ['admin heal', 'Watch the repair', hrefOf('cluster/disks', { show: 'repair' })],
+  ['admin node', 'Show disks', hrefOf('cluster/disks')],
+  ['admin db status', 'Show replicas', hrefOf('cluster', { show: 'replicas' })],
+  ['admin logs', 'Read the log', hrefOf('activity/logs')],
+];
+
+interface Props {
+  readonly onReplace: (disk: FailedDisk) => void;
+}
+
+/** Shows the verdict, and below it what is wrong. */
+export function Verdict({ loaded, onReplace }: Props & { readonly loaded: Loaded<FindingList> }): VNode {
+  if (loaded.error !== undefined && !loaded.isDenied) {
+    return (
+      <section class="card stack" aria-label="Health">
+        <Headline
+          tone="bad"
+          title="The store can't be checked"
+          hint="Check that s3d and its metadata database run. This page keeps trying."
+        />
+        <Sentence class="notice bad" text={loaded.error} />
+      </section>
+    );
+  }
+  return (
+    <When loaded={loaded}>
+      {(list) => {
+        const tone = verdictOf(list);
+        const rest = list.findings.slice(shownAtFirst);
+        return (
+          <section class="card stack" aria-label="Health">
+            <Headline tone={tone} title={verdicts[tone][0]} hint={verdicts[tone][1]} />
+            <Findings findings={list.findings.slice(0, shownAtFirst)} onReplace={onReplace} />
+            {rest.length > 0 && (
+              <details>
+                <summary>{rest.length} more</summary>
+                <Findings findings={rest} onReplace={onReplace} />
+              </details>
+            )}
+          </section>
+        );
+      }}
+    </When>
+  );
+}
+
+function Headline(props: { readonly tone: string; readonly title: string; readonly hint: string }): VNode {
+  return (
+    <div class="verdict bar" role="status">
+      <span class={`notice ${props.tone}`}>
+        <Icon name={props.tone === 'good' ? 'check' : 'activity'} />
+      </span>
+      <div class="grow">
+        <h2>{props.title}</h2>
+        <p class="quiet">{props.hint}</p>
+      </div>
+    </div>
+  );
+}
+
+function Findings({ findings, onReplace }: Props & { readonly findings: readonly Finding[] }): VNode | null {
+  if (findings.length === 0) return null;
+  return (
+    <ul class="problems">
+      {findings.map((finding) => {
+        const { severity, problem, commands, failed_disk: failed } = finding;
+        const disk = failed?.state === 'opening' ? undefined : failed;
+        const remedy =
+          disk === undefined
+            ? finding.remedy
+            : 'mount the disk again, and it is used by itself; or replace it';
+        const page = pages.find(([command]) => [problem, ...commands].some((text) => text.includes(command)));
+        return (
+          <li class="bar">
+            <Badge tone={severity === 'note' ? 'quiet' : toneOf(finding)}>{severities[severity]}</Badge>
+            <div class="grow">
+              <Sentence text={problem} />
+              {remedy !== undefined && <Sentence class="quiet" text={remedy} />}
+            </div>
+            {disk !== undefined ? (
+              <button type="button" class="primary" onClick={() => onReplace(disk)}>
+                Replace disk
+              </button>
+            ) : (
+              page !== undefined && (
+                <a class="button" href={page[2]}>
+                  {page[1]}
+                </a>
+              )
+            )}
+          </li>
+        );
+      })}
+    </ul>
+  );
+}

@@ -1,0 +1,186 @@
+import { randomUUID } from 'node:crypto';
+import type { DiskReplacement } from '../../admin/cluster/api.ts';
+import type { DiskOrder } from '../../admin/cluster/cluster_control.ts';
+import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import type { GlobalState } from '../../backend/global_state.ts';
+import { decodeRecord, encodeRecord, type RecordFields } from '../../base/cbor_record.ts';
+import { sleep, systemClock, type Clock } from '../../base/clock.ts';
+import type { Logger } from '../../base/logger.ts';
+import { WorkLoop } from '../../base/work_loop.ts';
+import { essential } from '../../s3db/database.ts';
+import { ConditionFailedError } from '../../s3db/errors.ts';
+import { nameOf } from './directories.ts';
+import { isSame, readFailedDisks } from './failed_disk_rows.ts';
+import type { OwnDisks } from './own_disks.ts';
+
+const version = 1;
+const pollMs = 500;
+/** Pause of a process without a failed disk. A failure ends it. */
+const idleMs = 3_600_000;
+/** Time for which an order is valid, and for which its answer is awaited. */
+const orderMs = 20_000;
+const readMs = 2000;
+
+interface DiskOrderOptions {
+  readonly state: GlobalState;
+  readonly disks: Pick<OwnDisks, 'directories' | 'failed' | 'startId' | 'onChange'>;
+  readonly replaceOwn: (order: DiskOrder) => Promise<DiskReplacement>;
+  readonly logger: Logger;
+  readonly clock?: Clock;
+}
+
+type User = Pick<DiskOrder, 'role' | 'id'>;
+
+/**
+ * Carries the order to replace a disk from any gateway to the disk's process, and the answer back. Both travel in a row of
+ * the metadata, because the listener of a shard node is closed while its disk is out of service.
+ *
+ * An order is carried out at most once, and only while somebody waits for it: it names one start of the process, it
+ * expires, and it is taken by a conditional write. So one that a restore brings back marks no disk.
+ */
+export class DiskOrders {
+  readonly #options: DiskOrderOptions;
+  readonly #clock: Clock;
+  readonly #loop: WorkLoop;
+
+  constructor(options: DiskOrderOptions) {
+    const { disks, logger, clock = systemClock } = options;
+    this.#options = options;
+    this.#clock = clock;
+    this.#loop = new WorkLoop({
+      name: 'the orders for disks',
+      clock,
+      turn: async (signal) => {
+        for (const disk of disks.failed) await this.#follow(disk, signal);
+        return disks.failed.length === 0 ? idleMs : 2 * pollMs;
+      },
+      failed: (error) => {
+        logger.debug({ err: error }, 'could not follow the orders for failed disks; will retry');
+        return 2 * pollMs;
+      },
+    });
+  }
+
+  start(): void {
+    this.#options.disks.onChange(() => this.#loop.wake());
+    this.#loop.start();
+  }
+
+  close(): Promise<void> {
+    return this.#loop.close();
+  }
+
+  /**
+   * Has the disk's process replace it. A disk of this process needs no metadata.
+   * @throws ControlRefusedError
+   */
+  async replace(order: DiskOrder): Promise<DiskReplacement> {
+    const { state, disks, replaceOwn } = this.#options;
+    if (disks.directories.some((own) => isSame(own, order))) return replaceOwn(order);
+    const disk = (await readFailedDisks(state)).find((one) => isSame(one, order));
+    if (disk === undefined) {
+      const message = `no running process reports a failed disk of ${nameOf(order)}; if its process has ended, run 's3d disk replace' on its host and start it`;
+      throw new ControlRefusedError('disk_in_service', message);
+    }
+    const byHand = `run 's3d disk replace' for ${disk.path} on that host`;
+    if (disk.owner === undefined) {
+      const message = `s3d on ${disk.host} is an earlier version, which can't be asked to replace a disk; ${byHand}`;
+      throw new ControlRefusedError('earlier_version', message);
+    }
+    const answer = await this.#send(order, disk.owner);
+    if (answer?.has('code') === true)
+      throw new ControlRefusedError(answer.text('code'), answer.text('message'));
+    if (answer?.has('path') !== true) {
+      const message = `s3d on ${disk.host} has not answered; check that it runs and try again, or ${byHand}`;
+      throw new ControlRefusedError('no_answer', message);
+    }
+    const lines = (name: string): string[] => (answer.optionalArray(name) ?? []).map(String);
+    return {
+      path: answer.text('path'),
+      marked: lines('marked'),
+      unchanged: lines('unchanged'),
+      warnings: lines('warnings'),
+    };
+  }
+
+  /** Stores the order, waits for the answer, and deletes the row. Returns the row as it was last seen. */
+  async #send(order: DiskOrder, owner: string): Promise<RecordFields | undefined> {
+    const { signal } = this.#loop;
+    const busy = new ControlRefusedError(
+      'disk_busy',
+      `the disk of ${nameOf(order)} is being replaced already`,
+    );
+    const earlier = await this.#read(order, signal);
+    if (earlier !== undefined && !this.#hasExpired(earlier.fields)) throw busy;
+    const token = randomUUID();
+    const expiresMs = Math.ceil(this.#options.state.timeMs() ?? 0) + orderMs;
+    const to = encodeRecord(version, { token, owner, expiresMs, allowsSystemDisk: order.allowsSystemDisk });
+    if (!(await this.#swap(order, { from: earlier?.value, to }))) throw busy;
+    for (const endMs = this.#clock.monotonicMs() + orderMs; ;) {
+      await sleep(pollMs, { clock: this.#clock, signal });
+      const row = await this.#read(order, signal);
+      if (row?.fields.text('token') !== token) return undefined;
+      const isOver = row.fields.has('code') || row.fields.has('path') || this.#clock.monotonicMs() > endMs;
+      if (isOver && (await this.#swap(order, { from: row.value, to: undefined }))) return row.fields;
+      signal.throwIfAborted();
+    }
+  }
+
+  async #follow({ role, id }: User, signal: AbortSignal): Promise<void> {
+    const row = await this.#read({ role, id }, signal);
+    if (row === undefined || row.fields.has('isTaken') || this.#hasExpired(row.fields)) return;
+    const { fields } = row;
+    const owner = fields.text('owner');
+    if (owner !== this.#options.disks.startId) return;
+    const allowsSystemDisk = fields.boolean('allowsSystemDisk');
+    const taken = {
+      token: fields.text('token'),
+      owner,
+      expiresMs: fields.integer('expiresMs'),
+      allowsSystemDisk,
+      isTaken: true,
+    };
+    const from = encodeRecord(version, taken);
+    if (!(await this.#swap({ role, id }, { from: row.value, to: from }))) return;
+    const answer = await this.#options.replaceOwn({ role, id, allowsSystemDisk }).catch((error: unknown) => {
+      if (error instanceof ControlRefusedError) return { code: error.code, message: error.message };
+      this.#options.logger.error({ [role]: id, err: error }, 'a new disk could not be marked');
+      return {
+        code: 'disk_unusable',
+        message: "the disk could not be marked; the log of the disk's host has the reason",
+      };
+    });
+    await this.#swap({ role, id }, { from, to: encodeRecord(version, { ...taken, ...answer }) });
+  }
+
+  #hasExpired(fields: RecordFields): boolean {
+    return (this.#options.state.timeMs() ?? Infinity) > fields.integer('expiresMs');
+  }
+
+  async #read(
+    user: User,
+    signal: AbortSignal,
+  ): Promise<{ value: Uint8Array; fields: RecordFields } | undefined> {
+    const value = await this.#options.state.get('state', keyOf(user), { deadlineMs: readMs, signal });
+    return value && { value, fields: decodeRecord(value, { kind: 'disk order', newest: version }) };
+  }
+
+  /** Changes the row if it is still `from`, and returns whether it was. Undefined stands for no row. */
+  async #swap(user: User, { from, to }: Record<'from' | 'to', Uint8Array | undefined>): Promise<boolean> {
+    const row = { table: 'state', key: keyOf(user) };
+    try {
+      await this.#options.state.batch({
+        conditions: [essential, from === undefined ? { ...row, exists: false } : { ...row, equals: from }],
+        operations: [to === undefined ? { type: 'delete', ...row } : { type: 'put', ...row, value: to }],
+      });
+      return true;
+    } catch (error) {
+      if (error instanceof ConditionFailedError) return false;
+      throw error;
+    }
+  }
+}
+
+function keyOf({ role, id }: User): Uint8Array {
+  return Buffer.from(`disk-order/${role}/${id}`);
+}

@@ -1,0 +1,294 @@
+import { randomBytes } from 'node:crypto';
+import { appendFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
+import type { Page } from 'playwright-core';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Cluster } from '../../../admin/cluster/api.ts';
+import { isOnSystemDisk } from '../../../server/disks/marks.ts';
+import { awsSdk } from '../../harness/aws_sdk.ts';
+import { canMountDisks, Disk } from '../../harness/disks.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
+import { otherKeys, testKeys, writeTestConfig } from '../../harness/test_config.ts';
+import { button, openBrowser, patience, screenshot, signIn } from './browser.ts';
+import { inspect, onEachBackend } from './visit.ts';
+
+const markup = '<img src=x onerror=alert(1)>';
+
+/** Stores objects, and returns the function that checks them. */
+async function store(s3: S3Client, Bucket: string): Promise<() => Promise<void>> {
+  await s3.send(new CreateBucketCommand({ Bucket }));
+  const objects = ['a', 'b', 'c', 'd'].map((Key) => ({ Bucket, Key, Body: randomBytes(300_000) }));
+  for (const object of objects) await s3.send(new PutObjectCommand(object));
+  return async () => {
+    for (const { Key, Body: content } of objects) {
+      const { Body } = await s3.send(new GetObjectCommand({ Bucket, Key }));
+      expect(content.equals(await Body!.transformToByteArray()), Key).toBe(true);
+    }
+  };
+}
+
+async function csrfHeader(page: Page): Promise<Record<string, string>> {
+  const tokens = JSON.parse(await page.evaluate('localStorage["s3d.session"]')) as { csrf_token: string };
+  return { 'x-csrf-token': tokens.csrf_token };
+}
+
+async function manage(page: Page, { name, task }: { name: string; task: string }): Promise<void> {
+  await button(page, `Manage ${name}`).click();
+  await page.getByLabel('What to do').selectOption(task);
+}
+
+onEachBackend((visit) => {
+  const hasNodes = visit.backend !== 'filesystem';
+  const isShown = (text: string): Promise<boolean> => visit.page.getByText(text).first().isVisible();
+
+  test('the overview and the disks show what the backend has', async () => {
+    const { page } = visit;
+    await store(visit.s3, 'shown');
+    await visit.open('cluster');
+    await page.getByText('Everything is fine').waitFor();
+    await page.getByLabel('Capacity', { exact: true }).getByText('usable').waitFor();
+    await page.getByLabel('Contents').getByText('4, with old versions').waitFor(patience);
+    expect(await isShown('may fail now')).toBe(hasNodes);
+    expect(await isShown('leader')).toBe(visit.backend === 'distributed');
+    await inspect(visit, 'overview');
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      button(page, 'Diagnostics report').click(),
+    ]);
+    const report = await readFile(await download.path(), 'utf8');
+    expect(JSON.parse(report)).toHaveProperty('status.cluster_id');
+    expect(report).not.toContain(testKeys.secretAccessKey);
+
+    await page.getByRole('link', { name: 'All disks' }).click();
+    await page.getByText(hasNodes ? 'shards/node-4' : 'Directories').waitFor();
+    await page
+      .getByText(/free of/)
+      .first()
+      .waitFor();
+    expect(await isShown('No shard is known to be missing')).toBe(hasNodes);
+    await inspect(visit, 'disks');
+  });
+
+  test('the routes need a session, its token and an administrator', async () => {
+    const { page, url } = visit;
+    const statuses = (headers: Record<string, string>): Promise<number[]> =>
+      Promise.all(
+        ['/findings', '/disks', '/disks/replace'].map(async (path, at) => {
+          const sent = at === 2 ? { method: 'POST', data: { role: 'node', id: 0 } } : {};
+          return (await page.request.fetch(new URL(path, url).href, { ...sent, headers })).status();
+        }),
+      );
+    const headers = await csrfHeader(page);
+    expect(await statuses(headers)).toEqual([200, 200, hasNodes ? 409 : 404]);
+    const withPath = { headers, data: { role: 'node', id: 0, path: visit.work } };
+    const answer = await page.request.post(new URL('/disks/replace', url).href, withPath);
+    expect(answer.status()).toBe(hasNodes ? 400 : 404);
+    expect(await statuses({})).toEqual([401, 401, 401]);
+    await page.context().clearCookies();
+    expect(await statuses(headers)).toEqual([401, 401, 401]);
+    await visit.signInAs(otherKeys);
+    expect(await statuses(await csrfHeader(page))).toEqual([401, 401, 401]);
+    expect(await page.getByRole('link', { name: 'Cluster' }).count()).toBe(0);
+  });
+
+  test.runIf(hasNodes)('nodes are changed, and refusals give their reason', async () => {
+    const { page } = visit;
+    await visit.open('cluster/disks');
+    await manage(page, { name: 'Node 1', task: 'Remove it for good' });
+    await page.getByText(/will move. At most .* free on 4 other nodes/).waitFor();
+    await page.getByLabel('to confirm').fill('Node 1');
+    await button(page, 'Remove').click();
+    await page.getByRole('alert').getByText('add a node first').waitFor();
+    await inspect(visit, 'remove-node');
+    await page.getByLabel('What to do').selectOption('Change its share (weight)');
+    await page.getByLabel('Weight', { exact: true }).fill('1.5');
+    await button(page, 'Save').click();
+    await manage(page, { name: 'Node 1', task: 'Set zone and rack' });
+    await page.getByLabel('Zone', { exact: true }).fill('east');
+    await button(page, 'Save').click();
+    await page.getByRole('heading', { name: 'Zone east' }).waitFor();
+    const { stdout } = await runS3d(['admin', 'node', 'status', '-json', '-config', visit.configFile]);
+    expect((JSON.parse(stdout) as Cluster).nodes[1]).toMatchObject({ weight: 1.5, zone: 'east' });
+    await button(page, 'Check all objects (heal)').click();
+    await page.getByText('The check has begun').waitFor();
+    await button(page, 'Add a disk').click();
+    await page.getByLabel('Host, an existing').fill('new host');
+    await page.getByLabel('Directory on').fill(`/mnt/"${markup}`);
+    await inspect(visit, 'add-disk');
+    await button(page, 'Show the steps').click();
+    await page.getByText(`path = "/mnt/\\"${markup}"`).waitFor();
+    await page.getByText("s3d certs -node 5 -host 'new host'").waitFor();
+    await inspect(visit, 'add-steps');
+  });
+
+  test.runIf(hasNodes)('a node whose folder is gone is replaced by keyboard', async () => {
+    const { page } = visit;
+    const check = await store(visit.s3, 'kept');
+    const folder = join(dirname(visit.configFile), 'data/shards/node-2');
+    await rename(folder, join(visit.work, 'gone'));
+    await visit.open('cluster');
+    await button(page, 'Replace disk').waitFor();
+    await page.getByRole('img', { name: 'needs attention' }).waitFor();
+    await mkdir(folder);
+    await writeFile(join(folder, markup), 'foreign');
+    await button(page, 'Replace disk').press('Enter');
+    await page.getByRole('dialog').getByText(folder).waitFor();
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('Enter');
+    await page.getByRole('alert').getByText(`isn't empty (${markup})`).waitFor();
+    expect(await readdir(folder)).toEqual([markup]);
+    await rm(folder, { recursive: true });
+    await page.keyboard.press('Enter');
+    await page.getByText('Safe again').waitFor(patience);
+    await page.keyboard.press('Enter');
+    await page.getByText('Everything is fine').waitFor();
+    expect(await page.getByRole('img', { name: 'needs attention' }).count()).toBe(0);
+    await check();
+  });
+
+  test.runIf(visit.backend === 'distributed')(
+    '500 disks stay readable, and orphans wait for a decision',
+    async () => {
+      const { page } = visit;
+      const real = await page.request.get(new URL('/cluster', visit.url).href, {
+        headers: await csrfHeader(page),
+      });
+      const cluster = (await real.json()) as Cluster;
+      const nodes = Array.from({ length: 500 }, (_, id) => {
+        const host = id === 345 ? markup : `host${Math.floor(id / 12)}`;
+        return {
+          ...cluster.nodes[0],
+          id,
+          host,
+          zone: `z${Math.floor(id / 180)}`,
+          state: id === 345 ? 'down' : 'up',
+        };
+      });
+      const sets = [{ id: 0, membership: 'active', health: 'degraded', nodes: [344, 345], up: 1 }];
+      const audit = { ...cluster.repair?.audit, asking: [{ node: 1, orphans: 7, shards: 20 }] };
+      const json = { ...cluster, nodes, sets, db: [], repair: { ...cluster.repair, audit } };
+      await page.route(
+        (url) => url.pathname === '/cluster',
+        (route) => route.fulfill({ json }),
+      );
+      await visit.open('cluster/disks');
+      await page.locator('summary').first().getByText(markup).waitFor();
+      expect(await page.locator('li.disk').count()).toBe(1);
+      await inspect(visit, 'many-disks');
+      await page.getByLabel('Filter disks').fill('node 499');
+      await button(page, 'Manage Node 499').waitFor();
+      await manage(page, { name: 'Set 0', task: 'Empty it (drain)' });
+      await page.getByText('The amount is unknown').waitFor();
+      await page.keyboard.press('Escape');
+      await button(page, 'Approve deletion').click();
+      await page.getByText('7 orphans among 20').waitFor();
+      await page.getByLabel('to confirm').fill('orphans');
+      await button(page, 'Delete orphans').click();
+      await page.getByText('The next search deletes the orphans').waitFor();
+    },
+  );
+});
+
+test.skipIf(!canMountDisks)(
+  'a real disk of another host is replaced, and one is added (needs root)',
+  async () => {
+    const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'] as const;
+    const config = await writeTestConfig({ nodes: 5, databases: 3 });
+    onTestFinished(() => config.remove());
+    const { directory, file } = config;
+    const [disk, other] = await Promise.all([
+      Disk.mount(join(directory, 'a')),
+      Disk.mount(join(directory, 'b')),
+    ]);
+    onTestFinished(async () => void (await Promise.all([disk.close(), other.close()])));
+    const moved = [
+      ['shards/node-2/', hosts[1], `${disk.path}/shards`],
+      ['db/node-2/', hosts[1], `${disk.path}/db`],
+      ['shards/node-3/', hosts[1], `${other.path}/shards`],
+      ['shards/node-4/', hosts[2], 'shards/node-4/'],
+      ['db/node-3/', hosts[2], 'db/node-3/'],
+    ] as const;
+    const tables = (await readFile(file, 'utf8')).split(/(?=\[\[)/).map((table) => {
+      const [from, host, to] = moved.find(([path]) => table.includes(`"${path}"`)) ?? [];
+      return from === undefined ? table : table.replace(hosts[0], host).replace(from, to);
+    });
+    await writeFile(file, tables.join(''));
+    const s3d = async (...args: string[]): Promise<void> => {
+      const { code, stdout, stderr } = await runS3d([...args, '-config', file]);
+      expect(code, stdout + stderr).toBe(0);
+    };
+    await s3d('certs');
+    const start = async (at: number): Promise<ServerProcess> => {
+      const role = ['-node-host', hosts[at]!, '-port', `${config.port + at}`];
+      const args = ['-backend', 'distributed', '-config', file, ...role];
+      const server = await ServerProcess.start({
+        name: `host-${at}`,
+        args,
+        logFile: join(directory, `${at}.log`),
+      });
+      onTestFinished(async () => void (await server.kill('SIGKILL')));
+      return server;
+    };
+    const servers = await Promise.all([start(0), start(1), start(2)]);
+    const check = await store(
+      awsSdk({ url: servers[0].url, caFile: join(config.basePath, 'certs/ca.pem') }),
+      'data',
+    );
+    const { page, problems } = await openBrowser(directory);
+    onTestFinished(async ({ task }) => {
+      if (task.result?.state === 'fail') await screenshot(page, 'failed-real-disk');
+      await page.context().close();
+    });
+    const visit = { page, backend: 'distributed' } as const;
+    await page.goto(`https://127.0.0.1:${config.port + 1000}/console/#/cluster`);
+    await signIn(page, testKeys);
+    await page.getByText('Everything is fine').waitFor();
+
+    await disk.vanish();
+    await page.getByText(`${disk.path}/shards, is missing`).waitFor();
+    await inspect(visit, 'failed-overview');
+    await page.getByRole('link', { name: 'Disks', exact: true }).click();
+    await button(page, 'Replace the disk of Node 2').waitFor();
+    await inspect(visit, 'failed-disks');
+    await button(page, 'Replace the disk of Node 2').click();
+    if (await isOnSystemDisk(directory)) {
+      await button(page, 'Use the new disk').click();
+      await page.getByRole('alert').getByText('no disk is mounted').waitFor();
+      expect(await page.getByLabel('belongs on the system disk').isChecked()).toBe(false);
+      expect(await readdir(disk.path)).toEqual([]);
+    }
+    await inspect(visit, 'replace-disk');
+    await disk.replace();
+    await button(page, 'Use the new disk').click();
+    await page.getByText('Safe again').waitFor();
+    await inspect(visit, 'replaced-disk');
+    expect((await readdir(disk.path)).sort()).toEqual(['db', 'lost+found', 'shards']);
+    for (const key of ['a', 'b', 'c', 'd']) await s3d('admin', 'object', 'inspect', 'data', key);
+    await s3d('admin', 'health');
+    await check();
+    await button(page, 'Done').click();
+
+    await button(page, 'Add a disk').click();
+    await page.getByLabel('Host, an existing').fill(hosts[1]);
+    await page.getByLabel('Directory on').fill(`${other.path}/second`);
+    await button(page, 'Show the steps').click();
+    const shown = (name: string): Promise<string> => page.getByRole('region', { name }).innerText();
+    await appendFile(file, `\n${await shown('Config lines')}\n`);
+    for (const line of `${await shown('Certificate commands')}\n${await shown('Format command')}`.split('\n'))
+      await s3d(...line.split(' ').slice(1));
+    await servers[1].kill('SIGTERM');
+    await start(1);
+    await page.getByText('Node 5 has joined').waitFor();
+    await page.keyboard.press('Escape');
+    await manage(page, { name: 'Node 3', task: 'Empty it (drain)' });
+    await button(page, 'Drain').click();
+    await page.getByLabel('Node 3', { exact: true }).getByText('drained').waitFor();
+    await check();
+    await manage(page, { name: 'Node 3', task: 'Use it again (activate)' });
+    await button(page, 'Activate').click();
+    await page.getByLabel('Node 3', { exact: true }).getByText('up', { exact: true }).waitFor();
+    expect(problems).toEqual([]);
+  },
+);
