@@ -1,69 +1,91 @@
 import type { VNode } from 'preact';
-import { useLayoutEffect, useState } from 'preact/hooks';
-import { inParallel } from '../api/parallel.ts';
-import { listPage, s3, type Entry } from '../api/s3.ts';
+import { useMemo, useState } from 'preact/hooks';
+import type { Entry } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
-import { Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
-import { Name } from '../ui/parts.tsx';
+import { useLoaded } from '../ui/hooks.ts';
+import { Loading } from '../ui/loaded.tsx';
+import { confirmationOf, EntryNames } from './entry_names.tsx';
+import { RemovalDialog, type Plan } from './removal_dialog.tsx';
+import { newestLast, objectsIn, replacedByMarkers, unlessDenied, type Walk } from './targets.ts';
+import { readVersioning, versionsIn, type Versioning } from './versions.ts';
+
+const explanations: Readonly<Record<Versioning, string>> = {
+  Never: "This bucket keeps no versions, so this can't be undone.",
+  Enabled: 'This bucket keeps versions, so you can restore what you delete.',
+  Suspended: 'Versioning is suspended. Only versions that were stored while it was on can be restored.',
+  Unknown: "It isn't known whether this bucket keeps versions, so assume that this can't be undone.",
+};
 
 interface DeleteProps {
   readonly session: Session;
   readonly bucket: string;
   readonly entries: readonly Entry[];
-  /** Called after an attempt, even if only some objects were deleted. */
+  /** Called after each attempt, even if only some objects were deleted. */
   readonly onChanged: () => void;
+  /** Called after a success, with the state of versioning unless all versions were deleted. */
+  readonly onDone: (versioning: Versioning | undefined) => void;
   readonly onClose: () => void;
 }
 
-/** Asks for consent, then deletes objects and folders. Closing the dialog stops the deletion. */
+/** Deletes objects and folders. */
 export function DeleteDialog(props: DeleteProps): VNode {
   const { session, bucket, entries } = props;
-  const [deleted, setDeleted] = useState(0);
-  const [stop] = useState(() => new AbortController());
-  useLayoutEffect(() => () => stop.abort(), []);
-  const submit = async (): Promise<void> => {
-    try {
-      for await (const objects of objectsOf(props, stop.signal)) {
-        // DeleteObjects would need fewer requests, but its XML can't name every key.
-        await inParallel(objects, async ({ key }) => {
-          await s3(session, { bucket, key, method: 'DELETE', signal: stop.signal });
-          setDeleted((count) => count + 1);
-        });
-      }
-      props.onClose();
-    } finally {
-      props.onChanged();
-    }
-  };
+  // The setting is read anew, because somebody may have suspended versioning since the page was opened.
+  const setting = useLoaded((signal) => readVersioning(session, { bucket, signal }), []);
+  const versioning = setting.error === undefined ? setting.value : 'Unknown';
+  const areDeleted = entries.every(({ isDeleted }) => isDeleted === true);
+  const [hasVersions, setHasVersions] = useState(areDeleted);
+  const plan = useMemo(
+    () => versioning && planOf(session, { entries, versioning, hasVersions }),
+    [versioning, hasVersions],
+  );
   return (
-    <Dialog title={`Delete ${counted(entries.length, 'item')}?`} onClose={props.onClose}>
-      <Form verb="Delete" isDestructive onSubmit={submit}>
-        <ul class="names">
-          {entries.map(({ key, object }) => (
-            <li>
-              <Name text={key} />
-              {object === undefined && <strong> and everything in it</strong>}
-            </li>
-          ))}
-        </ul>
-        <p class="quiet">This cannot be undone unless the bucket keeps versions.</p>
-        {deleted > 0 && <p>{counted(deleted, 'object')} deleted</p>}
-      </Form>
-    </Dialog>
+    <RemovalDialog
+      {...props}
+      title={`Delete ${counted(entries.length, 'item')}?`}
+      verb="Delete"
+      name={confirmationOf(bucket, entries)}
+      plan={plan}
+      onDone={() => props.onDone(hasVersions ? undefined : versioning)}
+    >
+      <EntryNames entries={entries} />
+      {versioning === undefined ? (
+        <Loading />
+      ) : (
+        <p class="quiet">
+          {hasVersions ? "All versions are deleted, so this can't be undone." : explanations[versioning]}
+        </p>
+      )}
+      {versioning !== undefined && versioning !== 'Never' && !areDeleted && (
+        <label>
+          <input type="checkbox" checked={hasVersions} onChange={() => setHasVersions(!hasVersions)} />
+          Also delete all versions
+        </label>
+      )}
+    </RemovalDialog>
   );
 }
 
-async function* objectsOf(
-  { session, bucket, entries }: DeleteProps,
-  signal: AbortSignal,
-): AsyncGenerator<readonly Entry[]> {
-  yield entries.filter(({ object }) => object !== undefined);
-  for (const { key: prefix } of entries.filter(({ object }) => object === undefined)) {
-    for (let token: string | undefined = ''; token !== undefined;) {
-      const page = await listPage(session, { bucket, prefix, delimiter: '', token, signal });
-      yield page.entries;
-      token = page.next;
-    }
+function planOf(
+  session: Session,
+  choice: {
+    readonly entries: readonly Entry[];
+    readonly versioning: Versioning;
+    readonly hasVersions: boolean;
+  },
+): Plan {
+  const { entries, versioning, hasVersions } = choice;
+  if (hasVersions) {
+    const targets: Walk = (walking) => newestLast(versionsIn(session, { ...walking, entries }));
+    return { targets, lost: targets };
   }
+  const targets: Walk = (walking) => objectsIn(session, { ...walking, entries });
+  if (versioning === 'Enabled') return { targets };
+  if (versioning !== 'Suspended') return { targets, lost: targets, isWorstCase: versioning === 'Unknown' };
+  const lost: Walk = (walking) =>
+    unlessDenied(replacedByMarkers(versionsIn(session, { ...walking, entries })), () =>
+      objectsIn(session, { ...walking, entries }),
+    );
+  return { targets, lost, mayBeHarmless: true };
 }

@@ -1,101 +1,202 @@
-import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { Fragment, type VNode } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { readableBytes } from '../../base/byte_sizes.ts';
-import { textOf } from '../api/http.ts';
-import { s3, s3Xml, type ObjectName } from '../api/s3.ts';
+import { ApiError } from '../api/http.ts';
+import type { ObjectName } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
+import { useBucket } from '../buckets/summary.ts';
+import { headersOf } from '../transfer/copy.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { readableTime } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { Icon } from '../ui/icon.tsx';
-import { Alert, Facts } from '../ui/parts.tsx';
+import { When } from '../ui/loaded.tsx';
+import { Facts } from '../ui/parts.tsx';
+import { Headers, type Head } from './headers.tsx';
+import { InspectDialog } from './inspect_dialog.tsx';
+import { Lock } from './lock.tsx';
+import { CopyPath, Menu } from './menu.tsx';
 import { Preview } from './preview.tsx';
+import { RestoreDialog } from './restore_dialog.tsx';
+import { contentLink, entryOf, type DrawerProps } from './section.tsx';
 import { ShareDialog } from './share_dialog.tsx';
+import { Tags } from './tags.tsx';
+import { VersionList } from './version_list.tsx';
 
-const metadataPrefix = 'x-amz-meta-';
+export type CopyMode = 'copy' | 'move' | 'rename';
+export const copyVerbs = { rename: 'Rename', copy: 'Copy to…', move: 'Move to…' } as const;
 
-type Pair = readonly [string, string];
-
-/** Shows the preview, metadata and tags of an object. */
+/** Drawer with everything about an object. It shows one version at a time, at first the one that `object` names. */
 export function Details(props: {
   readonly session: Session;
   readonly object: ObjectName;
-  readonly onDelete: () => void;
+  readonly onChanged: () => void;
+  /** Gets the size of the current version, which may have changed in the drawer. */
+  readonly onAction: (action: CopyMode | 'delete', sizeBytes?: number) => void;
   readonly onClose: () => void;
 }): VNode {
-  const { session, object } = props;
-  const { key } = object;
-  const [isSharing, setSharing] = useState(false);
-  const head = useLoaded(() => readHeaders(session, object), [key]);
-  const tags = useLoaded(() => readTags(session, object), [key]);
-  const header = (name: string): string => head.value?.get(name) ?? '';
-  const sizeBytes = Number(header('content-length'));
-  const metadata = [...(head.value ?? [])]
-    .filter(([name]) => name.startsWith(metadataPrefix))
-    .map(([name, value]): Pair => [name.slice(metadataPrefix.length), value]);
+  const { session } = props;
+  const { bucket, key } = props.object;
+  const [versionId, setVersionId] = useState(props.object.versionId);
+  const [round, setRound] = useState(0);
+  const [dialog, show] = useState<VNode>();
+  const object = { bucket, key, ...(versionId !== undefined && { versionId }) };
+  const head = useLoaded(
+    (signal) =>
+      headersOf(session, { ...object, signal }).catch((error: unknown) => {
+        if (error instanceof ApiError && error.status === 404) return undefined;
+        throw error;
+      }),
+    [versionId, round],
+  );
+  const summary = useBucket(session, bucket);
+  const isKnown = summary.isLoaded || summary.error !== undefined;
+  const hasVersions = isKnown && summary.value?.versioning !== 'Off';
+  const hasLock = isKnown && summary.value?.object_lock !== false;
+  const isMissing = head.isLoaded && head.value === undefined;
+  const actions = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    // The button that had the focus went away with the version that was shown.
+    if (document.activeElement === document.body) actions.current?.focus();
+  }, [head.isLoaded, dialog]);
+
+  const close = (): void => show(undefined);
+  const onChanged = (): void => {
+    setVersionId(undefined);
+    setRound((count) => count + 1);
+    props.onChanged();
+  };
+  const view = (wanted: string | undefined): void => {
+    setVersionId(wanted);
+    actions.current?.focus();
+  };
+  const drawer: DrawerProps = { session, object, show, onChanged };
+  const act = (action: CopyMode | 'delete'): void =>
+    props.onAction(action, head.value && Number(head.value['content-length']));
+  const goal = versionId === undefined ? {} : { versionId };
+  const restore = (
+    <button
+      class={isMissing ? 'primary' : ''}
+      onClick={() =>
+        show(
+          <RestoreDialog
+            {...drawer}
+            bucket={bucket}
+            entries={[entryOf(object)]}
+            goal={goal}
+            onClose={close}
+          />,
+        )
+      }
+    >
+      <Icon name="history" />
+      Restore
+    </button>
+  );
   return (
     <Dialog class="drawer" title={key.slice(key.lastIndexOf('/') + 1) || key} onClose={props.onClose}>
-      <div class="bar">
-        <a class="button primary" href={session.link('content', { ...object })} download>
-          <Icon name="download" />
-          Download
-        </a>
-        <button onClick={() => setSharing(true)}>
-          <Icon name="share" />
-          Share
-        </button>
-        <button onClick={props.onDelete}>
-          <Icon name="trash" />
-          Delete
-        </button>
+      <div ref={actions} class="bar drawer-actions" role="group" aria-label="Actions" tabIndex={-1}>
+        {isMissing ? (
+          <>
+            <p class="grow">
+              {hasVersions && versionId === undefined ? 'This file is deleted.' : 'This no longer exists.'}
+            </p>
+            {hasVersions && versionId === undefined && restore}
+          </>
+        ) : (
+          <>
+            <a class="button primary" href={contentLink(session, object)} download>
+              <Icon name="download" />
+              Download
+            </a>
+            <button onClick={() => show(<ShareDialog session={session} object={object} onClose={close} />)}>
+              <Icon name="share" />
+              Share
+            </button>
+            {versionId !== undefined ? (
+              restore
+            ) : (
+              <button onClick={() => act('delete')}>
+                <Icon name="trash" />
+                Delete
+              </button>
+            )}
+            <Menu label="More">
+              {versionId === undefined &&
+                (['rename', 'copy', 'move'] as const).map((mode) => (
+                  <button onClick={() => act(mode)}>{copyVerbs[mode]}</button>
+                ))}
+              <CopyPath path={`${bucket}/${key}`} show={show} />
+              {session.person.admin && (
+                <button
+                  onClick={() => show(<InspectDialog session={session} object={object} onClose={close} />)}
+                >
+                  Where it is stored
+                </button>
+              )}
+            </Menu>
+          </>
+        )}
       </div>
-      <Alert message={head.error} />
-      {head.value !== undefined && (
-        <>
-          {sizeBytes > 0 && (
-            <Preview
-              session={session}
-              object={object}
-              contentType={header('content-type')}
-              sizeBytes={sizeBytes}
-            />
-          )}
-          <Facts
-            rows={[
-              ['Key', key],
-              ['Size', readableBytes(sizeBytes)],
-              ['Type', header('content-type')],
-              ['Modified', readableTime(header('last-modified'))],
-              ['Storage class', header('x-amz-storage-class') || 'STANDARD'],
-              ['ETag', header('etag')],
-            ]}
-          />
-        </>
+      {versionId !== undefined && (
+        <div class="notice warn bar">
+          <p class="grow">
+            You see the version of {readableTime(head.value?.['last-modified'] ?? '') || '…'}.
+          </p>
+          <button onClick={() => view(undefined)}>Show the current one</button>
+        </div>
       )}
-      <Pairs title="Metadata" rows={metadata} />
-      <Pairs title="Tags" rows={tags.value ?? []} />
-      {tags.error !== undefined && <small>Tags cannot be shown: {tags.error}</small>}
-      {isSharing && <ShareDialog session={session} object={object} onClose={() => setSharing(false)} />}
+      <When loaded={head} needs={versionId === undefined ? 's3:GetObject' : 's3:GetObjectVersion'}>
+        {(headers) => headers && <Content session={session} object={object} head={headers} />}
+      </When>
+      {hasVersions && <VersionList {...drawer} round={round} onView={view} />}
+      {(head.value !== undefined || head.error !== undefined) && (
+        <Fragment key={`${round} ${versionId}`}>
+          {head.value && <Headers {...drawer} head={head.value} />}
+          <Tags {...drawer} />
+          {hasLock && <Lock {...drawer} object={pinned(object, head.value)} />}
+        </Fragment>
+      )}
+      {dialog}
     </Dialog>
   );
 }
 
-function Pairs({ title, rows }: { readonly title: string; readonly rows: readonly Pair[] }): VNode | null {
-  return rows.length === 0 ? null : (
-    <section>
-      <h2>{title}</h2>
-      <Facts rows={rows} />
-    </section>
+/** Names the version that is shown, so that a lock never reaches a newer upload. */
+function pinned(object: ObjectName, head: Head | undefined): ObjectName {
+  const versionId = head?.['x-amz-version-id'];
+  return versionId === undefined ? object : { ...object, versionId };
+}
+
+function Content({
+  session,
+  object,
+  head,
+}: Pick<DrawerProps, 'session' | 'object'> & { readonly head: Head }): VNode {
+  const header = (name: string): string => head[name] ?? '';
+  const sizeBytes = Number(header('content-length'));
+  const rows = [
+    ['Key', object.key],
+    ['Size', readableBytes(sizeBytes)],
+    ['Type', header('content-type')],
+    ['Modified', readableTime(header('last-modified'))],
+    ['Expires by a rule', readableTime(/expiry-date="([^"]*)"/.exec(header('x-amz-expiration'))?.[1] ?? '')],
+    ['Storage class', header('x-amz-storage-class') || 'STANDARD'],
+    ['Encryption', header('x-amz-server-side-encryption')],
+    ['ETag', header('etag')],
+    ['Version ID', header('x-amz-version-id')],
+  ] as const;
+  return (
+    <>
+      {sizeBytes > 0 && (
+        <Preview
+          session={session}
+          object={object}
+          contentType={header('content-type')}
+          sizeBytes={sizeBytes}
+        />
+      )}
+      <Facts rows={rows.filter(([, value]) => value !== '')} />
+    </>
   );
-}
-
-async function readHeaders(session: Session, object: ObjectName): Promise<Map<string, string>> {
-  const answer = await s3(session, { ...object, method: 'HEAD' });
-  const lines = answer.getAllResponseHeaders().split('\r\n');
-  return new Map(lines.map((line) => [line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 2)]));
-}
-
-async function readTags(session: Session, object: ObjectName): Promise<Pair[]> {
-  const xml = await s3Xml(session, { ...object, query: { tagging: '' } });
-  return Array.from(xml.querySelectorAll('Tag'), (tag) => [textOf(tag, 'Key'), textOf(tag, 'Value')]);
 }

@@ -31,7 +31,10 @@ export function Step(props: { readonly step: unknown; readonly children: Compone
   const ref = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     const buttons = [...(ref.current?.querySelectorAll('button') ?? [])];
-    (ref.current?.querySelector<HTMLElement>('[name=confirmation]') ?? buttons.at(-1))?.focus();
+    const target = ref.current?.querySelector<HTMLElement>('[name=confirmation]') ?? buttons.at(-1);
+    // A dialog that isn't open yet takes no focus, but looks for this attribute when it opens.
+    target?.setAttribute('autofocus', '');
+    target?.focus();
   }, [props.step]);
   return (
     <div ref={ref} class="stack">

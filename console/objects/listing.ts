@@ -1,9 +1,26 @@
-import { messageOf } from '../api/http.ts';
+import { isDenial, messageOf } from '../api/http.ts';
 import type { Entry, Page } from '../api/s3.ts';
 
 const maxCachedPages = 8;
 /** Rows before and after the visible ones that are loaded in advance. */
 const readAheadRows = 400;
+
+const maxRowsAtOnce = 20_000;
+
+/** Reads all pages of a listing. @throws Error if they have too many rows to hold */
+export async function readAll(read: (token: string) => Promise<Page>): Promise<Entry[]> {
+  const rows: Entry[] = [];
+  for (let token: string | undefined = ''; token !== undefined;) {
+    const page: Page = await read(token);
+    rows.push(...page.entries);
+    if (rows.length > maxRowsAtOnce) {
+      const limit = maxRowsAtOnce.toLocaleString('en');
+      throw new Error(`At most ${limit} items can be sorted or selected at once. Filter by prefix first.`);
+    }
+    token = page.next;
+  }
+  return rows;
+}
 
 interface PageSlot {
   token: string;
@@ -22,6 +39,7 @@ export class Listing extends EventTarget {
   /** Whether all remaining pages are being read to find the end. */
   isSeekingEnd = false;
   error: string | undefined;
+  isDenied = false;
   readonly #read: (token: string) => Promise<Page>;
   readonly #slots: PageSlot[] = [{ token: '', count: 0 }];
   readonly #cache = new Map<number, { readonly entries: readonly Entry[]; readonly generation: number }>();
@@ -40,6 +58,13 @@ export class Listing extends EventTarget {
     return this.#cache.get(page)?.entries[offset];
   }
 
+  /** Returns all rows. @throws Error if there are too many to hold */
+  async all(): Promise<readonly Entry[]> {
+    const pages = this.#slots.map((_, page) => this.#cache.get(page)?.entries);
+    const isCached = this.isComplete && pages.every((page) => page !== undefined);
+    return isCached ? pages.flatMap((page) => page ?? []) : readAll(this.#read);
+  }
+
   /** Loads what is needed to show these rows. */
   show(first: number, last: number): Promise<void> {
     this.#visible = { first, last };
@@ -55,6 +80,7 @@ export class Listing extends EventTarget {
   refresh(): Promise<void> {
     this.#generation += 1;
     this.error = undefined;
+    this.isDenied = false;
     return this.#load();
   }
 
@@ -95,6 +121,7 @@ export class Listing extends EventTarget {
         await this.#loadPage(page);
       } catch (error) {
         this.error = messageOf(error);
+        this.isDenied = isDenial(error);
         this.isSeekingEnd = false;
       }
       this.dispatchEvent(new Event('change'));

@@ -5,7 +5,8 @@ import type { Entry } from '../api/s3.ts';
 import { counted, readableTime } from '../ui/format.ts';
 import { useEvent } from '../ui/hooks.ts';
 import { Icon } from '../ui/icon.tsx';
-import { Alert, Name } from '../ui/parts.tsx';
+import { Loading, When } from '../ui/loaded.tsx';
+import { Name } from '../ui/parts.tsx';
 import type { Listing } from './listing.ts';
 import { useVirtualScroll } from './virtual_scroll.ts';
 
@@ -14,6 +15,15 @@ interface ListProps {
   readonly prefix: string;
   readonly selected: ReadonlyMap<string, Entry>;
   readonly onToggle: (entry: Entry) => void;
+  readonly onToggleAll: () => void;
+  readonly onClear: () => void;
+  /** Column by which the rows are sorted, after a minus sign if they descend. */
+  readonly sort: string;
+  readonly onSort: (sort: string) => void;
+  /** Right that the listing needs. */
+  readonly needs: string;
+  /** Whenever one of these changes, the list takes the focus if no element has it. */
+  readonly focusAfter: readonly unknown[];
   readonly onOpen: (entry: Entry) => void;
   readonly onDelete: (entry: Entry) => void;
   readonly onUp: () => void;
@@ -59,8 +69,9 @@ export function ObjectList(props: ListProps): VNode {
     Backspace: props.onUp,
   };
   const onKeyDown = (event: KeyboardEvent): void => {
-    const act = keys[event.key];
-    if (act === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
+    const isCommand = event.ctrlKey || event.metaKey;
+    const act = isCommand ? (event.key === 'a' ? props.onToggleAll : undefined) : keys[event.key];
+    if (act === undefined || event.altKey || (event.target as Element).matches('button, a')) return;
     event.preventDefault();
     act();
   };
@@ -70,28 +81,44 @@ export function ObjectList(props: ListProps): VNode {
     if (wantsEnd && isComplete) moveTo(count - 1);
   }, [wantsEnd, isComplete]);
   useLayoutEffect(() => {
-    // Opening a folder removes the element that had the focus.
+    // Opening a folder or ending a selection removes the element that had the focus.
     if (document.activeElement === document.body) viewport.current?.focus();
-  }, []);
+  }, [listing, ...props.focusAfter]);
+  const { error, isDenied } = listing;
+  const reload = (): void => void listing.refresh();
+  const grid = {
+    role: 'grid',
+    'aria-multiselectable': true,
+    'aria-rowcount': isComplete ? count : -1,
+    'aria-activedescendant': indexes.includes(cursor) ? `row-${cursor}` : undefined,
+  } as const;
 
   return (
     <section class="objects">
-      <div class="row head" aria-hidden="true">
-        <span />
-        <span>Name</span>
-        <span>Size</span>
-        <span>Modified</span>
+      <div class="row head">
+        <label>
+          <input
+            type="checkbox"
+            aria-label="Select all"
+            checked={count > 0 && props.selected.size >= count}
+            onChange={props.onToggleAll}
+          />
+        </label>
+        {['Name', 'Size', 'Modified'].map((title) => (
+          <SortButton title={title} sort={props.sort} onSort={props.onSort} />
+        ))}
       </div>
-      <Alert message={listing.error} />
+      {error !== undefined && (
+        <When loaded={{ isLoaded: false, isDenied, error, reload }} needs={props.needs}>
+          {() => null}
+        </When>
+      )}
       <div
         ref={viewport}
         class="viewport"
-        role="grid"
+        {...(count > 0 ? grid : { role: 'group' })}
         tabIndex={0}
         aria-label="Objects"
-        aria-multiselectable
-        aria-rowcount={isComplete ? count : -1}
-        aria-activedescendant={indexes.includes(cursor) ? `row-${cursor}` : undefined}
         onScroll={scroll.onScroll}
         onKeyDown={onKeyDown}
       >
@@ -102,13 +129,19 @@ export function ObjectList(props: ListProps): VNode {
             ))}
           </div>
         </div>
-        {isComplete && count === 0 && props.children}
+        {count === 0 && error === undefined && (isComplete ? props.children : <Loading />)}
       </div>
       <footer class="bar">
         <small class="grow">
           {counted(count, 'item')}
           {isComplete ? '' : ' so far'}
+          {props.selected.size > 0 && `, ${props.selected.size.toLocaleString('en')} selected`}
         </small>
+        {props.selected.size > 0 && (
+          <button class="plain" onClick={props.onClear}>
+            Clear selection
+          </button>
+        )}
         {!isComplete && count > 0 && (
           <button class="plain" onClick={() => seekEnd(!isSeekingEnd)}>
             {isSeekingEnd ? 'Stop' : 'Go to the end'}
@@ -116,6 +149,29 @@ export function ObjectList(props: ListProps): VNode {
         )}
       </footer>
     </section>
+  );
+}
+
+function SortButton({
+  title,
+  sort,
+  onSort,
+}: Pick<ListProps, 'sort' | 'onSort'> & { readonly title: string }): VNode {
+  const column = title.toLowerCase();
+  const order = { [column]: 'ascending', [`-${column}`]: 'descending' }[sort];
+  return (
+    <span>
+      <button class="plain" onClick={() => onSort(sort === column ? `-${column}` : column)}>
+        <span class="unseen">Sort by </span>
+        {title}
+        {(sort === column || sort === `-${column}`) && (
+          <>
+            <Icon name={sort === column ? 'up' : 'down'} />
+            <span class="unseen">, now {order}</span>
+          </>
+        )}
+      </button>
+    </span>
   );
 }
 
@@ -134,12 +190,12 @@ function Row(props: {
         <span class="skeleton" />
       </div>
     );
-  const { key, object } = entry;
+  const { key, object, isDeleted = false } = entry;
   const isSelected = list.selected.has(key);
   return (
     <div
       id={`row-${index}`}
-      class={props.isCursor ? 'row cursor' : 'row'}
+      class={`row${props.isCursor ? ' cursor' : ''}${isDeleted ? ' deleted' : ''}`}
       role="row"
       aria-rowindex={index + 1}
       aria-selected={isSelected}
@@ -161,7 +217,7 @@ function Row(props: {
         <Icon name={object === undefined ? 'folder' : 'file'} />
         <Name text={key.slice(list.prefix.length) || '(folder marker)'} />
       </span>
-      <span role="gridcell">{object && readableBytes(object.sizeBytes)}</span>
+      <span role="gridcell">{isDeleted ? 'Deleted' : object && readableBytes(object.sizeBytes)}</span>
       <span role="gridcell">{object && readableTime(object.modified)}</span>
     </div>
   );

@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import type { ObjectName } from '../api/s3.ts';
 import type { Link } from '../../admin/console/api.ts';
 import type { Session } from '../api/session.ts';
+import { PublicNotice } from '../buckets/marks.tsx';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { readableTime } from '../ui/format.ts';
 
@@ -22,7 +23,9 @@ export function ShareDialog(props: {
     localStorage.getItem(storageKey) ?? url ?? `${tls ? 'https' : 'http'}://${location.hostname}:${port}`;
   const create = async (field: (name: string) => string): Promise<void> => {
     const body = JSON.stringify({
-      ...object,
+      bucket: object.bucket,
+      key: object.key,
+      version_id: object.versionId,
       endpoint: field('endpoint'),
       expires_s: Number(field('lifetime')),
     });
@@ -31,6 +34,7 @@ export function ShareDialog(props: {
   };
   return (
     <Dialog title="Share a link" onClose={props.onClose}>
+      <PublicNotice session={session} bucket={object.bucket} />
       {link === undefined ? (
         <Form verb="Create link" onSubmit={create}>
           <label>

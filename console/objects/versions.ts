@@ -1,6 +1,7 @@
 import { isDenial, textOf } from '../api/http.ts';
 import { decoded, s3Xml, type Entry, type PageRequest } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
+import { readBucket } from '../buckets/summary.ts';
 
 /** `Unknown` means that the person may not read the setting. */
 export type Versioning = 'Never' | 'Enabled' | 'Suspended' | 'Unknown';
@@ -15,6 +16,7 @@ export interface Version {
   readonly isMarker: boolean;
   readonly sizeBytes: number;
   readonly modified: string;
+  readonly etag: string;
 }
 
 export interface VersionPage {
@@ -34,6 +36,13 @@ export async function readVersioning(session: Session, reading: Reading): Promis
   try {
     const status = textOf(await s3Xml(session, { ...reading, query: { versioning: '' } }), 'Status');
     return status === 'Enabled' || status === 'Suspended' ? status : 'Never';
+  } catch (error) {
+    if (!isDenial(error)) throw error;
+  }
+  // Whoever has any right in a bucket may learn this from its summary.
+  try {
+    const { versioning } = await readBucket(session, reading.bucket);
+    return versioning === 'Off' ? 'Never' : (versioning ?? 'Unknown');
   } catch (error) {
     if (isDenial(error)) return 'Unknown';
     throw error;
@@ -71,6 +80,7 @@ export async function listVersions(session: Session, request: PageRequest): Prom
       isMarker: row.localName === 'DeleteMarker',
       sizeBytes: Number(textOf(row, 'Size')),
       modified: textOf(row, 'LastModified'),
+      etag: textOf(row, 'ETag'),
     })),
     folders: Array.from(xml.querySelectorAll('CommonPrefixes'), (row) => decoded(textOf(row, 'Prefix'))),
     next: nextKey === '' ? undefined : tokenAfter(nextKey, textOf(xml, 'NextVersionIdMarker')),

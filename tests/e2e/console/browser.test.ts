@@ -44,7 +44,7 @@ async function keysIn(Bucket: string): Promise<(string | undefined)[]> {
 async function download(): Promise<string> {
   const [file] = await Promise.all([
     page.waitForEvent('download'),
-    page.getByRole('link', { name: 'Download' }).click(),
+    page.getByRole('link', { name: 'Download', exact: true }).click(),
   ]);
   return readFile(await file.path(), 'utf8');
 }
@@ -82,6 +82,7 @@ test('a dropped folder is uploaded, browsed, previewed, shared and deleted', asy
   }
 
   for (const key of ['Space', 'ArrowUp', 'Space', 'Delete']) await page.keyboard.press(key);
+  await page.getByLabel('to confirm').fill('projects');
   await button(page, 'Delete').press('Enter');
   await page.getByText('4 items').waitFor();
   expect(await keysIn('projects')).toHaveLength(4);
@@ -141,6 +142,7 @@ test('markup in keys, file names, metadata, tags and content has no effect', asy
   expect(await download()).toBe(script);
   expect(await page.locator('main img, body script').count()).toBe(0);
   await button(page, 'Delete').click();
+  await page.getByLabel('to confirm').fill(markup);
   await button(page.getByRole('dialog', { name: 'Delete 1 item?' }), 'Delete').click();
   await page.getByText('Nothing here yet').waitFor();
 });
