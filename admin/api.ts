@@ -6,6 +6,7 @@ import { objects, usage } from './buckets/api.ts';
 import { cluster, health } from './cluster/api.ts';
 import { connections } from './connections/api.ts';
 import { diagnostics } from './diagnostics/api.ts';
+import { history } from './history/api.ts';
 import { anyObject, type AnswerOf, type Json, type PathNames, type Routes } from './http/route.ts';
 import { jobs } from './jobs/api.ts';
 import { keys } from './keys/api.ts';
@@ -28,7 +29,7 @@ export const subjects = {
   cluster,
   maintenance: { ...maintenance, ...jobs, ...usage },
   service: { ...health, ...settings, ...connections, ...apply, ...document },
-  diagnostics,
+  diagnostics: { ...diagnostics, ...history },
 };
 
 type Subject = (typeof subjects)[keyof typeof subjects];

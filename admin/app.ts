@@ -11,6 +11,7 @@ import { consoleApplication } from './console/application.ts';
 import { consoleRoutes } from './console/routes.ts';
 import { diagnosticsRoutes } from './diagnostics/routes.ts';
 import { healthRoutes } from './cluster/health_routes.ts';
+import { historyRoutes } from './history/routes.ts';
 import { jobRoutes } from './jobs/routes.ts';
 import { joinRoutes } from './cluster/join_routes.ts';
 import { keyRoutes } from './keys/routes.ts';
@@ -56,6 +57,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', nodeRoutes(options));
   app.route('/', quotaRoutes(options));
   app.route('/', jobRoutes(options));
+  app.route('/', historyRoutes(options));
   app.route('/', configRoutes(options));
   app.route('/', connectionRoutes(options));
   app.route('/', diagnosticsRoutes(options));

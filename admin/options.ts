@@ -15,6 +15,7 @@ import type { AuditControl, ClusterControl } from './cluster/cluster_control.ts'
 import type { ClusterView } from './cluster/cluster_view.ts';
 import type { ConsoleOptions } from './console/options.ts';
 import type { DiagnosticsSource } from './diagnostics/source.ts';
+import type { HistorySource } from './history/source.ts';
 import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 import type { ConnectionControl } from './connections/ports.ts';
@@ -38,6 +39,10 @@ export interface AdminOptions {
   readonly maintenance?: Maintenance | undefined;
   /** Background jobs. If absent, there are no routes for them. */
   readonly jobs?: JobControl | undefined;
+  /** Traffic, capacity and jobs of all gateways. If absent, there are no routes for them. */
+  readonly history?: HistorySource | undefined;
+  /** Returns the CAs, as PEM, by which the admin listeners of other gateways are verified. Absent without TLS. */
+  readonly peerAuthorities?: (() => Promise<string[]>) | undefined;
   /** Settings that can change at run time. If absent, there are no routes for them. */
   readonly config?: ConfigControl | undefined;
   readonly connections?: ConnectionControl | undefined;

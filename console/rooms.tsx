@@ -34,6 +34,13 @@ export const rooms: readonly [Room, ...Room[]] = [
     View: lazy(async () => (await import('./cluster/room.tsx')).ClusterRoom),
   },
   {
+    id: 'activity',
+    title: 'Activity',
+    icon: 'activity',
+    needsAdmin: true,
+    View: lazy(async () => (await import('./activity/room.tsx')).ActivityRoom),
+  },
+  {
     id: 'keys',
     title: 'My keys',
     icon: 'key',

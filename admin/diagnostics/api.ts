@@ -1,8 +1,7 @@
 import { z } from 'zod';
 import type { Answer } from '../http/model.ts';
 import { anyObject, named, oneOf, text, time, wholeNumber, type Json, type Routes } from '../http/route.ts';
-import { groupings } from './request_groups.ts';
-import { logLevels, type LogEntry } from './source.ts';
+import { groupings, logLevels, logParts, type LogEntry } from './terms.ts';
 
 export const maxLogLines = 10_000;
 const logEntries = z.array(anyObject<LogEntry>());
@@ -26,6 +25,25 @@ const requestRecord = named('RequestRecord', {
   trace_id: text.optional(),
 });
 
+export type TracedRequest = Json<typeof requestRecord>;
+
+/** A line of a stream. `gateway` is present if the request had this parameter. */
+export type StreamLine =
+  /** Everything that this gateway does after the first of these is in the stream. It is repeated while nothing else is sent. */
+  | { readonly type: 'listening' }
+  | ({ readonly type: 'request'; readonly gateway?: string } & TracedRequest)
+  | { readonly type: 'log'; readonly gateway?: string; readonly entry: LogEntry }
+  | { readonly type: 'dropped'; readonly count: number }
+  /** Another gateway's lines are missing from here on. */
+  | { readonly type: 'unreachable'; readonly gateway: string; readonly message: string }
+  | StreamEnd;
+
+export interface StreamEnd {
+  readonly type: 'end';
+  readonly error: 'AccessDenied' | 'ServiceUnavailable';
+  readonly message: string;
+}
+
 const requestGroup = named('RequestGroup', {
   name: text.nullable().describe('Null for the requests beyond 1000 groups.'),
   requests: z.int(),
@@ -40,6 +58,7 @@ const requestTotals = named('RequestTotals', {
   groups: z.array(requestGroup),
   running_count: z.int(),
   running: z.array(requestRecord),
+  unreachable: z.array(text).optional().describe('With the parameter gateway: those that gave no answer.'),
 });
 export type RequestTotals = Json<typeof requestTotals>;
 
@@ -52,6 +71,9 @@ const diagnosticReport = named('DiagnosticReport', {
 });
 export type DiagnosticReport = Json<typeof diagnosticReport>;
 
+const gateway = text
+  .optional()
+  .describe('For sessions of the console: all, or a name from /gateways. Default: this gateway.');
 const filter = {
   bucket: text.optional(),
   prefix: text.optional().describe('Start of the object key.'),
@@ -69,12 +91,15 @@ const filter = {
 };
 const logQuery = z.strictObject({
   level: oneOf(logLevels).default('debug').describe('Lowest level.'),
+  part: oneOf(logParts)
+    .optional()
+    .describe('events: without S3 requests. audit: only the audit log. Default: all.'),
   limit: wholeNumber(0, maxLogLines).default(100).describe('Number of recent lines. Default: 100.'),
 });
 
 function stream(items: string): Answer {
   return {
-    description: `A JSON object on each line. Its type is ${items}, listening, dropped (with count) or end (with error and message).`,
+    description: `A JSON object on each line. Its type is ${items}, listening, dropped (with count), unreachable (with gateway and message) or end (with error and message).`,
     content: { 'application/x-ndjson': { schema: { type: 'string', format: 'binary' } } },
   };
 }
@@ -84,7 +109,7 @@ export const diagnostics = {
   'GET /diagnostics/trace': {
     id: 'traceRequests',
     summary: 'Streams the S3 requests of this gateway as they finish.',
-    query: z.strictObject(filter),
+    query: z.strictObject({ ...filter, gateway }),
     otherAnswers: { 200: stream('request (with the fields of RequestRecord)') },
   },
   'GET /diagnostics/top': {
@@ -95,6 +120,7 @@ export const diagnostics = {
       by: oneOf(groupings).default('operation').describe('Default: operation.'),
       interval_ms: wholeNumber(100, 20_000).default(2000).describe('Default: 2000.'),
       limit: wholeNumber(1, 100).default(10).describe('Number of running requests. Default: 10.'),
+      gateway,
     }),
     answer: requestTotals,
   },
@@ -107,7 +133,7 @@ export const diagnostics = {
   'GET /diagnostics/logs/follow': {
     id: 'followLog',
     summary: "Streams the last lines of this process's log, and then the new ones.",
-    query: logQuery,
+    query: logQuery.extend({ gateway }),
     otherAnswers: { 200: stream('log (with entry)') },
   },
   'GET /diagnostics/report': {

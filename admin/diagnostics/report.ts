@@ -4,7 +4,8 @@ import { knownProtection } from '../cluster/known_repair.ts';
 import type { AdminOptions } from '../options.ts';
 import { describeSets } from '../cluster/ring_view.ts';
 import type { DiagnosticReport } from './api.ts';
-import type { DiagnosticsSource, LogEntry } from './source.ts';
+import type { DiagnosticsSource } from './source.ts';
+import type { LogEntry } from './terms.ts';
 
 /** Time for each part. A part that hangs must not keep the operator from getting the others. */
 const partMs = 10_000;

@@ -1,8 +1,6 @@
 import { addHistogram, countLatency, type LatencyHistogram } from '../../base/latency_histogram.ts';
 import { hasFailed, type RequestRecord } from '../../s3/watch/request_record.ts';
-
-export const groupings = ['operation', 'bucket', 'key', 'access-key', 'client'] as const;
-export type Grouping = (typeof groupings)[number];
+import type { Grouping } from './terms.ts';
 
 /** Totals of the finished requests that have the same operation, bucket and so on. */
 export interface RequestGroup {

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context, Hono } from 'hono';
@@ -11,14 +12,18 @@ import { serveWebsite } from '../../s3/website/serve.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { Router } from '../http/router.ts';
 import { invalidParameter } from '../http/validation.ts';
-import { diagnostics, maxLogLines } from './api.ts';
+import { diagnostics, maxLogLines, type RequestTotals, type StreamLine } from './api.ts';
+import { chooseGateways, followPeers, type Peer } from './relay.ts';
 import { makeReport } from './report.ts';
 import { RequestGroups } from './request_groups.ts';
-import type { Collected, Feed, LogEntry, Topic } from './source.ts';
-import { sendStream, type StreamLine } from './stream.ts';
+import type { Collected, Feed, Topic } from './source.ts';
+import { sendStream } from './stream.ts';
+import type { LogEntry } from './terms.ts';
 
 /** Each feed has its queues, and costs every request some time. */
 const maxFeeds = 16;
+/** Time that another gateway may take for `top` beyond its interval. */
+const relayMs = 3000;
 const operations = [
   'none',
   ...[
@@ -51,38 +56,73 @@ export function diagnosticsRoutes(options: AdminOptions): Hono<AdminEnv> {
       feeds -= 1;
     }
   };
-  const stream = async (c: Context<AdminEnv>, topic: Topic): Promise<Response> => {
-    if (c.env.incoming.method === 'HEAD') return c.body(null);
+  const stream = async (
+    c: Context<AdminEnv>,
+    { gateway, ...topic }: Topic & { readonly gateway?: string | undefined },
+  ): Promise<Response> => {
+    const { incoming, outgoing } = c.env;
+    if (incoming.method === 'HEAD') return c.body(null);
+    const { own, peers } = await chooseGateways(options, { incoming, gateway });
     const linesOf = (collected: Collected): StreamLine[] => [
-      ...collected.requests.map((record) => ({ type: 'request', ...record }) as const),
-      ...[...recentLog(collected, topic), ...collected.log].map((entry) => ({ type: 'log', entry }) as const),
+      ...collected.requests.map((record) => ({ type: 'request', ...record, ...own }) as const),
+      ...[...recentLog(collected, topic), ...collected.log].map(
+        (entry) => ({ type: 'log', entry, ...own }) as const,
+      ),
+      ...(collected.dropped === 0 ? [] : [{ type: 'dropped', count: collected.dropped } as const]),
     ];
-    const confirmKey = c.get('confirmKey');
-    await withFeed(topic, (feed) =>
-      sendStream(c.env.outgoing, { feed, linesOf, confirmKey, stopping: source.stopping }),
-    );
+    // A stream of another gateway has a feed too, so that it counts against the limit.
+    await withFeed(topic, async (feed) => {
+      const end = new AbortController();
+      setMaxListeners(0, end.signal);
+      const takeRelayed = followPeers(peers, end.signal);
+      const take = async (): Promise<StreamLine[]> => [
+        ...(own === undefined ? [] : linesOf(await feed.take())),
+        ...takeRelayed(),
+      ];
+      await sendStream(outgoing, {
+        take,
+        confirmKey: c.get('confirmKey'),
+        stopping: source.stopping,
+      }).finally(() => end.abort());
+    });
     return RESPONSE_ALREADY_SENT;
   };
   const readLog = (topic: Topic): Promise<LogEntry[]> =>
     withFeed(topic, async (feed) => recentLog(await feed.take(), topic));
 
-  router.serveRaw('GET /diagnostics/trace', ({ query }, c) =>
-    stream(c, { kind: 'requests', filter: checked(query) }),
+  router.serveRaw('GET /diagnostics/trace', ({ query: { gateway, ...filter } }, c) =>
+    stream(c, { kind: 'requests', filter: checked(filter), gateway }),
   );
 
-  router.serve('GET /diagnostics/top', ({ query: { by, interval_ms: intervalMs, limit, ...filter } }) =>
-    withFeed({ kind: 'groups', filter: checked(filter), by, limit }, async (feed) => {
+  router.serve('GET /diagnostics/top', async ({ query }, c) => {
+    const { by, interval_ms: intervalMs, limit, gateway, ...filter } = query;
+    const { own, peers } = await chooseGateways(options, { incoming: c.env.incoming, gateway });
+    return withFeed({ kind: 'groups', filter: checked(filter), by, limit }, async (feed) => {
       const startMs = performance.now();
+      const relayed = Promise.all(peers.map((peer) => totalsOf(peer, intervalMs)));
       await sleep(intervalMs, undefined, { ref: false });
       const { groups, running, runningCount } = await feed.take();
+      const measuredMs = Math.round(performance.now() - startMs);
+      const answers = await relayed;
+      const parts = [
+        ...(own === undefined ? [] : [{ groups, running, running_count: runningCount }]),
+        ...answers.filter((totals) => totals !== undefined),
+      ];
       return {
-        interval_ms: Math.round(performance.now() - startMs),
-        groups: RequestGroups.merge(groups),
-        running_count: runningCount,
-        running: running.toSorted((a, b) => b.duration_ms - a.duration_ms).slice(0, limit),
+        interval_ms: measuredMs,
+        groups: RequestGroups.merge(parts.flatMap((part) => part.groups)),
+        running_count: parts.reduce((sum, part) => sum + part.running_count, 0),
+        running: parts
+          .flatMap((part) => part.running)
+          .sort((a, b) => b.duration_ms - a.duration_ms)
+          .slice(0, limit),
+        unreachable:
+          gateway === undefined
+            ? undefined
+            : peers.filter((_, at) => answers[at] === undefined).map(({ name }) => name),
       };
-    }),
-  );
+    });
+  });
 
   router.serve('GET /diagnostics/logs', async ({ query }) => ({
     entries: await readLog({ kind: 'log', ...query }),
@@ -94,6 +134,13 @@ export function diagnosticsRoutes(options: AdminOptions): Hono<AdminEnv> {
     return makeReport(options, { source, log });
   });
   return router;
+}
+
+/** Returns undefined for a gateway that fails or is late. The answer names it, and has the figures of the others. */
+async function totalsOf(peer: Peer, intervalMs: number): Promise<RequestTotals | undefined> {
+  return Array.fromAsync(peer.ask(AbortSignal.timeout(intervalMs + relayMs)))
+    .then((lines) => JSON.parse(lines.join('')) as RequestTotals)
+    .catch(() => undefined);
 }
 
 /** Refuses a filter that can't match anything, because silence would look like an idle store. */

@@ -1,24 +1,18 @@
 import type { RequestFilter, RequestRecord } from '../../s3/watch/request_record.ts';
-import type { Grouping, RequestGroup } from './request_groups.ts';
-
-/** From the lowest to the highest. */
-export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
-export type LogLevel = (typeof logLevels)[number];
-
-/** A line of the log. */
-export interface LogEntry {
-  readonly level: string;
-  readonly time: string;
-  readonly msg: string;
-  readonly [field: string]: unknown;
-}
+import type { RequestGroup } from './request_groups.ts';
+import type { Grouping, LogEntry, LogLevel, LogPart } from './terms.ts';
 
 /** Kind and filter of the records that a feed collects. */
 export type Topic =
   | { readonly kind: 'requests'; readonly filter: RequestFilter }
   | { readonly kind: 'groups'; readonly filter: RequestFilter; readonly by: Grouping; readonly limit: number }
   /** Begins with the last `limit` lines that the process remembers. */
-  | { readonly kind: 'log'; readonly level: LogLevel; readonly limit: number };
+  | {
+      readonly kind: 'log';
+      readonly level: LogLevel;
+      readonly part?: LogPart | undefined;
+      readonly limit: number;
+    };
 
 /** Records that a feed has collected. Only the fields of its topic are filled. */
 export interface Collected {

@@ -2,27 +2,11 @@ import type { ServerResponse } from 'node:http';
 import { AuthError } from '../../auth/errors.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { Waiters } from '../../base/waiting.ts';
-import type { RequestRecord } from '../../s3/watch/request_record.ts';
-import type { Collected, Feed, LogEntry } from './source.ts';
-
-/** A line of a stream. */
-export type StreamLine =
-  /** Everything that happens after the first of these is in the stream. It is repeated while nothing else is sent. */
-  | { readonly type: 'listening' }
-  | ({ readonly type: 'request' } & RequestRecord)
-  | { readonly type: 'log'; readonly entry: LogEntry }
-  | { readonly type: 'dropped'; readonly count: number }
-  | StreamEnd;
-
-export interface StreamEnd {
-  readonly type: 'end';
-  readonly error: 'AccessDenied' | 'ServiceUnavailable';
-  readonly message: string;
-}
+import type { StreamEnd, StreamLine } from './api.ts';
 
 interface StreamOptions {
-  readonly feed: Feed;
-  readonly linesOf: (collected: Collected) => readonly StreamLine[];
+  /** Returns the lines that were collected since the last call. */
+  readonly take: () => Promise<readonly StreamLine[]>;
   /** Throws if the reader is no administrator any more. */
   readonly confirmKey: () => Promise<void>;
   readonly stopping: AbortSignal;
@@ -39,7 +23,7 @@ const maxStallMs = 600_000;
  * feed while the reader is behind, so the feed's queue is the only thing that fills.
  */
 export async function sendStream(outgoing: ServerResponse, options: StreamOptions): Promise<void> {
-  const { feed, linesOf, confirmKey, stopping } = options;
+  const { take, confirmKey, stopping } = options;
   const pause = new Waiters();
   const wake = (): void => pause.wakeAll();
   let sentMs = 0;
@@ -53,12 +37,10 @@ export async function sendStream(outgoing: ServerResponse, options: StreamOption
   try {
     while (!outgoing.destroyed) {
       const isBehind = outgoing.writableNeedDrain;
-      const collected = isBehind ? undefined : await feed.take();
+      const lines = isBehind ? undefined : await take();
       // The key is checked after the lines were taken, so that none of them is newer than the check.
       const refusal = await refusalOf(confirmKey);
-      if (collected !== undefined && refusal === undefined) {
-        const { dropped: count } = collected;
-        const lines = [...linesOf(collected), ...(count === 0 ? [] : [{ type: 'dropped', count } as const])];
+      if (lines !== undefined && refusal === undefined) {
         if (lines.length > 0) send(lines);
         else if (performance.now() - sentMs >= heartbeatMs) send([{ type: 'listening' }]);
       }

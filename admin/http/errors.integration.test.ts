@@ -84,6 +84,7 @@ beforeAll(async () => {
     s3: createHarness({ backend: failing(unavailable) }).app,
     config: failing(),
     jobs: failing(),
+    history: Object.create(failing(), { nowMs: { value: Date.now } }) as never,
     users,
     directory,
     access: { configured: [], clock: Date.now },
@@ -139,7 +140,7 @@ describe.each(routes.filter(({ takesJson }) => takesJson))('$line', ({ line }) =
 
 /** The others tell about this process, also while the database is down. */
 const withDatabase = routes.filter(
-  ({ line }) => !/ \/(?:health|metrics|diagnostics|openapi|join|jobs$)/.test(line),
+  ({ line }) => !/ \/(?:health|metrics|diagnostics|openapi|join|config\/keys|jobs$)/.test(line),
 );
 
 test.each([unavailable, new UnavailableError('no leader'), new UnknownOutcomeError('no answer')])(

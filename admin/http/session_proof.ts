@@ -38,6 +38,12 @@ export function proofOf({ headers }: IncomingMessage, linkToken?: string): Sessi
     : { cookies, kind: 'link', token: linkToken };
 }
 
+/** Returns the headers with which a request's session is shown to another gateway. */
+export function sessionHeaders(request: IncomingMessage): Record<string, string> {
+  const { cookies, token } = proofOf(request);
+  return { cookie: cookies.map((value) => `${cookiePrefix}0=${value}`).join('; '), 'x-csrf-token': token };
+}
+
 /** Returns whether a request to the admin API claims to belong to a session. */
 export function claimsSession(request: IncomingMessage): boolean {
   return request.headers['x-csrf-token'] !== undefined && proofOf(request).cookies.length > 0;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { named, outcome, text, time, type Routes } from '../http/route.ts';
+import { named, outcome, text, time, type Json, type Routes } from '../http/route.ts';
 
-const job = named('Job', {
+export const jobFields = {
   name: text,
   scope: z
     .enum(['store', 'gateway', 'node'])
@@ -11,6 +11,8 @@ const job = named('Job', {
     .enum(['running', 'idle', 'paused', 'standby', 'failing'])
     .describe('standby: another gateway runs it. failing: its last round failed, and it will try again.'),
   paused: z.boolean().describe('Also true while a paused job is still running to the end of its step.'),
+  pausable: z.boolean().optional(),
+  pause_risk: text.optional().describe('How a pause endangers data, if it does.'),
   unit: text.describe('Unit of done, left and per_s.'),
   progress: z.number().nullable().describe('Share of the current pass that is done, from 0 to 1.'),
   left: z.number().nullable(),
@@ -20,7 +22,9 @@ const job = named('Job', {
   errors: z.int(),
   last_run: time.nullable(),
   last_error: named('JobError', { time, message: text }).nullable(),
-});
+};
+const job = named('Job', jobFields);
+export type DescribedJob = Json<typeof job>;
 
 /** Background jobs. */
 export const jobs = {

@@ -5,6 +5,9 @@ export type JobOrder = 'pause' | 'resume' | 'run';
 export interface ListedJob extends JobStatus {
   /** ID of the shard node, for a job that each node runs. */
   readonly node?: number | undefined;
+  readonly isPausable?: boolean;
+  /** How a pause endangers data. Undefined if it doesn't. */
+  readonly pauseRisk?: string | undefined;
 }
 
 /** The background jobs of one process. Orders are for the whole store. */

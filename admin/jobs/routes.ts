@@ -1,8 +1,8 @@
 import type { Hono } from 'hono';
-import type { AnswerOf } from '../http/route.ts';
+import { given } from '../../base/given.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { jobs as api } from './api.ts';
+import { jobs as api, type DescribedJob } from './api.ts';
 import type { ListedJob } from './ports.ts';
 
 export function jobRoutes({ jobs }: AdminOptions): Hono<AdminEnv> {
@@ -19,7 +19,7 @@ export function jobRoutes({ jobs }: AdminOptions): Hono<AdminEnv> {
   return router;
 }
 
-function describeJob(job: ListedJob): AnswerOf<(typeof api)['GET /jobs']>['jobs'][number] {
+export function describeJob(job: ListedJob): DescribedJob {
   const { name, scope, state, unit, done, errors, leftSeconds, lastRunMs, lastError } = job;
   return {
     name,
@@ -27,6 +27,7 @@ function describeJob(job: ListedJob): AnswerOf<(typeof api)['GET /jobs']>['jobs'
     node: job.node ?? null,
     state,
     paused: job.isPaused,
+    ...given({ pausable: job.isPausable, pause_risk: job.pauseRisk }),
     unit,
     progress: job.share ?? null,
     left: job.left ?? null,

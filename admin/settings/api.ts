@@ -6,6 +6,15 @@ const setting = named('Setting', {
   source: z.enum(['file', 'runtime']),
 });
 const config = named('Config', { settings: z.record(text, setting) });
+const configKey = named('ConfigKey', {
+  key: text,
+  description: text,
+  default: z.unknown(),
+  file_value: z.unknown().describe("Value of this process's config file, or the default."),
+  choices: z.array(text).optional().describe('The allowed values, for a key that has only a few.'),
+  applies: z.boolean().describe("False if the store's backend doesn't use the key."),
+});
+export type ConfigKey = Json<typeof configKey>;
 
 /** Value in effect for each key that can change at run time. `file` stands for this process's file or the default. */
 export type ShownConfig = Json<typeof config>['settings'];
@@ -18,6 +27,11 @@ export const settings = {
     id: 'getConfig',
     summary: 'Returns the config keys that can change at run time.',
     answer: config,
+  },
+  'GET /config/keys': {
+    id: 'describeConfig',
+    summary: 'Describes the config keys that can change at run time, with their defaults.',
+    answer: named('ConfigKeyList', { keys: z.array(configKey) }),
   },
   'PUT /config': {
     id: 'setConfig',

@@ -8,6 +8,7 @@ export function configRoutes({ config }: AdminOptions): Hono<AdminEnv> {
   if (config === undefined) return router;
 
   router.serve('GET /config', async () => ({ settings: await config.show() }));
+  router.serve('GET /config/keys', () => ({ keys: config.describe() }));
   router.serve('PUT /config', async ({ body }, c) => {
     await config.change(body);
     // Only accepted changes are logged: a refused one might be that of a secret.

@@ -59,6 +59,21 @@ export class Session {
     return JSON.parse((await this.send(url, options)).responseText) as T;
   }
 
+  /** Opens an answer that has no end, as text. XMLHttpRequest would keep all of it in memory. */
+  async stream(url: string, signal: AbortSignal): Promise<ReadableStream<string>> {
+    const headers = { 'x-csrf-token': this.#tokens.csrf_token };
+    const response = await fetch(url, { headers, signal: AbortSignal.any([signal, this.ended]) });
+    const { status, body } = response;
+    if (response.ok && body !== null) return body.pipeThrough(new TextDecoderStream());
+    if (status === 401) this.#end.abort();
+    // A proxy's error isn't JSON.
+    const answer = (await response.json().catch(() => ({}))) as Record<string, string>;
+    throw new ApiError(answer['message'] ?? `The gateway answered ${status}.`, {
+      status,
+      code: answer['error'] ?? '',
+    });
+  }
+
   /** Returns a URL for elements that can't send headers, such as images and links. */
   link(route: 'content' | 'zip' | 'events', query: Readonly<Record<string, string>> = {}): string {
     return `/console/${route}?${new URLSearchParams({ ...query, token: this.#tokens.link_token }).toString()}`;

@@ -10,6 +10,8 @@ const pages: readonly [Page, ...Page[]] = [
     title: 'Events',
     View: lazy(async () => (await import('../connections/event_destinations.tsx')).EventDestinations),
   },
+  { id: 'jobs', title: 'Jobs', View: lazy(async () => (await import('./jobs.tsx')).Jobs) },
+  { id: 'settings', title: 'Settings', View: lazy(async () => (await import('./config.tsx')).Config) },
 ];
 
 export function ClusterRoom(props: PageProps): VNode {

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { EventQueues } from '../activity/event_queues.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Heading } from '../ui/parts.tsx';
 import { ConnectionList } from './connection_list.tsx';
@@ -18,6 +19,7 @@ export function EventDestinations({ session }: PageProps): VNode {
         emptyHint="Tell another program when objects are created or deleted."
         loss="The events of buckets that use it are dropped from now on, and those that still wait aren't delivered."
       />
+      <EventQueues session={session} />
     </>
   );
 }

@@ -1,3 +1,4 @@
+import { getCACertificates } from 'node:tls';
 import type { Registry } from 'prom-client';
 import type { AuditControl, ClusterControl } from '../../admin/cluster/cluster_control.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
@@ -25,6 +26,7 @@ import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { StopNotice } from '../process/stop_notice.ts';
 import { readVersion } from '../version.ts';
 import { DeclaredState } from './declared_state.ts';
+import { recordHistory } from './history.ts';
 import type { JobBoard } from './job_board.ts';
 import { metricsReaders } from './metrics_token.ts';
 import { warnOfUnreadableFiles } from './providers.ts';
@@ -117,6 +119,13 @@ export async function startGateway(
       cluster: served.cluster,
     },
     jobs,
+    history: recordHistory(context, served),
+    peerAuthorities: isAdminSecure
+      ? async () => [
+          (await identity.certificate(host)).ca,
+          ...(certificateFor === undefined ? [] : getCACertificates()),
+        ]
+      : undefined,
     config: served.storedSettings,
     connections: connectionControl(served.storedSettings, context.settings),
     backend,

@@ -87,13 +87,19 @@ export class JobBoard implements JobControl {
     return this.known();
   }
 
-  /** Like `list`, by the orders that were last read. */
-  async known(): Promise<readonly ListedJob[]> {
+  /**
+   * Like `list`, by the orders that were last read.
+   * @param options.readsQueues false leaves out the progress that is kept in the metadata, which may take a long scan
+   */
+  async known({ readsQueues = true } = {}): Promise<readonly ListedJob[]> {
     const listed = [...this.#jobs].map(async ([job, { node, progress }]): Promise<ListedJob> => {
       const link = this.#links.get(job.options.name);
-      const [known, isPaused] = await Promise.all([(progress ?? link?.progress)?.(), link?.isPaused()]);
+      const read = progress ?? (readsQueues ? link?.progress : undefined);
+      const [known, isPaused] = await Promise.all([read?.(), link?.isPaused()]);
       const paused = { state: 'paused', isPaused: true, leftSeconds: undefined } as const;
-      return { ...job.status(known), ...(isPaused === true ? paused : {}), node };
+      const { neverPauses, pauseRisk } = job.options;
+      const about = { node, isPausable: neverPauses === undefined, pauseRisk };
+      return { ...job.status(known), ...(isPaused === true ? paused : {}), ...about };
     });
     return (await Promise.all(listed)).sort(
       (a, b) => a.name.localeCompare(b.name, 'en') || (a.node ?? 0) - (b.node ?? 0),

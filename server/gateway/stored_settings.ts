@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
-import type { ConfigValues, ShownConfig } from '../../admin/settings/api.ts';
+import type { ConfigKey, ConfigValues, ShownConfig } from '../../admin/settings/api.ts';
 import type { ConfigControl } from '../../admin/settings/config_control.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -10,6 +10,7 @@ import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { essential, type Condition } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
 import { windowWarnings } from '../config/archive.ts';
+import { describeRuntimeKeys } from '../config/runtime_descriptions.ts';
 import { runtimeKeys } from '../config/runtime_keys.ts';
 import { requireRuntimeKey, withValue, type Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow as row, withValues } from '../config/stored_values.ts';
@@ -72,6 +73,10 @@ export class StoredSettings implements ConfigControl {
         },
       ]),
     );
+  }
+
+  describe(): readonly ConfigKey[] {
+    return describeRuntimeKeys(this.#settings.fromFile);
   }
 
   async change(changes: ConfigValues): Promise<void> {

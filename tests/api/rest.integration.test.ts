@@ -239,6 +239,14 @@ describe('the OpenAPI document', () => {
     await ok('POST /rebalance/start');
     for (const order of ['pause', 'resume', 'run']) await ok(`POST /jobs/gc/${order}`);
     await ok('GET /jobs');
+    for (const path of [
+      '/gateways',
+      '/gateways/jobs',
+      '/history/traffic',
+      '/history/capacity',
+      '/config/keys',
+    ])
+      await ok(`GET ${path}`);
     for (const path of ['', '/usage', '/uploads', '/inspect?key=sharded', '/inspect?key=digits'])
       await ok(`GET /buckets/mine${path}`);
     await ok('POST /buckets/mine/uploads/clean', { json: { older_than_s: 60 } });

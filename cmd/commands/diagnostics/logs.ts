@@ -1,5 +1,5 @@
 import type { Answer } from '../../../admin/api.ts';
-import type { LogEntry } from '../../../admin/diagnostics/source.ts';
+import type { LogEntry } from '../../../admin/diagnostics/terms.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import { wholeNumber } from './arguments.ts';

@@ -1,4 +1,4 @@
-import type { StreamLine } from '../../../admin/diagnostics/stream.ts';
+import type { StreamLine } from '../../../admin/diagnostics/api.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Gateway, Query } from './gateway.ts';

@@ -868,6 +868,10 @@ class Client(Transport):
         """
         return self._json("PUT", "/config", json=body)
 
+    def describe_config(self) -> models.ConfigKeyList:
+        """Describes the config keys that can change at run time, with their defaults."""
+        return self._json("GET", "/config/keys")
+
     def list_connections(self) -> models.ConnectionList:
         """Lists the event destinations and login providers of this gateway's file, and those added at run time."""
         return self._json("GET", "/connections")
@@ -930,6 +934,7 @@ class Client(Transport):
         errors: bool | None = None,
         slower_than_ms: int | None = None,
         access_key_id: str | None = None,
+        gateway: str | None = None,
     ) -> Download:
         """Streams the S3 requests of this gateway as they finish.
 
@@ -937,6 +942,7 @@ class Client(Transport):
         :param operation: Such as PutObject.
         :param status: Such as 404 or 5xx.
         :param errors: Only requests with a status from 400, or an incomplete answer.
+        :param gateway: For sessions of the console: all, or a name from /gateways. Default: this gateway.
         """
         return self._download(
             "GET",
@@ -949,6 +955,7 @@ class Client(Transport):
                 "errors": errors,
                 "slower_than_ms": slower_than_ms,
                 "access_key_id": access_key_id,
+                "gateway": gateway,
             },
         )
 
@@ -965,6 +972,7 @@ class Client(Transport):
         by: Literal["operation", "bucket", "key", "access-key", "client"] | None = None,
         interval_ms: int | None = None,
         limit: int | None = None,
+        gateway: str | None = None,
     ) -> models.RequestTotals:
         """Counts the S3 requests of this gateway for an interval, and lists the longest running ones.
 
@@ -975,6 +983,7 @@ class Client(Transport):
         :param by: Default: operation.
         :param interval_ms: Default: 2000.
         :param limit: Number of running requests. Default: 10.
+        :param gateway: For sessions of the console: all, or a name from /gateways. Default: this gateway.
         """
         return self._json(
             "GET",
@@ -990,6 +999,7 @@ class Client(Transport):
                 "by": by,
                 "interval_ms": interval_ms,
                 "limit": limit,
+                "gateway": gateway,
             },
         )
 
@@ -997,28 +1007,66 @@ class Client(Transport):
         self,
         *,
         level: Literal["debug", "info", "warn", "error"] | None = None,
+        part: Literal["all", "events", "audit"] | None = None,
         limit: int | None = None,
     ) -> models.RecentLog:
         """Returns the last lines of this process's log.
 
         :param level: Lowest level.
+        :param part: events: without S3 requests. audit: only the audit log. Default: all.
         :param limit: Number of recent lines. Default: 100.
         """
-        return self._json("GET", "/diagnostics/logs", query={"level": level, "limit": limit})
+        return self._json("GET", "/diagnostics/logs", query={"level": level, "part": part, "limit": limit})
 
     def follow_log(
         self,
         *,
         level: Literal["debug", "info", "warn", "error"] | None = None,
+        part: Literal["all", "events", "audit"] | None = None,
         limit: int | None = None,
+        gateway: str | None = None,
     ) -> Download:
         """Streams the last lines of this process's log, and then the new ones.
 
         :param level: Lowest level.
+        :param part: events: without S3 requests. audit: only the audit log. Default: all.
         :param limit: Number of recent lines. Default: 100.
+        :param gateway: For sessions of the console: all, or a name from /gateways. Default: this gateway.
         """
-        return self._download("GET", "/diagnostics/logs/follow", query={"level": level, "limit": limit})
+        return self._download(
+            "GET",
+            "/diagnostics/logs/follow",
+            query={"level": level, "part": part, "limit": limit, "gateway": gateway},
+        )
 
     def get_diagnostic_report(self) -> models.DiagnosticReport:
         """Returns this process's config, versions, status, metrics and log, without secrets."""
         return self._json("GET", "/diagnostics/report")
+
+    def get_traffic_history(
+        self,
+        *,
+        hours: int | None = None,
+        gateway: str | None = None,
+    ) -> models.TrafficHistory:
+        """Returns the S3 requests, bytes, errors and latency of all gateways, for every five minutes.
+
+        :param hours: Default: 24.
+        :param gateway: Name of one gateway. Default: the sum of all.
+        """
+        return self._json("GET", "/history/traffic", query={"hours": hours, "gateway": gateway})
+
+    def get_capacity_history(self, *, days: int | None = None) -> models.CapacityHistory:
+        """Returns the used and free space for every six hours, and when the store will be full.
+
+        :param days: Default: 90.
+        """
+        return self._json("GET", "/history/capacity", query={"days": days})
+
+    def list_gateways(self) -> models.GatewayList:
+        """Lists the gateways that have reported in the last day."""
+        return self._json("GET", "/gateways")
+
+    def list_store_jobs(self) -> models.StoreJobList:
+        """Lists the background jobs of all gateways, and the queues of the event targets."""
+        return self._json("GET", "/gateways/jobs")

@@ -163,6 +163,23 @@ Capacity = TypedDict("Capacity", {
     "uncounted": int,
 })
 
+CapacityHistory = TypedDict("CapacityHistory", {
+    "interval_s": int,
+    # Oldest first. The last is of this moment.
+    "samples": "list[CapacitySample]",
+    # Null unless the used space has grown steadily for three days.
+    "full_in_days": int | None,
+})
+
+CapacitySample = TypedDict("CapacitySample", {
+    "time": str,
+    # Size of all objects and versions.
+    "stored_bytes": int | None,
+    # With parity. Null while a shard node does not answer.
+    "used_bytes": int | None,
+    "free_bytes": int | None,
+})
+
 ChangedField = TypedDict("ChangedField", {
     "field": str,
     # The old value as JSON. Absent if there was none.
@@ -200,6 +217,22 @@ Cluster = TypedDict("Cluster", {
 
 Config = TypedDict("Config", {
     "settings": "dict[str, Setting]",
+})
+
+ConfigKey = TypedDict("ConfigKey", {
+    "key": str,
+    "description": str,
+    "default": Any,
+    # Value of this process's config file, or the default.
+    "file_value": Any,
+    # The allowed values, for a key that has only a few.
+    "choices": NotRequired[list[str]],
+    # False if the store's backend doesn't use the key.
+    "applies": bool,
+})
+
+ConfigKeyList = TypedDict("ConfigKeyList", {
+    "keys": "list[ConfigKey]",
 })
 
 Connection = TypedDict("Connection", {
@@ -302,6 +335,18 @@ ErrorBody = TypedDict("ErrorBody", {
     "message": str,
 })
 
+EventTarget = TypedDict("EventTarget", {
+    "name": str,
+    "type": str,
+    # As last counted by the gateway that delivers.
+    "queued": int | None,
+    # Since the gateways started, like failed and dropped.
+    "delivered": int,
+    # Attempts that failed. Their events are tried again.
+    "failed": int,
+    "dropped": int,
+})
+
 FailedDisk = TypedDict("FailedDisk", {
     "role": Literal["node", "db"],
     # ID of the shard node or database replica that is out of service.
@@ -356,6 +401,39 @@ FolderUsage = TypedDict("FolderUsage", {
     "old_versions": int,
     "old_bytes": int,
     "delete_markers": int,
+})
+
+Gateway = TypedDict("Gateway", {
+    # HOST:PORT of its S3 listener.
+    "name": str,
+    "admin_url": str,
+    # False for a process with -shards-only.
+    "serves_s3": bool,
+    # Whether it is the one that gives this answer.
+    "answering": bool,
+    # Seconds since the gateway reported this.
+    "age_s": int,
+    # Whether its next report is overdue, as when it has stopped.
+    "silent": bool,
+})
+
+GatewayList = TypedDict("GatewayList", {
+    "gateways": "list[Gateway]",
+})
+
+GatewayTraffic = TypedDict("GatewayTraffic", {
+    "name": str,
+    "requests": int,
+    # Answers with a status from 400 to 499.
+    "client_errors": int,
+    # Answers with a status from 500.
+    "server_errors": int,
+    "received_bytes": int,
+    "sent_bytes": int,
+    # Time that half of the requests did not exceed. Null without requests.
+    "p50_ms": float | None,
+    # The same for 99% of them. 60000 stands for more than 30 seconds.
+    "p99_ms": float | None,
 })
 
 Heal = TypedDict("Heal", {
@@ -429,6 +507,9 @@ Job = TypedDict("Job", {
     "state": Literal["running", "idle", "paused", "standby", "failing"],
     # Also true while a paused job is still running to the end of its step.
     "paused": bool,
+    "pausable": NotRequired[bool],
+    # How a pause endangers data, if it does.
+    "pause_risk": NotRequired[str],
     # Unit of done, left and per_s.
     "unit": str,
     # Share of the current pass that is done, from 0 to 1.
@@ -893,6 +974,8 @@ RequestTotals = TypedDict("RequestTotals", {
     "groups": "list[RequestGroup]",
     "running_count": int,
     "running": "list[RequestRecord]",
+    # With the parameter gateway: those that gave no answer.
+    "unreachable": NotRequired[list[str]],
 })
 
 RightsLimit = TypedDict("RightsLimit", {
@@ -978,6 +1061,45 @@ StoreInfo = TypedDict("StoreInfo", {
     "notes": NotRequired[list[str]],
 })
 
+StoreJob = TypedDict("StoreJob", {
+    "name": str,
+    # store: one gateway at a time runs it. Otherwise each gateway or shard node runs its own.
+    "scope": Literal["store", "gateway", "node"],
+    # ID of the shard node.
+    "node": int | None,
+    # standby: another gateway runs it. failing: its last round failed, and it will try again.
+    "state": Literal["running", "idle", "paused", "standby", "failing"],
+    # Also true while a paused job is still running to the end of its step.
+    "paused": bool,
+    "pausable": NotRequired[bool],
+    # How a pause endangers data, if it does.
+    "pause_risk": NotRequired[str],
+    # Unit of done, left and per_s.
+    "unit": str,
+    # Share of the current pass that is done, from 0 to 1.
+    "progress": float | None,
+    "left": float | None,
+    # Estimated time left. Null while the job does not advance.
+    "eta_s": int | None,
+    # Measured over the last minute.
+    "per_s": float | None,
+    # Since this process started, like errors.
+    "done": int,
+    "errors": int,
+    "last_run": str | None,
+    "last_error": "JobError | None",
+    "gateway": str,
+    # Seconds since the gateway reported this.
+    "age_s": int,
+    # Whether its next report is overdue, as when it has stopped.
+    "silent": bool,
+})
+
+StoreJobList = TypedDict("StoreJobList", {
+    "jobs": "list[StoreJob]",
+    "event_targets": "list[EventTarget]",
+})
+
 StoredAmount = TypedDict("StoredAmount", {
     "bytes": int,
     "versions": int,
@@ -986,6 +1108,52 @@ StoredAmount = TypedDict("StoredAmount", {
 StoredObject = TypedDict("StoredObject", {
     "etag": str,
     "size": int,
+})
+
+TrafficHistory = TypedDict("TrafficHistory", {
+    "from": str,
+    "to": str,
+    "interval_s": int,
+    # Oldest first. An interval that no gateway has recorded is left out.
+    "intervals": "list[TrafficInterval]",
+    "total": "TrafficTotal",
+    # Totals of each gateway, whatever the parameter gateway says.
+    "gateways": "list[GatewayTraffic]",
+    # Whether there were too many rows, so that the oldest are left out.
+    "truncated": bool,
+})
+
+TrafficInterval = TypedDict("TrafficInterval", {
+    "start": str,
+    # Less than interval_s for the current interval.
+    "seconds": float,
+    # Number of gateways that have recorded it.
+    "gateways": int,
+    "requests": int,
+    # Answers with a status from 400 to 499.
+    "client_errors": int,
+    # Answers with a status from 500.
+    "server_errors": int,
+    "received_bytes": int,
+    "sent_bytes": int,
+    # Time that half of the requests did not exceed. Null without requests.
+    "p50_ms": float | None,
+    # The same for 99% of them. 60000 stands for more than 30 seconds.
+    "p99_ms": float | None,
+})
+
+TrafficTotal = TypedDict("TrafficTotal", {
+    "requests": int,
+    # Answers with a status from 400 to 499.
+    "client_errors": int,
+    # Answers with a status from 500.
+    "server_errors": int,
+    "received_bytes": int,
+    "sent_bytes": int,
+    # Time that half of the requests did not exceed. Null without requests.
+    "p50_ms": float | None,
+    # The same for 99% of them. 60000 stands for more than 30 seconds.
+    "p99_ms": float | None,
 })
 
 Transfer = TypedDict("Transfer", {

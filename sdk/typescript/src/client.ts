@@ -164,6 +164,23 @@ export interface Capacity {
   uncounted: number;
 }
 
+export interface CapacityHistory {
+  interval_s: number;
+  /** Oldest first. The last is of this moment. */
+  samples: CapacitySample[];
+  /** Null unless the used space has grown steadily for three days. */
+  full_in_days: number | null;
+}
+
+export interface CapacitySample {
+  time: string;
+  /** Size of all objects and versions. */
+  stored_bytes: number | null;
+  /** With parity. Null while a shard node does not answer. */
+  used_bytes: number | null;
+  free_bytes: number | null;
+}
+
 export interface ChangedField {
   field: string;
   /** The old value as JSON. Absent if there was none. */
@@ -201,6 +218,22 @@ export interface Cluster {
 
 export interface Config {
   settings: Record<string, Setting>;
+}
+
+export interface ConfigKey {
+  key: string;
+  description: string;
+  default: unknown;
+  /** Value of this process's config file, or the default. */
+  file_value: unknown;
+  /** The allowed values, for a key that has only a few. */
+  choices?: string[] | undefined;
+  /** False if the store's backend doesn't use the key. */
+  applies: boolean;
+}
+
+export interface ConfigKeyList {
+  keys: ConfigKey[];
 }
 
 export interface Connection {
@@ -303,6 +336,18 @@ export interface ErrorBody {
   message: string;
 }
 
+export interface EventTarget {
+  name: string;
+  type: string;
+  /** As last counted by the gateway that delivers. */
+  queued: number | null;
+  /** Since the gateways started, like failed and dropped. */
+  delivered: number;
+  /** Attempts that failed. Their events are tried again. */
+  failed: number;
+  dropped: number;
+}
+
 export interface FailedDisk {
   role: 'node' | 'db';
   /** ID of the shard node or database replica that is out of service. */
@@ -357,6 +402,39 @@ export interface FolderUsage {
   old_versions: number;
   old_bytes: number;
   delete_markers: number;
+}
+
+export interface Gateway {
+  /** HOST:PORT of its S3 listener. */
+  name: string;
+  admin_url: string;
+  /** False for a process with -shards-only. */
+  serves_s3: boolean;
+  /** Whether it is the one that gives this answer. */
+  answering: boolean;
+  /** Seconds since the gateway reported this. */
+  age_s: number;
+  /** Whether its next report is overdue, as when it has stopped. */
+  silent: boolean;
+}
+
+export interface GatewayList {
+  gateways: Gateway[];
+}
+
+export interface GatewayTraffic {
+  name: string;
+  requests: number;
+  /** Answers with a status from 400 to 499. */
+  client_errors: number;
+  /** Answers with a status from 500. */
+  server_errors: number;
+  received_bytes: number;
+  sent_bytes: number;
+  /** Time that half of the requests did not exceed. Null without requests. */
+  p50_ms: number | null;
+  /** The same for 99% of them. 60000 stands for more than 30 seconds. */
+  p99_ms: number | null;
 }
 
 export interface Heal {
@@ -430,6 +508,9 @@ export interface Job {
   state: 'running' | 'idle' | 'paused' | 'standby' | 'failing';
   /** Also true while a paused job is still running to the end of its step. */
   paused: boolean;
+  pausable?: boolean | undefined;
+  /** How a pause endangers data, if it does. */
+  pause_risk?: string | undefined;
   /** Unit of done, left and per_s. */
   unit: string;
   /** Share of the current pass that is done, from 0 to 1. */
@@ -894,6 +975,8 @@ export interface RequestTotals {
   groups: RequestGroup[];
   running_count: number;
   running: RequestRecord[];
+  /** With the parameter gateway: those that gave no answer. */
+  unreachable?: string[] | undefined;
 }
 
 export interface RightsLimit {
@@ -979,6 +1062,45 @@ export interface StoreInfo {
   notes?: string[] | undefined;
 }
 
+export interface StoreJob {
+  name: string;
+  /** store: one gateway at a time runs it. Otherwise each gateway or shard node runs its own. */
+  scope: 'store' | 'gateway' | 'node';
+  /** ID of the shard node. */
+  node: number | null;
+  /** standby: another gateway runs it. failing: its last round failed, and it will try again. */
+  state: 'running' | 'idle' | 'paused' | 'standby' | 'failing';
+  /** Also true while a paused job is still running to the end of its step. */
+  paused: boolean;
+  pausable?: boolean | undefined;
+  /** How a pause endangers data, if it does. */
+  pause_risk?: string | undefined;
+  /** Unit of done, left and per_s. */
+  unit: string;
+  /** Share of the current pass that is done, from 0 to 1. */
+  progress: number | null;
+  left: number | null;
+  /** Estimated time left. Null while the job does not advance. */
+  eta_s: number | null;
+  /** Measured over the last minute. */
+  per_s: number | null;
+  /** Since this process started, like errors. */
+  done: number;
+  errors: number;
+  last_run: string | null;
+  last_error: JobError | null;
+  gateway: string;
+  /** Seconds since the gateway reported this. */
+  age_s: number;
+  /** Whether its next report is overdue, as when it has stopped. */
+  silent: boolean;
+}
+
+export interface StoreJobList {
+  jobs: StoreJob[];
+  event_targets: EventTarget[];
+}
+
 export interface StoredAmount {
   bytes: number;
   versions: number;
@@ -987,6 +1109,52 @@ export interface StoredAmount {
 export interface StoredObject {
   etag: string;
   size: number;
+}
+
+export interface TrafficHistory {
+  from: string;
+  to: string;
+  interval_s: number;
+  /** Oldest first. An interval that no gateway has recorded is left out. */
+  intervals: TrafficInterval[];
+  total: TrafficTotal;
+  /** Totals of each gateway, whatever the parameter gateway says. */
+  gateways: GatewayTraffic[];
+  /** Whether there were too many rows, so that the oldest are left out. */
+  truncated: boolean;
+}
+
+export interface TrafficInterval {
+  start: string;
+  /** Less than interval_s for the current interval. */
+  seconds: number;
+  /** Number of gateways that have recorded it. */
+  gateways: number;
+  requests: number;
+  /** Answers with a status from 400 to 499. */
+  client_errors: number;
+  /** Answers with a status from 500. */
+  server_errors: number;
+  received_bytes: number;
+  sent_bytes: number;
+  /** Time that half of the requests did not exceed. Null without requests. */
+  p50_ms: number | null;
+  /** The same for 99% of them. 60000 stands for more than 30 seconds. */
+  p99_ms: number | null;
+}
+
+export interface TrafficTotal {
+  requests: number;
+  /** Answers with a status from 400 to 499. */
+  client_errors: number;
+  /** Answers with a status from 500. */
+  server_errors: number;
+  received_bytes: number;
+  sent_bytes: number;
+  /** Time that half of the requests did not exceed. Null without requests. */
+  p50_ms: number | null;
+  /** The same for 99% of them. 60000 stands for more than 30 seconds. */
+  p99_ms: number | null;
 }
 
 export interface Transfer {
@@ -2245,6 +2413,11 @@ export class Client {
     return this.#transport.json({ method: 'PUT', route: '/config', json: request.body, options });
   }
 
+  /** Describes the config keys that can change at run time, with their defaults. */
+  describeConfig(options?: CallOptions): Promise<ConfigKeyList> {
+    return this.#transport.json({ method: 'GET', route: '/config/keys', options });
+  }
+
   /** Lists the event destinations and login providers of this gateway's file, and those added at run time. */
   listConnections(options?: CallOptions): Promise<ConnectionList> {
     return this.#transport.json({ method: 'GET', route: '/connections', options });
@@ -2327,6 +2500,8 @@ export class Client {
       errors?: boolean | undefined;
       slower_than_ms?: number | undefined;
       access_key_id?: string | undefined;
+      /** For sessions of the console: all, or a name from /gateways. Default: this gateway. */
+      gateway?: string | undefined;
     } = {},
     options?: CallOptions,
   ): Promise<Download> {
@@ -2341,6 +2516,7 @@ export class Client {
         errors: request.errors,
         slower_than_ms: request.slower_than_ms,
         access_key_id: request.access_key_id,
+        gateway: request.gateway,
       },
       options,
     });
@@ -2366,6 +2542,8 @@ export class Client {
       interval_ms?: number | undefined;
       /** Number of running requests. Default: 10. */
       limit?: number | undefined;
+      /** For sessions of the console: all, or a name from /gateways. Default: this gateway. */
+      gateway?: string | undefined;
     } = {},
     options?: CallOptions,
   ): Promise<RequestTotals> {
@@ -2383,6 +2561,7 @@ export class Client {
         by: request.by,
         interval_ms: request.interval_ms,
         limit: request.limit,
+        gateway: request.gateway,
       },
       options,
     });
@@ -2393,6 +2572,8 @@ export class Client {
     request: {
       /** Lowest level. */
       level?: 'debug' | 'info' | 'warn' | 'error' | undefined;
+      /** events: without S3 requests. audit: only the audit log. Default: all. */
+      part?: 'all' | 'events' | 'audit' | undefined;
       /** Number of recent lines. Default: 100. */
       limit?: number | undefined;
     } = {},
@@ -2401,7 +2582,7 @@ export class Client {
     return this.#transport.json({
       method: 'GET',
       route: '/diagnostics/logs',
-      query: { level: request.level, limit: request.limit },
+      query: { level: request.level, part: request.part, limit: request.limit },
       options,
     });
   }
@@ -2411,15 +2592,19 @@ export class Client {
     request: {
       /** Lowest level. */
       level?: 'debug' | 'info' | 'warn' | 'error' | undefined;
+      /** events: without S3 requests. audit: only the audit log. Default: all. */
+      part?: 'all' | 'events' | 'audit' | undefined;
       /** Number of recent lines. Default: 100. */
       limit?: number | undefined;
+      /** For sessions of the console: all, or a name from /gateways. Default: this gateway. */
+      gateway?: string | undefined;
     } = {},
     options?: CallOptions,
   ): Promise<Download> {
     return this.#transport.download({
       method: 'GET',
       route: '/diagnostics/logs/follow',
-      query: { level: request.level, limit: request.limit },
+      query: { level: request.level, part: request.part, limit: request.limit, gateway: request.gateway },
       options,
     });
   }
@@ -2427,5 +2612,49 @@ export class Client {
   /** Returns this process's config, versions, status, metrics and log, without secrets. */
   getDiagnosticReport(options?: CallOptions): Promise<DiagnosticReport> {
     return this.#transport.json({ method: 'GET', route: '/diagnostics/report', options });
+  }
+
+  /** Returns the S3 requests, bytes, errors and latency of all gateways, for every five minutes. */
+  getTrafficHistory(
+    request: {
+      /** Default: 24. */
+      hours?: number | undefined;
+      /** Name of one gateway. Default: the sum of all. */
+      gateway?: string | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<TrafficHistory> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/history/traffic',
+      query: { hours: request.hours, gateway: request.gateway },
+      options,
+    });
+  }
+
+  /** Returns the used and free space for every six hours, and when the store will be full. */
+  getCapacityHistory(
+    request: {
+      /** Default: 90. */
+      days?: number | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<CapacityHistory> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/history/capacity',
+      query: { days: request.days },
+      options,
+    });
+  }
+
+  /** Lists the gateways that have reported in the last day. */
+  listGateways(options?: CallOptions): Promise<GatewayList> {
+    return this.#transport.json({ method: 'GET', route: '/gateways', options });
+  }
+
+  /** Lists the background jobs of all gateways, and the queues of the event targets. */
+  listStoreJobs(options?: CallOptions): Promise<StoreJobList> {
+    return this.#transport.json({ method: 'GET', route: '/gateways/jobs', options });
   }
 }

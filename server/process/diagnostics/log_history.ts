@@ -1,4 +1,4 @@
-import { logLevels, type LogEntry, type LogLevel } from '../../../admin/diagnostics/source.ts';
+import { logLevels, type LogEntry, type LogLevel, type LogPart } from '../../../admin/diagnostics/terms.ts';
 
 /** Size of each half of a ring. */
 const halfBytes = 128 * 1024;
@@ -41,15 +41,15 @@ export class LogHistory {
   add(written: string): void {
     const line = written.length > maxLineLength ? shortened(written) : written;
     const { requests, problems, others } = this.#rings;
-    const ring = line.endsWith('"msg":"request"}\n') ? requests : isAtLeast(line, 'warn') ? problems : others;
+    const ring = isRequest(line) ? requests : isAtLeast(line, 'warn') ? problems : others;
     ring.add(line);
     for (const listener of this.#listeners) listener(line);
   }
 
   /** Returns the last lines of this level or a higher one, the oldest first. */
-  recent(level: LogLevel, limit: number): LogEntry[] {
+  recent(level: LogLevel, limit: number, part?: LogPart): LogEntry[] {
     const lines = Object.values(this.#rings).flatMap((ring) => ring.lines());
-    const entries = lines.filter((line) => isAtLeast(line, level)).map(parseLine);
+    const entries = lines.filter((line) => isAtLeast(line, level) && isIn(line, part)).map(parseLine);
     return entries.sort(byTime).slice(Math.max(0, entries.length - limit));
   }
 
@@ -66,6 +66,19 @@ export class LogHistory {
 export function isAtLeast(line: string, level: LogLevel): boolean {
   const at = '{"level":"'.length;
   return logLevels.findIndex((name) => line.startsWith(name, at)) >= logLevels.indexOf(level);
+}
+
+export function isIn(line: string, part: LogPart = 'all'): boolean {
+  if (part === 'all') return true;
+  // A request's line can have a header of this name, but no other line has fields that a client names.
+  return (
+    !isRequest(line) &&
+    (part === 'events' || line.includes('"audit":"') || line.includes('"msg":"identity changed"'))
+  );
+}
+
+function isRequest(line: string): boolean {
+  return line.trimEnd().endsWith('"msg":"request"}');
 }
 
 /**

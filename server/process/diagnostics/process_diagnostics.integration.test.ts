@@ -6,7 +6,7 @@ import { serve } from '@hono/node-server';
 import { Hono } from 'hono';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { diagnosticsRoutes } from '../../../admin/diagnostics/routes.ts';
-import type { StreamLine } from '../../../admin/diagnostics/stream.ts';
+import type { StreamLine } from '../../../admin/diagnostics/api.ts';
 import { answerErrors } from '../../../admin/http/errors.ts';
 import type { AdminEnv, AdminOptions } from '../../../admin/options.ts';
 import type { Exchange } from '../../../s3/exchange.ts';

@@ -1,8 +1,9 @@
 import { RequestGroups } from '../../../admin/diagnostics/request_groups.ts';
-import type { Collected, LogEntry, Topic } from '../../../admin/diagnostics/source.ts';
+import type { Collected, Topic } from '../../../admin/diagnostics/source.ts';
+import type { LogEntry } from '../../../admin/diagnostics/terms.ts';
 import type { LiveRequests } from '../../../s3/watch/live_requests.ts';
 import { matches, type RequestRecord } from '../../../s3/watch/request_record.ts';
-import { isAtLeast, parseLine, type LogHistory } from './log_history.ts';
+import { isAtLeast, isIn, parseLine, type LogHistory } from './log_history.ts';
 
 /** What can be watched in a thread. */
 export interface Watched {
@@ -39,11 +40,11 @@ export class ThreadFeed {
   constructor(watched: Watched, topic: Topic) {
     this.#watched = watched;
     this.#topic = topic;
-    this.#recentLog = topic.kind === 'log' ? watched.log.recent(topic.level, topic.limit) : [];
+    this.#recentLog = topic.kind === 'log' ? watched.log.recent(topic.level, topic.limit, topic.part) : [];
     this.close =
       topic.kind === 'log'
         ? watched.log.listen((line) => {
-            if (isAtLeast(line, topic.level)) this.#addLine(line);
+            if (isAtLeast(line, topic.level) && isIn(line, topic.part)) this.#addLine(line);
           })
         : watched.requests.listen((record) => {
             if (matches(record, topic.filter)) this.#addRequest(record);

@@ -1,0 +1,56 @@
+import { hostname } from 'node:os';
+import type { Registry } from 'prom-client';
+import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
+import type { HistorySource } from '../../admin/history/source.ts';
+import { describeJob } from '../../admin/jobs/routes.ts';
+import type { GlobalState } from '../../backend/global_state.ts';
+import { formatAddress } from '../../base/address.ts';
+import { adminUsesTls } from '../config/roles.ts';
+import { readCapacity, readEventTargets, readTotals } from '../history/figures.ts';
+import { HistoryRecorder } from '../history/recorder.ts';
+import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
+import type { ProcessContext } from '../process/context.ts';
+import type { JobBoard } from './job_board.ts';
+import type { ReadUsages } from './quotas.ts';
+
+/** Records this gateway's traffic and jobs, and the store's capacity, until the process ends. */
+export function recordHistory(
+  { config, settings, roles, flags, logger, shutdown }: ProcessContext,
+  parts: {
+    readonly state: GlobalState;
+    readonly view: ClusterView;
+    readonly registry: Registry;
+    readonly usages: ReadUsages;
+    readonly jobs: JobBoard;
+  },
+): HistorySource {
+  const { state, view, registry, jobs } = parts;
+  // Hosts share their config, so its `host` often says only that they listen on all addresses.
+  const listening = ['0.0.0.0', '::'].includes(config.host) ? hostname() : config.host;
+  const host = (roles.isWholeStore ? undefined : roles.nodes[0]?.host) ?? listening;
+  const admin = formatAddress({ host, port: config.port + 1000 });
+  const usages = sharedReading(parts.usages, { keepMs: ({ length }) => keepMsOfRows(length) });
+  const recorder = new HistoryRecorder({
+    state,
+    logger,
+    gateway: {
+      name: formatAddress({ host, port: config.port }),
+      adminUrl: `${adminUsesTls(config) ? 'https' : 'http'}://${admin}`,
+      servesS3: !flags.shardsOnly,
+    },
+    totals: () => readTotals(registry),
+    work: async () => ({
+      jobs: (await jobs.known({ readsQueues: false })).map(describeJob),
+      eventTargets: await readEventTargets(registry, settings.current.notifications),
+    }),
+    capacity: async () =>
+      readCapacity(view, (await usages())?.reduce((sum, { bytes }) => sum + bytes, 0) ?? null),
+    // LevelDB takes no more writes after one has failed.
+    hasRoom: async () =>
+      config.backend !== 'filesystem' ||
+      !(await view.disks()).some(({ name, isFull }) => name === 'metadata' && isFull),
+  });
+  recorder.start();
+  shutdown.add('history', () => recorder.close());
+  return recorder;
+}

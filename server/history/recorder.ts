@@ -1,0 +1,239 @@
+import { randomBytes } from 'node:crypto';
+import {
+  addTraffic,
+  capacityIntervalMs,
+  counters,
+  noTraffic,
+  startOf,
+  trafficIntervalMs,
+  type Capacity,
+  type GatewayReport,
+  type HistorySource,
+  type Traffic,
+  type TrafficRow,
+} from '../../admin/history/source.ts';
+import type { GlobalState } from '../../backend/global_state.ts';
+import type { Row } from '../../backend/state_rows.ts';
+import { systemClock, type Clock } from '../../base/clock.ts';
+import type { Logger } from '../../base/logger.ts';
+import { WorkLoop } from '../../base/work_loop.ts';
+import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import type { WriteOptions } from '../../s3db/database.ts';
+import * as rows from './rows.ts';
+import { deadlineMs, deleteOld, keepTrafficMs, readRange, readReports } from './stored_history.ts';
+
+/** Time between two looks at the counters. It divides the interval of the rows. */
+const tickMs = 10_000;
+/** A timer can fire a moment early, which would be in the interval before. */
+const tickDelayMs = 20;
+const upkeepMs = 3_600_000;
+/** Time for the last write of a process that stops. */
+const lastWriteMs = 500;
+
+export interface RecorderOptions {
+  readonly state: GlobalState;
+  readonly logger: Logger;
+  readonly gateway: Pick<GatewayReport, 'name' | 'adminUrl' | 'servesS3'>;
+  /** Returns the totals since the process started. */
+  readonly totals: () => Promise<Traffic>;
+  readonly work: () => Promise<Pick<GatewayReport, 'jobs' | 'eventTargets'>>;
+  readonly capacity: () => Promise<Omit<Capacity, 'atMs'>>;
+  /** Returns whether the disk of a database that doesn't guard its own reserve can take more. */
+  readonly hasRoom: () => Promise<boolean>;
+  readonly clock?: Clock;
+}
+
+/** Writes this gateway's figures to the metadata when they have changed, and reads those of all gateways. */
+export class HistoryRecorder implements HistorySource {
+  readonly #options: RecorderOptions;
+  readonly #clock: Clock;
+  readonly #loop: WorkLoop;
+  readonly #run = randomBytes(6).toString('hex');
+  /** The current interval, and earlier ones that couldn't be written yet, with the number of requests that is stored. */
+  readonly #intervals = new Map<number, { readonly row: TrafficRow; storedRequests?: number }>();
+  #last: { readonly atMs: number; readonly totals: Traffic };
+  #storedReport = '';
+  #nextUpkeepMs = 0;
+  #isFailing = false;
+
+  constructor(options: RecorderOptions) {
+    this.#options = options;
+    this.#clock = options.clock ?? systemClock;
+    this.#last = { atMs: this.nowMs(), totals: noTraffic() };
+    let hasWaited = false;
+    this.#loop = new WorkLoop({
+      name: 'the record of the history',
+      clock: this.#clock,
+      turn: async (signal) => {
+        // At the start, the process has better things to do, and its shard nodes may not answer yet.
+        if (hasWaited) await this.#record(signal);
+        hasWaited = true;
+        return this.#untilTickMs();
+      },
+      failed: (error) => {
+        this.#logFailure(error);
+        return this.#untilTickMs();
+      },
+    });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  /** Stops, and tries once to write the requests since the last write. */
+  async close(): Promise<void> {
+    await this.#loop.close();
+    await this.#sample();
+    const unsaved = [...this.#intervals.values()].filter(
+      ({ row, storedRequests = 0 }) => row.traffic.requests > storedRequests,
+    );
+    const encoded = unsaved.map(({ row }) => rows.encodeTraffic(row, this.#run));
+    await this.#write(encoded, { deadlineMs: lastWriteMs }).catch((error: unknown) =>
+      this.#logFailure(error),
+    );
+  }
+
+  nowMs(): number {
+    return Math.floor(this.#clock.nowMs());
+  }
+
+  async traffic(fromMs: number): ReturnType<HistorySource['traffic']> {
+    await this.#sample();
+    // They are taken first, because a row that is written and forgotten during the read may be missing from it.
+    const own = [...this.#intervals.values()].map(({ row }) => row).filter((row) => row.startMs >= fromMs);
+    const ownKeys = new Set(own.map((row) => String(rows.encodeTraffic(row, this.#run).key)));
+    const range = { prefix: rows.trafficPrefix, fromMs, toMs: this.nowMs() };
+    const stored = await readRange(this.#options.state, range);
+    const others = stored.rows.filter(({ key }) => !ownKeys.has(Buffer.from(key).toString()));
+    return { ...stored, rows: [...own, ...others.flatMap((row) => rows.decodeTraffic(row) ?? [])] };
+  }
+
+  async capacity(fromMs: number): Promise<readonly Capacity[]> {
+    const range = { prefix: rows.capacityPrefix, fromMs, toMs: this.nowMs() };
+    const [stored, now] = await Promise.all([
+      readRange(this.#options.state, range),
+      this.#options.capacity(),
+    ]);
+    const samples = stored.rows.flatMap((row) => rows.decodeCapacity(row) ?? []).reverse();
+    return [...samples, { ...now, atMs: this.nowMs() }];
+  }
+
+  async reports(): ReturnType<HistorySource['reports']> {
+    const stored = (await readReports(this.#options.state)).flatMap((row) => rows.decodeReport(row) ?? []);
+    const own = await this.#report();
+    return [own, ...stored.filter(({ name }) => name !== own.name)];
+  }
+
+  async #record(signal: AbortSignal): Promise<void> {
+    await this.#sample();
+    const report = await this.#report();
+    const digest = digestOf(report);
+    const changed = [...this.#intervals.values()]
+      .filter(({ row, storedRequests }) => row.traffic.requests !== storedRequests)
+      .map((interval) => ({ interval, requests: interval.row.traffic.requests }));
+    const encoded = changed.map(({ interval }) => rows.encodeTraffic(interval.row, this.#run));
+    if (digest !== this.#storedReport) encoded.push(rows.encodeReport(report));
+    if (await this.#write(encoded, { deadlineMs, signal })) {
+      this.#storedReport = digest;
+      for (const { interval, requests } of changed) interval.storedRequests = requests;
+    }
+    if (this.#clock.monotonicMs() >= this.#nextUpkeepMs) await this.#upkeep(signal);
+    this.#isFailing = false;
+  }
+
+  /** Adds the requests since the last sample to the interval in which that sample was taken. */
+  async #sample(): Promise<void> {
+    if (!this.#options.gateway.servesS3) return;
+    const totals = await this.#options.totals();
+    const atMs = this.nowMs();
+    addTraffic(this.#rowAt(this.#last.atMs).traffic, difference(totals, this.#last.totals));
+    this.#last = { atMs, totals };
+    // A row without requests tells an idle gateway from one that is down.
+    const current = this.#rowAt(atMs);
+    for (const [startMs, { row, storedRequests }] of this.#intervals) {
+      const isDone = row !== current && row.traffic.requests === storedRequests;
+      if (isDone || startMs < atMs - keepTrafficMs) this.#intervals.delete(startMs);
+    }
+  }
+
+  #rowAt(timeMs: number): TrafficRow {
+    const startMs = startOf(timeMs, trafficIntervalMs);
+    const interval = this.#intervals.get(startMs) ?? {
+      row: { startMs, gateway: this.#options.gateway.name, traffic: noTraffic() },
+    };
+    this.#intervals.set(startMs, interval);
+    return interval.row;
+  }
+
+  async #report(): Promise<GatewayReport> {
+    return { ...this.#options.gateway, ...(await this.#options.work()), atMs: this.nowMs() };
+  }
+
+  /** Deletes old rows, and records the capacity unless a gateway has done so. It needs no lease: twice does no harm. */
+  async #upkeep(signal: AbortSignal): Promise<void> {
+    const { state, capacity } = this.#options;
+    const nowMs = this.nowMs();
+    // After a failure, it waits for an interval and not for a tick, because it reads much more than a tick does.
+    this.#nextUpkeepMs = this.#clock.monotonicMs() + trafficIntervalMs;
+    const hasMore = await deleteOld(state, { nowMs, signal });
+    const value = await state.get('state', rows.capacityKey(nowMs), { deadlineMs, signal });
+    if (value === undefined || rows.decodeCapacity({ value })?.usedBytes === null)
+      await this.#write([rows.encodeCapacity({ ...(await capacity()), atMs: nowMs })], {
+        deadlineMs,
+        signal,
+      });
+    const untilSampleMs = capacityIntervalMs - (nowMs % capacityIntervalMs);
+    this.#nextUpkeepMs = this.#clock.monotonicMs() + (hasMore ? 0 : Math.min(upkeepMs, untilSampleMs));
+  }
+
+  /** Returns whether the rows were written. The batch isn't essential, so it takes nothing from a disk's reserve. */
+  async #write(written: readonly Row[], options: WriteOptions): Promise<boolean> {
+    if (written.length === 0 || !(await this.#options.hasRoom())) return false;
+    const operations = written.map((row) => ({ type: 'put', table: 'state', ...row }) as const);
+    await this.#options.state.batch({ conditions: [], operations }, options);
+    return true;
+  }
+
+  #untilTickMs(): number {
+    return tickMs - (this.nowMs() % tickMs) + tickDelayMs;
+  }
+
+  #logFailure(error: unknown): void {
+    // Other parts report a database that is away.
+    const isKnown =
+      this.#isFailing || error instanceof UnavailableError || error instanceof UnknownOutcomeError;
+    this.#options.logger[isKnown ? 'debug' : 'warn'](
+      { err: error },
+      'could not record the history; will retry',
+    );
+    this.#isFailing = true;
+  }
+}
+
+/** Returns a text that changes when a report is worth writing. Rounds of a job that found no work don't change it. */
+function digestOf({ atMs, jobs, eventTargets }: GatewayReport): string {
+  return JSON.stringify([
+    startOf(atMs, trafficIntervalMs),
+    jobs.map((job) => [
+      job.name,
+      job.node,
+      job.state,
+      job.done,
+      job.errors,
+      job.progress,
+      job.per_s === null,
+    ]),
+    eventTargets,
+  ]);
+}
+
+function difference(after: Traffic, before: Traffic): Traffic {
+  const added = noTraffic();
+  for (const name of counters) added[name] = after[name] - before[name];
+  for (const [bound, count] of Object.entries(after.latencyMs)) {
+    const more = count - (before.latencyMs[bound] ?? 0);
+    if (more > 0) added.latencyMs[bound] = more;
+  }
+  return added;
+}
