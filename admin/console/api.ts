@@ -24,6 +24,8 @@ export interface Person extends Pick<User, 'name' | 'account_id' | 'admin' | 'po
   readonly arn: string;
   /** Names of the IAM policies that apply beside the grants in `policy`. */
   readonly policies: readonly string[];
+  /** Whether the person may list the account's users, groups, roles or policies. */
+  readonly may_list_identities?: boolean;
   readonly expires: string;
   readonly region: string;
   /** The S3 listener, to which share links point by default. `url` is its address behind a proxy. */

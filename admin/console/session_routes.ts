@@ -1,6 +1,8 @@
 import { Hono } from 'hono';
 import { z } from 'zod';
-import { principalArn } from '../../auth/policy/access.ts';
+import type { Credential } from '../../auth/credentials.ts';
+import { StepsExceededError } from '../../auth/errors.ts';
+import { evaluateAccess, principalArn } from '../../auth/policy/access.ts';
 import { auditAction, auditedAs, clientOf } from '../http/login.ts';
 import type { LoginThrottle } from '../../base/login_throttle.ts';
 import type { AdminEnv } from '../options.ts';
@@ -72,8 +74,28 @@ function describe({ credential, expiresMs, keyless }: Session, options: RouteOpt
     admin: credential.admin,
     policy: credential.policy,
     policies: (credential.policies ?? []).map(({ source }) => source),
+    may_list_identities: mayListIdentities(credential),
     expires: new Date(expiresMs).toISOString(),
     region: options.region,
     s3: options.s3Listener,
   };
+}
+
+/** Only the navigation depends on this, so it leaves out the conditions on a request. */
+function mayListIdentities(credential: Credential): boolean {
+  const { accountId } = credential;
+  const lists = { user: 'Users', group: 'Groups', role: 'Roles', policy: 'Policies' };
+  try {
+    return Object.entries(lists).some(([kind, plural]) => {
+      const request = { action: `iam:List${plural}`, resource: `arn:aws:iam::${accountId}:${kind}/` };
+      return (
+        evaluateAccess({ ...request, credential, resourceAccount: accountId, values: () => undefined })
+          .decision === 'allowed'
+      );
+    });
+  } catch (error) {
+    // The call itself would be refused for the same reason.
+    if (error instanceof StepsExceededError) return false;
+    throw error;
+  }
 }

@@ -276,6 +276,13 @@ export const users = {
     path: ofUser,
     answer: outcome,
   },
+  'POST /users/{name}/admin': {
+    id: 'setUserAdmin',
+    summary: 'Makes a user an administrator, or an ordinary user.',
+    path: ofUser,
+    body: z.strictObject({ admin: z.boolean() }),
+    answer: outcome,
+  },
   'POST /users/{name}/keys': {
     id: 'createKey',
     summary: 'Gives a user another key.',

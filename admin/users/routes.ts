@@ -92,6 +92,10 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
   router.serve('POST /users/{name}/enable', ({ path }, c) =>
     done(by(c, 'user enable').setUserDisabled(path.name, false)),
   );
+  router.serve('POST /users/{name}/admin', ({ path, body: { admin } }, c) => {
+    c.set('subject', { admin });
+    return done(by(c, 'user admin').setAdmin(path.name, admin));
+  });
   router.serve('POST /users/{name}/keys', async ({ path, body }, c) => {
     refuseLimits(body);
     return answerKey(c, await by(c, 'key add').addKey(path.name));

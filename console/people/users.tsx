@@ -1,32 +1,122 @@
 import type { VNode } from 'preact';
-import type { UserList } from '../../admin/users/api.ts';
+import { useState } from 'preact/hooks';
+import type { User } from '../../admin/users/api.ts';
+import { textOf } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
-import { useLoaded } from '../ui/hooks.ts';
-import { Alert, Empty, Heading, Name, Table } from '../ui/parts.tsx';
+import { readableTime } from '../ui/format.ts';
+import { NewPassword, newPasswordOf } from '../ui/new_password.tsx';
+import type { PageProps } from '../ui/pages.tsx';
+import type { Change } from './change.tsx';
+import {
+  allUsers,
+  callOn,
+  entityOf,
+  isExternal,
+  linkStep,
+  listAll,
+  nameOf,
+  pageOf,
+  type Entity,
+} from './entities.ts';
+import { NameField, picked, Picker } from './fields.tsx';
+import { EntityList, type Row } from './list.tsx';
+import { MustChange, statusOf, UserPage } from './user.tsx';
 
-/** Lists the users that were created at run time. */
-export function People({ session }: { readonly session: Session }): VNode {
-  const { value, error } = useLoaded(() => session.json<UserList>('/users'), []);
-  const rows = (value?.users ?? []).map((user) => [
-    <Name text={user.provider === undefined ? user.name : `${user.display_name ?? ''} (${user.provider})`} />,
-    <Name text={user.account_id} />,
-    user.admin ? 'Administrator' : 'User',
-    user.keys.map((key) => (
-      <p>
-        {key.access_key_id}
-        {key.disabled && ' (disabled)'}
-      </p>
-    )),
-  ]);
+export function Users({ session, route: { parameters } }: PageProps): VNode {
+  const { admin } = session.person;
+  const id = parameters.get('name');
+  if (id !== null)
+    return (
+      <UserPage
+        session={session}
+        entity={{ kind: 'user', id, account: parameters.get('account') ?? undefined }}
+      />
+    );
+  return (
+    <EntityList
+      session={session}
+      kind="user"
+      icon="people"
+      hint="Give each person or program a user. The keys in the config file have none."
+      columns={admin ? ['Status', 'Groups', 'Policies', 'Keys', 'Account'] : ['Created']}
+      load={async () => {
+        const rows = admin
+          ? (await allUsers(session)).map(rowOf)
+          : (await listAll(session, 'user')).map((entity) => ({
+              entity,
+              cells: [readableTime(textOf(entity.element, 'CreateDate'))],
+            }));
+        return rows.filter(({ entity }) => !isExternal(entity));
+      }}
+      creation={creation(session)}
+    />
+  );
+}
+
+function rowOf(user: User): Row {
+  const policies = [
+    ...(user.attached_policies ?? []).map((id) => nameOf({ kind: 'policy', id })),
+    ...(user.inline_policies ?? []).map(({ name }) => name),
+    ...user.policy.map(({ bucket }) => `grant on ${bucket}`),
+  ];
+  return {
+    entity: entityOf(user),
+    cells: [
+      statusOf(user),
+      user.groups?.join(', ') ?? '',
+      policies.join(', '),
+      String(user.keys.length),
+      user.account_id,
+    ],
+  };
+}
+
+function creation(session: Session): Change {
+  return {
+    title: 'New user',
+    verb: 'Create',
+    body: (
+      <>
+        <NameField max={64} />
+        <OptionalPassword />
+        <Picker session={session} kind="policy" />
+        <Picker session={session} kind="group" />
+        <small>
+          Without a policy or a group, the user may do nothing. You can make its keys on the next page.
+        </small>
+      </>
+    ),
+    steps: (field) => {
+      const entity: Entity = { kind: 'user', id: field('name') };
+      const Password = newPasswordOf(field);
+      const PasswordResetRequired = String(field('must_change') !== '');
+      const password = {
+        words: `set the password of ${entity.id}`,
+        run: () => callOn(session, { entity, action: 'CreateLoginProfile', Password, PasswordResetRequired }),
+      };
+      return [
+        { words: `create user ${entity.id}`, run: () => callOn(session, { entity, action: 'CreateUser' }) },
+        ...picked(field, 'group', 'policy').map((other) => linkStep(session, [entity, other], true)),
+        ...(Password === '' ? [] : [password]),
+      ];
+    },
+    next: (field) => pageOf({ kind: 'user', id: field('name') }),
+  };
+}
+
+function OptionalPassword(): VNode {
+  const [isWanted, setWanted] = useState(false);
   return (
     <>
-      <Heading title="People" hint="Users created at run time. Keys in the config file are not listed." />
-      <Alert message={error} />
-      {value?.users.length === 0 && (
-        <Empty icon="people" title="No users yet" hint="Create one with: s3d admin user add" />
-      )}
-      {rows.length > 0 && (
-        <Table title="Users" columns={['Name', 'Account', 'Role', 'Access keys']} rows={rows} />
+      <label>
+        <input type="checkbox" onChange={({ currentTarget }) => setWanted(currentTarget.checked)} />
+        May sign in to this console with a password
+      </label>
+      {isWanted && (
+        <>
+          <NewPassword />
+          <MustChange />
+        </>
       )}
     </>
   );

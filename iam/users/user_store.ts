@@ -187,6 +187,22 @@ export class UserStore {
   }
 
   /**
+   * Makes a user an administrator, or an ordinary user.
+   * @throws UserRefusedError NoSuchUser, or InvalidArgument for a person of a provider
+   */
+  async setAdmin(name: string, admin: boolean): Promise<void> {
+    await this.#change(async (change) =>
+      change.update(await this.#userNamed(change, name), ({ external }) => {
+        if (external === undefined) return { admin };
+        throw new UserRefusedError(
+          'InvalidArgument',
+          `the rules of provider '${external.provider}' decide whether this person is an administrator`,
+        );
+      }),
+    );
+  }
+
+  /**
    * Creates another key for a user. With terms, it is a service-account key.
    * @param chosen default: a random ID and secret
    * @throws UserRefusedError NoSuchUser, TooManyKeys, Expired, MalformedPolicy, AlreadyExists

@@ -417,6 +417,13 @@ class Client(Transport):
         """
         return self._json("POST", "/users/{name}/enable", path={"name": name})
 
+    def set_user_admin(self, name: str, admin: bool) -> models.Outcome:
+        """Makes a user an administrator, or an ordinary user.
+
+        :param name: NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here.
+        """
+        return self._json("POST", "/users/{name}/admin", path={"name": name}, fields={"admin": admin})
+
     def create_key(self, name: str) -> models.NewKey:
         """Gives a user another key.
 

@@ -1801,6 +1801,24 @@ export class Client {
     });
   }
 
+  /** Makes a user an administrator, or an ordinary user. */
+  setUserAdmin(
+    request: {
+      /** NAME, or ACCOUNT:NAME if several accounts have it. The names . and .. are written ~. and ~.. here. */
+      name: string;
+      admin: boolean;
+    },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/users/{name}/admin',
+      path: { name: request.name },
+      fields: { admin: request.admin },
+      options,
+    });
+  }
+
   /** Gives a user another key. */
   createKey(
     request: {

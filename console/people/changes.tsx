@@ -1,0 +1,231 @@
+/** Changes that several pages offer. */
+import type { VNode } from 'preact';
+import { textOf } from '../api/http.ts';
+import { iamList } from '../api/iam.ts';
+import type { Session } from '../api/session.ts';
+import { counted } from '../ui/format.ts';
+import { useLoaded } from '../ui/hooks.ts';
+import { When } from '../ui/loaded.tsx';
+import { Name } from '../ui/parts.tsx';
+import { hrefOf } from '../ui/route.ts';
+import type { Change } from './change.tsx';
+import {
+  allUsers,
+  callOn,
+  fieldOf,
+  inlineNames,
+  isBuiltIn,
+  isExternal,
+  isInOwnAccount,
+  kinds,
+  linkedTo,
+  linkStep,
+  loginProfile,
+  nameOf,
+  userPath,
+  type Entity,
+  type Kind,
+  type Relation,
+  type Step,
+} from './entities.ts';
+import { picked, Picker } from './fields.tsx';
+
+function titleOf(entities: readonly Entity[]): string {
+  const [first, second] = entities;
+  if (first === undefined) return '';
+  return second === undefined
+    ? nameOf(first)
+    : `${entities.length} ${kinds[first.kind].plural.toLowerCase()}`;
+}
+
+/** Links each of the entities to all that the person picks. */
+export function linking(
+  session: Session,
+  request: {
+    readonly entities: readonly Entity[];
+    readonly among: readonly Kind[];
+    readonly except?: readonly Entity[];
+  },
+): Change {
+  const { entities, among, except = [] } = request;
+  const isAttaching = among.includes('policy') || entities[0]?.kind === 'policy';
+  const verb = isAttaching ? 'Attach' : 'Add';
+  const isReceiver = among.includes('policy') || entities[0]?.kind === 'group';
+  return {
+    title: isReceiver ? `${verb} to ${titleOf(entities)}` : `${verb} ${titleOf(entities)} to`,
+    verb,
+    body: among.map((kind) => <Picker {...{ session, kind, except }} />),
+    affects: (field) => (among.includes('user') ? picked(field, ...among) : entities),
+    steps: (field) => {
+      // IAM would take such a name for a user of the person's own account.
+      const foreign = entities.find((one) => !isInOwnAccount(session, one));
+      if (foreign !== undefined)
+        throw new Error(
+          `The user ${foreign.id} is in another account, which has its own groups and policies.`,
+        );
+      const others = picked(field, ...among);
+      if (others.length === 0) throw new Error('Choose at least one.');
+      return entities.flatMap((one) => others.map((other) => linkStep(session, [one, other], true)));
+    },
+  };
+}
+
+export function disabling(
+  session: Session,
+  entity: Entity,
+  options: { readonly isDisabled: boolean; readonly name?: string },
+): Change {
+  const { isDisabled, name = entity.id } = options;
+  const verb = isDisabled ? 'Enable' : isExternal(entity) ? 'Lock out' : 'Disable';
+  const path = `${userPath(session, entity)}/${isDisabled ? 'enable' : 'disable'}`;
+  return {
+    title: `${verb} ${name}`,
+    verb,
+    body: (
+      <p>
+        {isDisabled
+          ? 'Its keys and logins work again, and so do sessions that have not expired.'
+          : 'All its keys, sessions and logins stop working within five seconds. Nothing is deleted, and you can undo this.'}
+      </p>
+    ),
+    affects: () => [entity],
+    steps: () => [{ words: verb, run: () => session.send(path, { method: 'POST' }) }],
+  };
+}
+
+const consequences = {
+  user: 'Programs that use these keys stop working, and a password is deleted too. Buckets and objects stay.',
+  group: 'Members lose the rights and the restrictions of the group. The users themselves stay.',
+  role: 'Its running sessions end.',
+  policy: 'Whoever has this policy loses its rights and its restrictions.',
+};
+
+export function deletion(session: Session, entities: readonly Entity[], isOpen = false): Change {
+  const kind = entities[0]?.kind ?? 'user';
+  const title = titleOf(entities);
+  // The steps are those that the dialog has counted.
+  let plan: Promise<Plan> | undefined;
+  const load = (): Promise<Plan> =>
+    (plan ??= planDeletion(session, entities).catch((error: unknown) => {
+      plan = undefined;
+      throw error;
+    }));
+  return {
+    title: `Delete ${title}`,
+    verb: 'Delete',
+    confirmation: title,
+    body: <Losses {...{ load, entities, kind }} />,
+    affects: () => entities,
+    steps: async () => (await load()).steps,
+    ...(isOpen && { next: () => hrefOf(kinds[kind].page) }),
+  };
+}
+
+function Losses(props: {
+  readonly load: () => Promise<Plan>;
+  readonly entities: readonly Entity[];
+  readonly kind: Kind;
+}): VNode {
+  return (
+    <When loaded={useLoaded(props.load, [])}>
+      {({ losses }) => (
+        <>
+          {props.entities.length > 1 && (
+            <p class="names" tabIndex={0}>
+              <Name text={props.entities.map(nameOf).join(', ')} />
+            </p>
+          )}
+          <p>
+            This can't be undone.{' '}
+            {losses.size > 0 &&
+              `It also removes ${[...losses].map(([noun, count]) => counted(count, noun)).join(', ')}. `}
+            {consequences[props.kind]}
+          </p>
+        </>
+      )}
+    </When>
+  );
+}
+
+interface Plan {
+  readonly steps: Step[];
+  /** Numbers of the things that go with the entities, by their noun. */
+  readonly losses: Map<string, number>;
+}
+
+/** IAM deletes only an entity that holds nothing, so each thing in it needs a step of its own. */
+async function planDeletion(session: Session, entities: readonly Entity[]): Promise<Plan> {
+  const { steps, losses }: Plan = { steps: [], losses: new Map() };
+  const lose = (noun: string, count = 0): void =>
+    void (count > 0 && losses.set(noun, (losses.get(noun) ?? 0) + count));
+  const users = session.person.admin && entities[0]?.kind === 'user' ? await allUsers(session) : undefined;
+  for (const entity of entities) {
+    const { kind, id, account = session.person.account_id } = entity;
+    const subject = `${kind} ${isInOwnAccount(session, entity) ? '' : `${account}:`}${nameOf(entity)}`;
+    if (users !== undefined) {
+      const user = users.find((one) => one.name === id && one.account_id === account);
+      lose('access key', user?.keys.length);
+      lose('membership', user?.groups?.length);
+      lose('policy attachment', user?.attached_policies?.length);
+      lose('inline policy document', user?.inline_policies?.length);
+      steps.push({
+        words: `delete ${subject}`,
+        run: () => session.send(userPath(session, entity), { method: 'DELETE' }),
+      });
+      continue;
+    }
+    const unlink = async (relation: Relation, noun: string): Promise<void> => {
+      const others = await linkedTo(session, entity, relation);
+      lose(noun, others.length);
+      steps.push(...others.map((other) => linkStep(session, [entity, other], false)));
+    };
+    const remove = (
+      noun: string,
+      action: string,
+      parts: { readonly field: string; readonly ids: readonly string[] },
+    ): void => {
+      lose(noun, parts.ids.length);
+      for (const part of parts.ids)
+        steps.push({
+          words: `delete ${noun} ${part} of ${subject}`,
+          run: () => callOn(session, { entity, action, ...Object.fromEntries([[parts.field, part]]) }),
+        });
+    };
+    const members = (action: string, selector: string): Promise<Element[]> =>
+      iamList(session, { action, fields: fieldOf(entity), selector });
+    if (kind === 'policy') {
+      if (isBuiltIn(entity)) throw new Error(`The ${subject} is built in, so it can't be deleted.`);
+      // Without its boundary, a user would get more rights.
+      const [bounded] = await linkedTo(session, entity, 'bounded');
+      if (bounded !== undefined)
+        throw new Error(
+          `The ${subject} is the permissions boundary of ${bounded.kind} ${bounded.id}. Change that first.`,
+        );
+      await unlink('holders', 'attachment');
+      const versions = await members('ListPolicyVersions', 'Versions > member');
+      const ids = versions
+        .filter((one) => textOf(one, 'IsDefaultVersion') !== 'true')
+        .map((one) => textOf(one, 'VersionId'));
+      remove('other version', 'DeletePolicyVersion', { field: 'VersionId', ids });
+    } else {
+      // Access ends before any policy goes, because a policy may be the Deny that restricts it.
+      if (kind === 'user') {
+        const ids = (await members('ListAccessKeys', 'AccessKeyId')).map(({ textContent }) => textContent);
+        remove('access key', 'DeleteAccessKey', { field: 'AccessKeyId', ids });
+        if ((await loginProfile(session, entity)) !== undefined)
+          steps.push({
+            words: `delete the password of ${subject}`,
+            run: () => callOn(session, { entity, action: 'DeleteLoginProfile' }),
+          });
+      }
+      if (kind !== 'role') await unlink(kind === 'user' ? 'groups' : 'members', 'membership');
+      await unlink('policies', 'policy attachment');
+      remove('inline policy document', 'Delete*Policy', {
+        field: 'PolicyName',
+        ids: await inlineNames(session, entity),
+      });
+    }
+    steps.push({ words: `delete ${subject}`, run: () => callOn(session, { entity, action: 'Delete*' }) });
+  }
+  return { steps, losses };
+}
