@@ -53,7 +53,10 @@ export function stepsToAdd(disk: NewDisk, { hosts, adminUrl, region }: Store): S
       {
         text: 'Mount the disk, mark it, and start the node.',
         label: 'Start commands',
-        code: [format.code, command('-config', 'cluster.toml', '-node-host', host)].join('\n'),
+        code: [
+          `${format.code} -config cluster.toml`,
+          command('-config', 'cluster.toml', '-node-host', host),
+        ].join('\n'),
       },
     ];
   }

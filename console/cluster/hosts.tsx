@@ -100,7 +100,8 @@ function Row({ row, onManage, onReplace }: Actions & { readonly row: DiskRow }):
       </div>
       <div class="grow">
         <p>
-          {name} <small>{notes.join(' · ')}</small>
+          {name}
+          <small>{notes.map((note) => ` · ${note}`)}</small>
         </p>
         <code class="quiet">
           <Name text={row.path ?? `port ${node?.port}`} />

@@ -4,6 +4,7 @@ import type { Capacity, DiskList, FailedDisk } from '../../admin/cluster/api.ts'
 import type { StoreInfo } from '../../admin/maintenance/api.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { readableSeconds } from '../../base/durations.ts';
+import { CapacityTrend } from '../activity/capacity_trend.tsx';
 import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';
 import { useAction, useLoaded } from '../ui/hooks.ts';
@@ -71,6 +72,7 @@ export function Overview({ session }: PageProps): VNode {
                 </section>
                 <Contents session={session} store={store} />
               </div>
+              <CapacityTrend session={session} />
               <div class="tiles">
                 <Software store={store} disks={disks.value} />
                 {store.db.length > 0 && <Replicas store={store} />}
@@ -98,7 +100,8 @@ function Room(props: { readonly capacity: Capacity; readonly code: StoreInfo['er
       {code !== null && (
         <p class="quiet">
           Raw: {readableBytes(capacity.raw_free_bytes)} free of {readableBytes(capacity.raw_bytes)}. Each
-          object is stored as {code.data} data and {code.parity} parity shards.
+          object is stored as {code.data} data and {code.parity} parity shards, so the usable space is an
+          upper bound.
         </p>
       )}
       {uncounted > 0 && <p class="warn">Without {counted(uncounted, 'disk')} that did not answer.</p>}

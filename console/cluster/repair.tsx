@@ -22,7 +22,9 @@ export function Moves({ rebalance }: { readonly rebalance: Rebalance }): VNode {
   const progress =
     rebalance.counting === true
       ? 'Counting the objects that must move…'
-      : `${counted(Math.round(left), 'object')} left, ${readableBytes(Math.round(bytes))}, about ${readableSeconds(seconds)}.`;
+      : left === 0
+        ? 'Waiting for writes that began before the change.'
+        : `${counted(Math.round(left), 'object')} left, ${readableBytes(Math.round(bytes))}, about ${readableSeconds(seconds)}.`;
   return (
     <section class="card" aria-label="Moving shards">
       <h2>Moving shards</h2>

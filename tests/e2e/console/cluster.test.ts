@@ -163,7 +163,7 @@ onEachBackend((visit) => {
           id,
           host,
           zone: `z${Math.floor(id / 180)}`,
-          state: id === 345 ? 'down' : 'up',
+          ...(id === 345 && { state: 'down', used_bytes: null, free_bytes: null }),
         };
       });
       const sets = [{ id: 0, membership: 'active', health: 'degraded', nodes: [344, 345], up: 1 }];
@@ -195,7 +195,7 @@ test.skipIf(!canMountDisks)(
   'a real disk of another host is replaced, and one is added (needs root)',
   async () => {
     const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'] as const;
-    const config = await writeTestConfig({ nodes: 5, databases: 3 });
+    const config = await writeTestConfig({ nodes: 5, databases: 3, extra: '[gc]\nepoch = "8s"' });
     onTestFinished(() => config.remove());
     const { directory, file } = config;
     const [disk, other] = await Promise.all([
