@@ -33,6 +33,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'GET /buckets/{bucket}/inspect': { query: '?key=k' },
   'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
   'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
+  'POST /disks/replace': { json: { role: 'node', id: 1 } },
   'POST /nodes': { json: { id: 1, host: 'h', port: 1 } },
   'POST /nodes/{id}/replace': { json: { host: 'h', port: 1 } },
   'POST /nodes/{id}/weight': { json: { weight: 1 } },

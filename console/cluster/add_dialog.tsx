@@ -9,11 +9,12 @@ import { stepsToAdd, type NewDisk } from './add_steps.ts';
 import { post, usePolled } from './calls.ts';
 import { PlaceFields, type ChangeProps } from './manage_dialog.tsx';
 
+type Answers = NewDisk & { readonly configFile: string };
 type Props = ChangeProps & { readonly cluster: Cluster };
 
 /** Shows what to do on the host of a new disk, and waits for its shard node. */
 export function AddDialog(props: Props): VNode {
-  const [disk, setDisk] = useState<NewDisk>();
+  const [disk, setDisk] = useState<Answers>();
   return (
     <Dialog title="Add a disk" class="large" onClose={props.onClose}>
       {disk === undefined ? <Questions {...props} onAnswered={setDisk} /> : <Steps {...props} disk={disk} />}
@@ -21,7 +22,7 @@ export function AddDialog(props: Props): VNode {
   );
 }
 
-function Questions({ cluster, onAnswered }: Props & { readonly onAnswered: (disk: NewDisk) => void }): VNode {
+function Questions({ cluster, onAnswered }: Props & { readonly onAnswered: (disk: Answers) => void }): VNode {
   const members = cluster.nodes.filter(({ membership }) => membership !== 'removed');
   const hosts = [...new Set(members.map(({ host }) => host))];
   const next = (field: 'id' | 'port'): number => Math.max(...cluster.nodes.map((node) => node[field])) + 1;
@@ -40,6 +41,7 @@ function Questions({ cluster, onAnswered }: Props & { readonly onAnswered: (disk
       host,
       port,
       path: field('path'),
+      configFile: field('config'),
       weight: number('weight'),
       set: number('set'),
       ...place,
@@ -70,6 +72,14 @@ function Questions({ cluster, onAnswered }: Props & { readonly onAnswered: (disk
         Directory on the new disk
         <input name="path" required placeholder="/mnt/e/shards" />
       </label>
+      <label>
+        Config file with which s3d is started
+        <input
+          name="config"
+          required
+          defaultValue={hosts.length === 1 ? 'config/server.toml' : 'cluster.toml'}
+        />
+      </label>
       <details>
         <summary>ID, port, weight and place</summary>
         <div class="tiles">
@@ -98,14 +108,19 @@ function Questions({ cluster, onAnswered }: Props & { readonly onAnswered: (disk
   );
 }
 
-function Steps({ session, cluster, disk }: Props & { readonly disk: NewDisk }): VNode {
+function Steps({ session, cluster, disk }: Props & { readonly disk: Answers }): VNode {
   const hosts = cluster.nodes.filter(({ membership }) => membership !== 'removed').map(({ host }) => host);
-  const steps = stepsToAdd(disk, { hosts, adminUrl: location.origin, region: session.person.region });
+  const steps = stepsToAdd(disk, {
+    hosts,
+    adminUrl: location.origin,
+    region: session.person.region,
+    configFile: disk.configFile,
+  });
   const { value, error, reload } = usePolled<NodeList>(session, '/nodes');
   const node = value?.nodes.find(({ id, membership }) => id === disk.id && membership !== 'removed');
   const adding = useAction();
   const add = async (): Promise<void> => {
-    await post(session, '/nodes', { ...disk, path: undefined });
+    await post(session, '/nodes', { ...disk, path: undefined, configFile: undefined });
     reload();
   };
   const list = useRef<HTMLOListElement>(null);

@@ -24,22 +24,28 @@ interface Store {
   readonly hosts: readonly string[];
   readonly adminUrl: string;
   readonly region: string;
+  /** Path of the config on the existing hosts. */
+  readonly configFile: string;
 }
 
 /** Returns what the operator does on the hosts. A process takes its directories only from its config, at its start. */
-export function stepsToAdd(disk: NewDisk, { hosts, adminUrl, region }: Store): Step[] {
+export function stepsToAdd(disk: NewDisk, { hosts, adminUrl, region, configFile }: Store): Step[] {
   const { id, host, port, path, weight, set, zone, rack } = disk;
   // JSON's strings and numbers are also TOML's.
   const entry = Object.entries({ id, host, port, path, require_mark: true, weight, set, zone, rack })
     .filter(([, value]) => value !== undefined)
     .map(([key, value]) => `${key} = ${JSON.stringify(value)}`);
   const table = { label: 'Config lines', code: ['[[nodes]]', ...entry].join('\n') };
+  const config = ['-config', configFile];
   const certificate = {
-    text: "On the machine that has the CA's key, in the folder with the config, make the host's certificate.",
+    text: "On the machine that has the CA's key, in the folder where s3d is started, make the host's certificate.",
     label: 'Certificate commands',
-    code: [command('certs', '-node', id, '-host', host), command('certs', 'bundle', host)].join('\n'),
+    code: [
+      command('certs', '-node', id, '-host', host, ...config),
+      command('certs', 'bundle', host, ...config),
+    ].join('\n'),
   };
-  const format = { label: 'Format command', code: command('format', '-node', id) };
+  const format = { label: 'Format command', code: command('format', '-node', id, ...config) };
   if (!hosts.includes(host)) {
     const join = ['join', adminUrl, '-node', id, '-address', formatAddress(disk), '-region', region];
     return [
@@ -54,7 +60,7 @@ export function stepsToAdd(disk: NewDisk, { hosts, adminUrl, region }: Store): S
         text: 'Mount the disk, mark it, and start the node.',
         label: 'Start commands',
         code: [
-          `${format.code} -config cluster.toml`,
+          command('format', '-node', id, '-config', 'cluster.toml'),
           command('-config', 'cluster.toml', '-node-host', host),
         ].join('\n'),
       },
@@ -72,7 +78,7 @@ export function stepsToAdd(disk: NewDisk, { hosts, adminUrl, region }: Store): S
           },
         ]),
     {
-      text: 'Mark the disk, as the user that runs s3d. Add -config FILE if s3d is started with it.',
+      text: 'Mark the disk, as the user that runs s3d.',
       ...format,
     },
     {

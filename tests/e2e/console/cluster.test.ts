@@ -273,11 +273,15 @@ test.skipIf(!canMountDisks)(
     await button(page, 'Add a disk').click();
     await page.getByLabel('Host, an existing').fill(hosts[1]);
     await page.getByLabel('Directory on').fill(`${other.path}/second`);
+    await page.getByLabel('Config file').fill(file);
     await button(page, 'Show the steps').click();
     const shown = (name: string): Promise<string> => page.getByRole('region', { name }).innerText();
     await appendFile(file, `\n${await shown('Config lines')}\n`);
     for (const line of `${await shown('Certificate commands')}\n${await shown('Format command')}`.split('\n'))
-      await s3d(...line.split(' ').slice(1));
+      expect((await runS3d(line.split(' ').slice(1))).code, line).toBe(0);
+    await page.getByText('Register the node before').click();
+    await button(page, 'Register node 5').click();
+    await page.getByText('which is registered').waitFor();
     await servers[1].kill('SIGTERM');
     await start(1);
     await page.getByText('Node 5 has joined').waitFor();
