@@ -42,7 +42,10 @@ export function CreateDialog(props: {
     for (const [step, run] of steps) {
       await run().catch((error: unknown) => reasons.push(`${step} is not set: ${messageOf(error)}`));
     }
-    if (reasons.length === 0) return location.assign(hrefOf('buckets', { bucket }));
+    if (reasons.length === 0) {
+      location.assign(hrefOf('buckets', { bucket }));
+      return;
+    }
     props.onCreated();
     setUndone({ bucket, reasons });
   };
