@@ -56,6 +56,10 @@ export interface AdminOptions {
     | undefined;
   /** The `[[buckets]]` of the config. Default: none. */
   readonly configuredBuckets?: readonly { readonly name: string; readonly pathname?: string | undefined }[];
+  /** Returns the destinations for events as they are now. Default: none. */
+  readonly eventTargets?: () => readonly { readonly name: string; readonly type: string }[];
+  /** The `[website]` of the config. */
+  readonly website?: { readonly domain: string; readonly hosts: readonly string[] };
   readonly backend: Backend;
   /** The S3 API, which answers all requests for objects and their listings. */
   readonly s3: S3App;

@@ -29,6 +29,7 @@ import type {
   ListVersionsRequest,
   VersionPage,
 } from './requests/listings.ts';
+import type { LifecyclePreview, LifecyclePreviewRequest } from './requests/lifecycle.ts';
 import type {
   CreateUploadRequest,
   UploadCreated,
@@ -46,6 +47,7 @@ import type {
 export type * from './requests/buckets.ts';
 export type * from './requests/objects.ts';
 export type * from './requests/listings.ts';
+export type * from './requests/lifecycle.ts';
 export type * from './requests/uploads.ts';
 
 /**
@@ -75,6 +77,7 @@ export interface Backend {
 
   listObjects(request: ListObjectsRequest): Promise<ObjectPage>;
   listObjectVersions(request: ListVersionsRequest): Promise<VersionPage>;
+  previewLifecycle(request: LifecyclePreviewRequest): Promise<LifecyclePreview>;
 
   createMultipartUpload(request: CreateUploadRequest): Promise<UploadCreated>;
   uploadPart(request: UploadPartRequest): Promise<PartWritten>;

@@ -34,6 +34,12 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
   'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
   'POST /disks/replace': { json: { role: 'node', id: 1 } },
+  'POST /account/buckets/{bucket}/lifecycle-preview': {
+    json: {
+      configuration:
+        '<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>',
+    },
+  },
   'POST /nodes': { json: { id: 1, host: 'h', port: 1 } },
   'POST /nodes/{id}/replace': { json: { host: 'h', port: 1 } },
   'POST /nodes/{id}/weight': { json: { weight: 1 } },
@@ -54,6 +60,7 @@ const largeBodiesMib: Readonly<Record<string, number>> = {
   'POST /users/import': 4,
   'POST /users/import/minio': 6,
   'POST /apply': 4,
+  'POST /account/buckets/{bucket}/lifecycle-preview': 2,
 };
 
 const routes = Object.entries(openApiDocument().paths).flatMap(([path, operations]) =>

@@ -429,6 +429,9 @@ class ObjectEngine implements Engine {
     return this.#run(listMultipartUploads, request);
   }
 
+  previewLifecycle(request: api.LifecyclePreviewRequest): Promise<api.LifecyclePreview> {
+    return translateErrors(this.#context, () => this.#lifecycle.preview(request));
+  }
   runLifecycle(): Promise<boolean> {
     return this.#lifecycle.runNow();
   }

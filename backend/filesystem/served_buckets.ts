@@ -172,6 +172,11 @@ export class ServedBuckets implements Engine {
     return this.#engine.listMultipartUploads(request);
   }
 
+  async previewLifecycle(request: api.LifecyclePreviewRequest): Promise<api.LifecyclePreview> {
+    if (!this.#trees.has(request.bucket)) return this.#engine.previewLifecycle(request);
+    await this.#engine.headBucket(request);
+    return refuseHere('lifecycle');
+  }
   runLifecycle(): Promise<boolean> {
     return this.#engine.runLifecycle();
   }

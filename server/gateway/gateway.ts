@@ -109,6 +109,8 @@ export async function startGateway(
             clientTrust(config, { host: name, own: { cert: certificate.cert, caFile: context.flags.tlsCa } })
         : undefined,
     configuredBuckets: config.buckets,
+    eventTargets: () => context.settings.current.notifications,
+    website: config.website,
     maintenance: {
       version: readVersion,
       inspector: backend.inspector,

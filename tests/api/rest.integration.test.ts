@@ -132,6 +132,15 @@ it('shows any key the buckets that it can reach', async () => {
   expect((await api.send('GET /account/buckets/mine', sent)).status).toBe(403);
 });
 
+it("tells any key what its bucket's settings would do", async () => {
+  const rule = '<Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule>';
+  const json = { configuration: `<LifecycleConfiguration>${rule}</LifecycleConfiguration>` };
+  const preview = await ok('POST /account/buckets/theirs/lifecycle-preview', { keys: otherKeys, json });
+  expect(preview.json).toMatchObject({ deleted: { count: 0 }, next_marker: null });
+  expect((await ok('GET /account/buckets/mine/event-targets')).json).toEqual({ targets: [] });
+  expect((await ok('GET /account/buckets/mine/website-host')).json).toEqual({ host: null });
+});
+
 it('lists the buckets of all accounts', async () => {
   await ok('POST /buckets?name=theirs-too&owner=other@example.com');
   const theirs = { name: 'theirs', owner: '222222222222', owner_name: 'other' };

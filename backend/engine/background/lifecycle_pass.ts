@@ -3,21 +3,14 @@ import { given } from '../../../base/given.ts';
 import { setImmediate as breathe } from 'node:timers/promises';
 import { BackendError } from '../../errors.ts';
 import type { Authorize } from '../../backend.ts';
-import {
-  abortsUpload,
-  actionOf,
-  mostKept,
-  prefixesOf,
-  type MakingTime,
-  type Position,
-  type RuleTime,
-} from '../../lifecycle/due.ts';
+import { abortsUpload, actionOf, mostKept, prefixesOf, type RuleTime } from '../../lifecycle/due.ts';
 import { decodeLifecycle, type LifecycleRule } from '../../lifecycle/rules.ts';
 import { abortMultipartUpload } from '../uploads/abort_upload.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import type { EngineContext } from '../context.ts';
 import { uploadIdText } from '../ids.ts';
-import { carryOut, type DueVersion, type NewerVersions } from './lifecycle_actions.ts';
+import { carryOut, type DueVersion } from './lifecycle_actions.ts';
+import { KeyEvaluation, ruledVersion, ruleTime, type Place } from './lifecycle_evaluation.ts';
 import { keyOfOrdered, orderedPrefix, uploadIdOfKey, versionsOfKey } from '../rows/row_keys.ts';
 import { decodeUpload, decodeVersion, type VersionRow } from '../rows/rows.ts';
 import type { ReadRow } from '../read_bucket.ts';
@@ -131,7 +124,7 @@ export class LifecyclePass {
   async #versions(page: Page): Promise<Uint8Array | undefined> {
     const { bucket } = this.#options;
     const stacks = new Map<string, readonly DueVersion[]>();
-    let evaluation: KeyEvaluation | undefined;
+    let evaluation: KeyEvaluation<DueVersion> | undefined;
     const take = ({ key: rowKey, value }: Page['items'][number]): void => {
       const key = keyOfOrdered(bucket.name, rowKey);
       if (evaluation?.key !== key) {
@@ -163,7 +156,10 @@ export class LifecyclePass {
     return next;
   }
 
-  #finish(evaluation: KeyEvaluation | undefined, stacks: Map<string, readonly DueVersion[]>): void {
+  #finish(
+    evaluation: KeyEvaluation<DueVersion> | undefined,
+    stacks: Map<string, readonly DueVersion[]>,
+  ): void {
     if (evaluation === undefined) return;
     evaluation.end();
     const due = evaluation.takeDue();
@@ -172,13 +168,7 @@ export class LifecyclePass {
 
   #dueOf(key: string, version: ReadRow<VersionRow>, place: Place): DueVersion | undefined {
     const { position, newer } = place;
-    const { row } = version;
-    const { mtimeMs, storedMs, sizeBytes, tags } = row;
-    const action = actionOf(
-      this.#rules,
-      { key, mtimeMs, storedMs, sizeBytes, tags, deleteMarker: row.deleteMarker === true, position },
-      this.#now(),
-    );
+    const action = actionOf(this.#rules, ruledVersion(key, version.row, position), this.#now());
     if (action === undefined) return undefined;
     const bucket = this.#options.bucket.name;
     return {
@@ -188,10 +178,7 @@ export class LifecyclePass {
   }
 
   #now(): RuleTime {
-    const { debugDayMs } = this.#options;
-    // Nothing counts as old while the store's time isn't known.
-    const storeMs = this.#context.state.timeMs() ?? -Infinity;
-    return { wallMs: this.#context.clock(), storeMs, debugDayMs };
+    return ruleTime(this.#context, this.#options.debugDayMs);
   }
 
   async #uploads(page: Page): Promise<Uint8Array | undefined> {
@@ -256,84 +243,7 @@ interface Page {
   readonly next?: Uint8Array;
 }
 
-/** Position of a version among the others of its key, and the versions on which this position depends. */
-interface Place {
-  readonly position: Position;
-  /** Newer versions on which the position depends. Undefined for the newest version. */
-  readonly newer?: NewerVersions;
-}
-
-interface EvaluationOptions {
-  /** Largest number of noncurrent versions that any rule keeps. */
-  readonly mostKept: number;
-  readonly dueOf: (version: ReadRow<VersionRow>, place: Place) => DueVersion | undefined;
-}
-
-/** Applies the lifecycle rules to the versions of one object key, from newest to oldest. */
-class KeyEvaluation {
-  readonly key: string;
-  readonly #options: EvaluationOptions;
-  #due: DueVersion[] = [];
-  #newest: ReadRow<VersionRow> | undefined;
-  /** Row key of the oldest version so far that no rule deletes. */
-  #next: Uint8Array = new Uint8Array(0);
-  /** Row keys of the oldest noncurrent versions so far that no rule deletes, at most `mostKept`. */
-  #kept: readonly Uint8Array[] = [];
-  #newer: MakingTime = { mtimeMs: Infinity };
-  #seen = 0;
-
-  constructor(key: string, options: EvaluationOptions) {
-    this.key = key;
-    this.#options = options;
-  }
-
-  take(version: ReadRow<VersionRow>): void {
-    if (this.#seen === 0) {
-      // Whether this is the only version is known only later, so it is evaluated at the end.
-      this.#newest = version;
-      this.#next = version.key;
-    } else {
-      this.#noncurrent(version);
-    }
-    this.#seen += 1;
-    this.#newer = version.row;
-  }
-
-  end(): void {
-    const newest = this.#newest;
-    this.#newest = undefined;
-    if (newest === undefined) return;
-    const due = this.#options.dueOf(newest, { position: { newest: true, alone: this.#seen === 1 } });
-    if (due !== undefined) this.#due.push(due);
-  }
-
-  takeDue(): readonly DueVersion[] {
-    const due = this.#due;
-    this.#due = [];
-    return due;
-  }
-
-  /**
-   * Evaluates a noncurrent version. If a rule deletes it, it doesn't count towards the number of versions that rules
-   * keep.
-   */
-  #noncurrent(version: ReadRow<VersionRow>): void {
-    const { mostKept, dueOf } = this.#options;
-    const kept = this.#kept;
-    const due = dueOf(version, {
-      position: { newest: false, noncurrentSince: this.#newer, newerNoncurrent: kept.length },
-      newer: { next: this.#next, kept },
-    });
-    if (due !== undefined) {
-      this.#due.push(due);
-      return;
-    }
-    this.#next = version.key;
-    if (mostKept > 0) this.#kept = [...kept, version.key].slice(-mostKept);
-  }
-}
-
-function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
+export function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
   return bytes.length >= prefix.length && Buffer.compare(bytes.subarray(0, prefix.length), prefix) === 0;
 }
 

@@ -7,6 +7,8 @@ import { scanPages } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { engineLease } from './engine_lease.ts';
 import { LifecyclePass, type PassPlace } from './lifecycle_pass.ts';
+import { previewLifecycle } from './lifecycle_preview.ts';
+import type { LifecyclePreview, LifecyclePreviewRequest } from '../../backend.ts';
 import { decodeRecord, encodeRecord } from '../../../base/cbor_record.ts';
 import { STATE_KEYS } from '../rows/row_keys.ts';
 import { decodeBucket } from '../rows/rows.ts';
@@ -83,6 +85,14 @@ export class LifecycleWorker {
    */
   runNow(): Promise<boolean> {
     return this.#loop.runNow();
+  }
+
+  /** Evaluates other rules as this worker would, and changes nothing. */
+  preview(request: LifecyclePreviewRequest): Promise<LifecyclePreview> {
+    return previewLifecycle(this.#context, request, {
+      debugDayMs: this.#debugDayMs,
+      rowsPerPage: this.#rowsPerPage,
+    });
   }
 
   close(): Promise<void> {

@@ -248,6 +248,33 @@ class Client(Transport):
         """Describes one bucket that the caller can reach."""
         return self._json("GET", "/account/buckets/{bucket}", path={"bucket": bucket})
 
+    def preview_lifecycle(
+        self,
+        bucket: str,
+        configuration: str,
+        *,
+        marker: str | None = None,
+    ) -> models.LifecyclePreview:
+        """Takes one step of counting what lifecycle rules would delete now, and changes nothing.
+
+        :param configuration: XML as for PutBucketLifecycleConfiguration. For its prefixes you need s3:ListBucketVersions, s3:ListBucketMultipartUploads if a rule aborts uploads, and the right to read tags if a rule has tags.
+        :param marker: next_marker of the previous step.
+        """
+        return self._json(
+            "POST",
+            "/account/buckets/{bucket}/lifecycle-preview",
+            path={"bucket": bucket},
+            fields={"configuration": configuration, "marker": marker},
+        )
+
+    def list_event_targets(self, bucket: str) -> models.EventTargets:
+        """Lists the destinations for a bucket's events, without their addresses. Needs s3:GetBucketNotification."""
+        return self._json("GET", "/account/buckets/{bucket}/event-targets", path={"bucket": bucket})
+
+    def get_website_host(self, bucket: str) -> models.WebsiteHost:
+        """Returns the host name for a bucket's website. Needs s3:GetBucketWebsite."""
+        return self._json("GET", "/account/buckets/{bucket}/website-host", path={"bucket": bucket})
+
     def list_locks(
         self,
         *,

@@ -347,6 +347,10 @@ EventTarget = TypedDict("EventTarget", {
     "dropped": int,
 })
 
+EventTargets = TypedDict("EventTargets", {
+    "targets": "list[EventTarget]",
+})
+
 FailedDisk = TypedDict("FailedDisk", {
     "role": Literal["node", "db"],
     # ID of the shard node or database replica that is out of service.
@@ -562,6 +566,25 @@ Leftover = TypedDict("Leftover", {
     "place": str,
     # Why pruning leaves it too. Absent if pruning would remove it.
     "kept": NotRequired[str],
+})
+
+LifecycleEffect = TypedDict("LifecycleEffect", {
+    "count": int,
+    "bytes": int,
+    # Up to five object keys.
+    "examples": list[str],
+})
+
+LifecyclePreview = TypedDict("LifecyclePreview", {
+    # Number of versions and uploads that this step has read.
+    "examined": int,
+    "deleted": "LifecycleEffect",
+    "hidden": "LifecycleEffect",
+    "markers": "LifecycleEffect",
+    "uploads": "LifecycleEffect",
+    "locked": "LifecycleEffect",
+    # Null after the last step.
+    "next_marker": str | None,
 })
 
 LockGrant = TypedDict("LockGrant", {
@@ -1250,4 +1273,9 @@ UserKey = TypedDict("UserKey", {
 
 UserList = TypedDict("UserList", {
     "users": "list[User]",
+})
+
+WebsiteHost = TypedDict("WebsiteHost", {
+    # Null if the config names neither a domain for websites nor this bucket.
+    "host": str | None,
 })

@@ -348,6 +348,10 @@ export interface EventTarget {
   dropped: number;
 }
 
+export interface EventTargets {
+  targets: EventTarget[];
+}
+
 export interface FailedDisk {
   role: 'node' | 'db';
   /** ID of the shard node or database replica that is out of service. */
@@ -563,6 +567,25 @@ export interface Leftover {
   place: string;
   /** Why pruning leaves it too. Absent if pruning would remove it. */
   kept?: string | undefined;
+}
+
+export interface LifecycleEffect {
+  count: number;
+  bytes: number;
+  /** Up to five object keys. */
+  examples: string[];
+}
+
+export interface LifecyclePreview {
+  /** Number of versions and uploads that this step has read. */
+  examined: number;
+  deleted: LifecycleEffect;
+  hidden: LifecycleEffect;
+  markers: LifecycleEffect;
+  uploads: LifecycleEffect;
+  locked: LifecycleEffect;
+  /** Null after the last step. */
+  next_marker: string | null;
 }
 
 export interface LockGrant {
@@ -1253,6 +1276,11 @@ export interface UserList {
   users: User[];
 }
 
+export interface WebsiteHost {
+  /** Null if the config names neither a domain for websites nor this bucket. */
+  host: string | null;
+}
+
 /** Client of an admin listener. Its methods reject with an ApiError or a TransportError, and never retry. */
 export class Client {
   readonly #transport: Transport;
@@ -1568,6 +1596,46 @@ export class Client {
     return this.#transport.json({
       method: 'GET',
       route: '/account/buckets/{bucket}',
+      path: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Takes one step of counting what lifecycle rules would delete now, and changes nothing. */
+  previewLifecycle(
+    request: {
+      bucket: string;
+      /** XML as for PutBucketLifecycleConfiguration. For its prefixes you need s3:ListBucketVersions, s3:ListBucketMultipartUploads if a rule aborts uploads, and the right to read tags if a rule has tags. */
+      configuration: string;
+      /** next_marker of the previous step. */
+      marker?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<LifecyclePreview> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/account/buckets/{bucket}/lifecycle-preview',
+      path: { bucket: request.bucket },
+      fields: { configuration: request.configuration, marker: request.marker },
+      options,
+    });
+  }
+
+  /** Lists the destinations for a bucket's events, without their addresses. Needs s3:GetBucketNotification. */
+  listEventTargets(request: { bucket: string }, options?: CallOptions): Promise<EventTargets> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/account/buckets/{bucket}/event-targets',
+      path: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Returns the host name for a bucket's website. Needs s3:GetBucketWebsite. */
+  getWebsiteHost(request: { bucket: string }, options?: CallOptions): Promise<WebsiteHost> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/account/buckets/{bucket}/website-host',
       path: { bucket: request.bucket },
       options,
     });

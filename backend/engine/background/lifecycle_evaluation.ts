@@ -1,0 +1,116 @@
+/** Evaluation of lifecycle rules on rows, which the job and the preview share. */
+import type { MakingTime, Position, RuledVersion, RuleTime } from '../../lifecycle/due.ts';
+import type { EngineContext } from '../context.ts';
+import type { ReadRow } from '../read_bucket.ts';
+import type { VersionRow } from '../rows/rows.ts';
+import type { NewerVersions } from './lifecycle_actions.ts';
+
+export function ruleTime(context: EngineContext, debugDayMs: number | undefined): RuleTime {
+  // Nothing counts as old while the store's time isn't known.
+  return { wallMs: context.clock(), storeMs: context.state.timeMs() ?? -Infinity, debugDayMs };
+}
+
+export function ruledVersion(
+  key: string,
+  row: VersionRow,
+  position: Position,
+): RuledVersion & { readonly position: Position } {
+  const { mtimeMs, storedMs, sizeBytes, tags } = row;
+  return { key, mtimeMs, storedMs, sizeBytes, tags, deleteMarker: row.deleteMarker === true, position };
+}
+
+/** Position of a version among the others of its key, and the versions on which this position depends. */
+export interface Place {
+  readonly position: Position;
+  /** Newer versions on which the position depends. Undefined for the newest version. */
+  readonly newer?: NewerVersions;
+}
+
+/** The versions of a key that were evaluated so far, as far as older ones depend on them. */
+export interface Evaluated {
+  /** Creation time of the oldest. */
+  readonly oldest: MakingTime;
+  /** Number of noncurrent versions that no rule deletes, at most `mostKept`. */
+  readonly kept: number;
+}
+
+interface EvaluationOptions<Due> {
+  /** Largest number of noncurrent versions that any rule keeps. */
+  readonly mostKept: number;
+  readonly dueOf: (version: ReadRow<VersionRow>, place: Place) => Due | undefined;
+  /** Continues after the newest version. `Place.newer` then has no real row keys, so this is only for previews. */
+  readonly after?: Evaluated | undefined;
+}
+
+/** Applies the lifecycle rules to the versions of one object key, from newest to oldest. */
+export class KeyEvaluation<Due> {
+  readonly key: string;
+  readonly #options: EvaluationOptions<Due>;
+  #due: Due[] = [];
+  #newest: ReadRow<VersionRow> | undefined;
+  /** Row key of the oldest version so far that no rule deletes. */
+  #next: Uint8Array = new Uint8Array(0);
+  /** Row keys of the oldest noncurrent versions so far that no rule deletes, at most `mostKept`. */
+  #kept: readonly Uint8Array[] = [];
+  #newer: MakingTime = { mtimeMs: Infinity };
+  #seen = 0;
+
+  constructor(key: string, options: EvaluationOptions<Due>) {
+    this.key = key;
+    this.#options = options;
+    if (options.after === undefined) return;
+    this.#seen = 1;
+    this.#newer = options.after.oldest;
+    this.#kept = Array.from({ length: Math.min(options.after.kept, options.mostKept) }, () => this.#next);
+  }
+
+  get evaluated(): Evaluated {
+    const { mtimeMs, storedMs } = this.#newer;
+    return { oldest: { mtimeMs, storedMs }, kept: this.#kept.length };
+  }
+
+  take(version: ReadRow<VersionRow>): void {
+    if (this.#seen === 0) {
+      // Whether this is the only version is known only later, so it is evaluated at the end.
+      this.#newest = version;
+      this.#next = version.key;
+    } else {
+      this.#noncurrent(version);
+    }
+    this.#seen += 1;
+    this.#newer = version.row;
+  }
+
+  end(): void {
+    const newest = this.#newest;
+    this.#newest = undefined;
+    if (newest === undefined) return;
+    const due = this.#options.dueOf(newest, { position: { newest: true, alone: this.#seen === 1 } });
+    if (due !== undefined) this.#due.push(due);
+  }
+
+  takeDue(): readonly Due[] {
+    const due = this.#due;
+    this.#due = [];
+    return due;
+  }
+
+  /**
+   * Evaluates a noncurrent version. If a rule deletes it, it doesn't count towards the number of versions that rules
+   * keep.
+   */
+  #noncurrent(version: ReadRow<VersionRow>): void {
+    const { mostKept, dueOf } = this.#options;
+    const kept = this.#kept;
+    const due = dueOf(version, {
+      position: { newest: false, noncurrentSince: this.#newer, newerNoncurrent: kept.length },
+      newer: { next: this.#next, kept },
+    });
+    if (due !== undefined) {
+      this.#due.push(due);
+      return;
+    }
+    this.#next = version.key;
+    if (mostKept > 0) this.#kept = [...kept, version.key].slice(-mostKept);
+  }
+}

@@ -1,0 +1,149 @@
+import type { VNode } from 'preact';
+import { counted } from '../ui/format.ts';
+import { Name } from '../ui/parts.tsx';
+import { Choice, Each, Either, Flag, inside, More, Tags, Text, type At } from './fields.tsx';
+import { LifecycleReview, RulePreview } from './lifecycle_preview.tsx';
+import { conditionsOf, describeRule, withConditions } from './lifecycle_rule.ts';
+import { xmlSetting, type Target } from './setting.tsx';
+import { element, find, formatXml, parseXml, textAt, withAt, type Xml } from './xml.ts';
+
+const root = 'LifecycleConfiguration';
+
+export const lifecycle = xmlSetting({
+  title: 'Lifecycle rules',
+  hint: 'Delete objects by their age. Rules apply to existing objects too. They run within a minute after you save them, and then after each midnight UTC.',
+  rights: ['s3:GetLifecycleConfiguration', 's3:PutLifecycleConfiguration'],
+  subresource: 'lifecycle',
+  root,
+  absent: 'NoSuchLifecycleConfiguration',
+  removal: 'DELETE',
+  summary({ children }) {
+    const [first] = children;
+    if (first === undefined) return 'No rules: nothing is deleted by age';
+    return children.length === 1
+      ? describeRule(first)
+      : `${counted(children.length, 'rule')}. ${describeRule(first)}; …`;
+  },
+  Fields: (at) => (
+    <Each at={at} noun="rule" fresh={freshRule(at.value)}>
+      {(rule) => <RuleFields at={rule} target={at.target} />}
+    </Each>
+  ),
+  review: (change) =>
+    parseXml(change.after).children.length === 0 ? undefined : <LifecycleReview {...change} />,
+});
+
+function freshRule({ children }: Xml): Xml {
+  const ids = new Set(children.map((rule) => textAt(rule, 'ID')));
+  let number = ids.size + 1;
+  while (ids.has(`rule-${number}`)) number += 1;
+  return element('Rule', [element('ID', `rule-${number}`), element('Filter'), element('Status', 'Enabled')]);
+}
+
+function RuleFields({ at, target }: { readonly at: At; readonly target: Target }): VNode {
+  const rule = at.value;
+  const conditions: At = {
+    value: conditionsOf(rule),
+    onInput: (next) => at.onInput(withConditions(rule, next)),
+  };
+  const expiration = inside(at, 'Expiration');
+  const has = (name: string): boolean => find(expiration.value, name) !== undefined;
+  const old = inside(at, 'NoncurrentVersionExpiration');
+  const alone = formatXml(element(root, [withAt(rule, 'Status', element('Status', 'Enabled'))]));
+  return (
+    <>
+      <div class="pair">
+        <Text at={at} path="ID" label="Name" />
+        <Choice
+          at={at}
+          path="Status"
+          label="State"
+          options={[
+            ['Enabled', 'On'],
+            ['Disabled', 'Off'],
+          ]}
+        />
+      </div>
+      <Text
+        at={conditions}
+        path="Prefix"
+        label="Only names that begin with (prefix)"
+        placeholder="Empty for the whole bucket"
+      />
+      <More
+        label="Only certain sizes or tags"
+        isUsed={conditions.value.children.some(({ name }) => name !== 'Prefix')}
+      >
+        <div class="pair">
+          <Text
+            at={conditions}
+            path="ObjectSizeGreaterThan"
+            label="Larger than"
+            kind="bytes"
+            placeholder="Any size"
+          />
+          <Text
+            at={conditions}
+            path="ObjectSizeLessThan"
+            label="Smaller than"
+            kind="bytes"
+            placeholder="Any size"
+          />
+        </div>
+        <Tags at={conditions} />
+      </More>
+      <div class="pair">
+        <Either
+          at={expiration}
+          label="Current objects"
+          options={[
+            [undefined, 'Keep'],
+            [element('Days', '30'), 'Delete by age'],
+            [element('Date'), 'Delete from a date on'],
+            [element('ExpiredObjectDeleteMarker', 'true'), 'Keep, and tidy delete markers'],
+          ]}
+        />
+        {has('Days') && (
+          <Text at={expiration} path="Days" label="Days after upload" kind="number" isRequired />
+        )}
+        {has('Date') && <Text at={expiration} path="Date" label="Date (UTC)" kind="date" isRequired />}
+      </div>
+      {has('ExpiredObjectDeleteMarker') && (
+        <Flag at={expiration} path="ExpiredObjectDeleteMarker">
+          Remove delete markers that hide no version any more
+        </Flag>
+      )}
+      <div class="pair">
+        <Text
+          at={old}
+          path="NoncurrentDays"
+          label="Delete old versions after (days)"
+          kind="number"
+          placeholder="Never"
+          hint="Counted from when they were replaced."
+        />
+        {old.value.children.length > 0 && (
+          <Text
+            at={old}
+            path="NewerNoncurrentVersions"
+            label="But keep the newest"
+            kind="number"
+            placeholder="None"
+            hint="Up to 100 old versions of each object."
+          />
+        )}
+      </div>
+      <Text
+        at={at}
+        path="AbortIncompleteMultipartUpload/DaysAfterInitiation"
+        label="Abort unfinished uploads after (days)"
+        kind="number"
+        placeholder="Never"
+      />
+      <p>
+        <Name text={describeRule(rule)} />.
+      </p>
+      <RulePreview target={target} configuration={alone} />
+    </>
+  );
+}
