@@ -52,6 +52,11 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'POST /users/{name}/admin': { json: { admin: true } },
   'POST /users/{name}/policy': { json: { policy: grants } },
   'POST /users/{name}/service-keys': { json: { description: 'd' } },
+  'POST /users/{name}/chosen-keys': {
+    json: { chosen: { access_key_id: 'mine', secret_access_key: 'a secret of mine' } },
+  },
+  'POST /keys/{id}/terms': { json: { description: 'd' } },
+  'GET /key-uses': { query: '?ids=mine' },
   'POST /v1/lock/{name}/renew': { json: { token: 1 } },
   'DELETE /v1/lock/{name}': { query: '?token=1' },
 };
@@ -149,7 +154,10 @@ describe.each(routes.filter(({ takesJson }) => takesJson))('$line', ({ line }) =
 
 /** The others tell about this process, also while the database is down. */
 const withDatabase = routes.filter(
-  ({ line }) => !/ \/(?:health|metrics|diagnostics|openapi|join|config\/keys|jobs$)/.test(line),
+  ({ line }) =>
+    !/ \/(?:health|metrics|diagnostics|openapi|join|config\/keys|account\/(?:prefix-policy|trust|rights)|jobs$)/.test(
+      line,
+    ),
 );
 
 test.each([unavailable, new UnavailableError('no leader'), new UnknownOutcomeError('no answer')])(

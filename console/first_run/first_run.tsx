@@ -8,7 +8,7 @@ import { lazy } from '../ui/lazy.tsx';
 import { hrefOf } from '../ui/route.ts';
 
 const KeyDialog = lazy(async () => (await import('../keys/key_dialog.tsx')).KeyDialog);
-/** Its value is `begun` once this browser has seen the store empty, and `over` when the list was dismissed. */
+/** Its value is `begun` once this browser has seen the store empty, and `over` when the list is done, dismissed or not needed. */
 const storageKey = 's3d.first-run';
 
 /** Leads the administrator of an empty store to a first bucket, key and upload. */
@@ -25,8 +25,19 @@ export function FirstRun(props: {
     async (signal) => (isOver ? undefined : openSteps(session, signal)),
     [isOver, buckets.length],
   );
-  if (state === undefined) return null;
   const [bucket] = buckets;
+  const closeDialog = (): void => {
+    setMakingKey(false);
+    reload();
+  };
+  // The dialog stays when the list goes, because it may show a secret that can't be shown again.
+  const withDialog = (list: VNode | null): VNode => (
+    <>
+      {list}
+      {isMakingKey && <KeyDialog session={session} bucket={bucket} onClose={closeDialog} />}
+    </>
+  );
+  if (state === undefined) return withDialog(null);
   const steps = [
     {
       title: 'Create a bucket',
@@ -56,11 +67,7 @@ export function FirstRun(props: {
     document.querySelector<HTMLElement>('main button')?.focus();
     setOver(true);
   };
-  const closeDialog = (): void => {
-    setMakingKey(false);
-    reload();
-  };
-  return (
+  return withDialog(
     <section class="card stack first-run" aria-label="First steps">
       <div class="bar">
         <h2 class="grow">First steps</h2>
@@ -87,8 +94,7 @@ export function FirstRun(props: {
           </button>
         </div>
       )}
-      {isMakingKey && <KeyDialog session={session} bucket={bucket} onClose={closeDialog} />}
-    </section>
+    </section>,
   );
 }
 
@@ -97,6 +103,7 @@ async function openSteps(session: Session, signal: AbortSignal): Promise<FirstSt
   const state = await session.json<FirstSteps>('/first-steps', { signal });
   if (!state.allowed) return undefined;
   if (!state.has_object) localStorage.setItem(storageKey, 'begun');
-  else if (state.has_key) localStorage.removeItem(storageKey);
+  else if (state.has_key || localStorage.getItem(storageKey) === null)
+    localStorage.setItem(storageKey, 'over');
   return localStorage.getItem(storageKey) === 'begun' ? state : undefined;
 }

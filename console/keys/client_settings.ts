@@ -128,7 +128,9 @@ function restic(connection: Connection): ClientSettings {
     warning:
       access === 'read'
         ? 'With this key, restic can only list and restore, with "--no-lock". A backup needs to read and write.'
-        : undefined,
+        : prefix === ''
+          ? undefined
+          : 'For "init", restic 0.14 (as in Debian 12) needs to list the whole bucket. Use a newer restic, or a key for the whole bucket for that one command.',
   };
 }
 

@@ -6,6 +6,7 @@ import { useLoaded } from '../ui/hooks.ts';
 import { IconButton } from '../ui/icon.tsx';
 import { lazy } from '../ui/lazy.tsx';
 import { Alert, Badge, Empty, Name, Table } from '../ui/parts.tsx';
+import { hrefOf } from '../ui/route.ts';
 import type { Keeper, Key } from './keeper.ts';
 import { Sentences } from './own_rights.tsx';
 import { sentencesOf } from './plain_rights.ts';
@@ -37,10 +38,10 @@ export function KeyTable(props: {
   );
   const pages = Math.max(1, Math.ceil(matching.length / pageSize));
   const page = Math.min(wantedPage, pages - 1);
-  const { shown, error, isKnown } = useLastUses(
-    keeper,
-    matching.slice(page * pageSize, (page + 1) * pageSize),
-  );
+  const { shown, error, isKnown } = useLastUses(keeper, {
+    all: keys,
+    page: matching.slice(page * pageSize, (page + 1) * pageSize),
+  });
   const chosen = shown.filter((key) => selected.has(key.access_key_id));
   const onClose = (): void => {
     setDialog(undefined);
@@ -81,7 +82,13 @@ export function KeyTable(props: {
           <small>{description === undefined ? `Made ${readableTime(key.created)}` : id}</small>
         </span>
       </label>,
-      ...(showsUser ? [<Name text={key.user ?? ''} />] : []),
+      ...(showsUser
+        ? [
+            <a class="link" href={hrefOf('people', { name: key.user ?? '', account: key.account_id ?? '' })}>
+              <Name text={key.user ?? ''} />
+            </a>,
+          ]
+        : []),
       <Limits of={key} />,
       <>
         <Badge tone={disabled || expired ? 'quiet' : 'good'}>
@@ -99,7 +106,8 @@ export function KeyTable(props: {
             onClick={() => setDialog(<EditKey keeper={keeper} subject={key} onClose={onClose} />)}
           />
         )}
-        {keeper.base === '/keys' && !expired && (
+        {/* Rotating the session's own key would end the session before the new secret is shown. */}
+        {keeper.base === '/keys' && !expired && id !== keeper.session.person.access_key_id && (
           <IconButton
             icon="refresh"
             label={`Rotate ${id}`}
@@ -175,13 +183,16 @@ export function KeyTable(props: {
   );
 }
 
-/** Adds the last use to the keys of one page. The own keys come with it. */
-function useLastUses({ session, base }: Keeper, keys: readonly Key[]) {
+/** Adds the last use to the keys of one page, anew whenever the list is loaded. The own keys come with it. */
+function useLastUses(
+  { session, base }: Keeper,
+  { all, page: keys }: Readonly<Record<'all' | 'page', readonly Key[]>>,
+) {
   const ids = base === '/keys' ? keys.map((key) => key.access_key_id).join() : '';
   const { value, error, isLoaded } = useLoaded(
     async (signal) =>
       ids === '' ? undefined : session.json<KeyUses>(`/key-uses?ids=${encodeURIComponent(ids)}`, { signal }),
-    [ids],
+    [ids, all],
   );
   const shown = keys.map((key): Key => ({
     ...key,
@@ -192,12 +203,13 @@ function useLastUses({ session, base }: Keeper, keys: readonly Key[]) {
 
 function Limits({ of: key }: { readonly of: Key }): VNode {
   if (key.policy === undefined && key.document === undefined) return <span class="quiet">As its user</span>;
-  const places = new Set(sentencesOf(key).flatMap(({ isDenied, where }) => (isDenied ? [] : [where])));
-  const [first = 'nothing'] = places;
+  const allowed = sentencesOf(key).filter(({ isDenied }) => !isDenied);
+  const [first] = allowed;
+  const gist = first === undefined ? 'nothing' : first.where === 'everywhere' ? first.what : first.where;
   return (
     <details class="key-details">
       <summary>
-        Limited: <Name text={places.size > 1 ? `${first}, …` : first} />
+        Only: <Name text={allowed.length > 1 ? `${gist}, …` : gist} />
       </summary>
       <Sentences rights={key} />
     </details>

@@ -21,8 +21,11 @@ export function Secret(props: {
 }): VNode {
   const { session, made, place } = props;
   const { region, s3 } = session.person;
-  const direct = `${s3.tls ? 'https' : 'http'}://${location.hostname}:${s3.port}`;
-  const [endpoint, setEndpoint] = useState(new URL(s3.url ?? direct).origin);
+  const direct = new URL(`${s3.tls ? 'https' : 'http'}://${location.hostname}:${s3.port}`).origin;
+  // The share dialog remembers an address that the person has corrected.
+  const [endpoint, setEndpoint] = useState(
+    new URL(localStorage.getItem('s3d.endpoint') ?? s3.url ?? direct).origin,
+  );
   const notice = useRef<HTMLParagraphElement>(null);
   useLayoutEffect(() => notice.current?.focus(), []);
   const { access_key_id: accessKeyId, secret_access_key: secretAccessKey, expires } = made;
@@ -34,7 +37,7 @@ export function Secret(props: {
   };
   return (
     <>
-      <p ref={notice} class="notice warn" tabIndex={-1}>
+      <p ref={notice} class="notice warn secret" tabIndex={-1}>
         Save the secret now. It is shown only this once.
       </p>
       {made.warnings?.map((warning) => (

@@ -33,6 +33,11 @@ export async function installPython(): Promise<void> {
   await install('sh', '-c', script, 'sh', venv, 'tests/e2e/requirements.txt');
 }
 
+/** Returns the path of a restic that can make a repository with a key for one folder. Debian's 0.14 can't. */
+export function installNewerRestic(): Promise<string> {
+  return installConda('restic', 'restic>=0.15', { ignoresPath: true });
+}
+
 // `make clients` also installs what single tests and campaigns would install when they start, so that they don't wait.
 if (import.meta.main) {
   await installClients();
@@ -41,6 +46,7 @@ if (import.meta.main) {
     ...['build-essential', 'debhelper', 'systemd', 'curl', 'iproute2', 'procps', 'prometheus'],
     ...['nginx-light', 'haproxy', 'caddy', 'pgbouncer', 'patroni', 'python3-etcd', 'etcd-server'],
   ]);
+  await installNewerRestic();
   await installConda('helm', 'kubernetes-helm');
   for (const program of ['docker-compose', 'mdbook', 'traefik']) await installConda(program);
 }

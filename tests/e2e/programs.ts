@@ -40,10 +40,15 @@ export async function installDebian(packages: readonly string[]): Promise<void> 
 /**
  * Returns the path of a program that Debian lacks. If it isn't on the PATH, its package is installed from conda-forge
  * into a folder that is kept between runs.
+ * @param options.ignoresPath for a program of which Debian has a version that won't do
  */
-export async function installConda(program: string, condaPackage = program): Promise<string> {
+export async function installConda(
+  program: string,
+  condaPackage = program,
+  { ignoresPath = false } = {},
+): Promise<string> {
   const prefix = resolve('artifacts/clients/conda', program);
-  const path = findOnPath(program) ?? join(prefix, 'bin', program);
+  const path = (ignoresPath ? undefined : findOnPath(program)) ?? join(prefix, 'bin', program);
   if (existsSync(path)) return path;
   if (!isOnPath('micromamba'))
     throw new Error(`put ${program} on the PATH, or micromamba, which installs it`);

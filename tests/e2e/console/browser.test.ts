@@ -237,7 +237,7 @@ test('every room fits a phone, in the dark theme', async () => {
     cluster: 'Shard nodes',
     people: 'No users yet',
     keys: 'this key is in the config file',
-    policies: 's3:*',
+    'keys/rights': 'do everything with buckets and objects',
     settings: 'Expires',
   };
   for (const [at, [route, text]] of Object.entries(rooms).entries()) {

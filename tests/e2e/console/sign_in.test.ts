@@ -84,6 +84,27 @@ test('a person signs in at the provider, sees a bucket, and makes a key that out
   await button(page, 'Close').click();
   await page.getByRole('cell', { name: 'laptop' }).waitFor();
   await screenshot(page, 'keys');
+  await button(page, 'Key for an application').click();
+  for (const [label, text] of Object.entries({
+    'Which bucket': object.Bucket,
+    'Which folder': 'app',
+    'Name of the': 'app',
+  })) {
+    await page.getByLabel(label).fill(text);
+    await page.keyboard.press('Enter');
+  }
+  await page.getByText('Save the secret now').waitFor();
+  const [id = '', secret = '', expires] = await page.locator('dialog dd').allTextContents();
+  expect(expires).not.toBe('Never');
+  await button(page, 'Close').click();
+  // The key was made to write in its folder, but the person may only read.
+  const narrowed = awsSdk({ ...endpoint, keys: { accessKeyId: id, secretAccessKey: secret } });
+  const inFolder = { ...object, Key: 'app/file' };
+  await expect(narrowed.send(new GetObjectCommand(inFolder))).rejects.toMatchObject({ name: 'NoSuchKey' });
+  await expect(narrowed.send(new GetObjectCommand(object))).rejects.toMatchObject({ name: 'AccessDenied' });
+  await expect(narrowed.send(new PutObjectCommand({ ...inFolder, Body: 'x' }))).rejects.toMatchObject({
+    name: 'AccessDenied',
+  });
   await button(page, 'Sign out').click();
   await button(page, 'Continue with Example Corp').waitFor();
 
@@ -127,6 +148,7 @@ test('a user replaces a first password, makes and deletes a key, and changes the
   await page.getByText('Save the secret now').waitFor();
   await button(page, 'Close').click();
   await page.getByRole('button', { name: /^Delete S3D/ }).click();
+  await page.getByLabel('to confirm').fill('backup');
   await button(page, 'Delete').click();
   await page.getByText('No keys yet').waitFor();
   await button(page, 'Change password').click();
