@@ -38,9 +38,9 @@ test.each([
   expect(pathsOf(keys)).toEqual(paths);
 });
 
-test('no path leaves the folder, equals another, or leads through a file', () => {
+test('no path leaves the folder, equals another, or leads through a file', async () => {
   const unit = fc.constantFrom('/', '\\', '.', '..', 'a', 'A', '_', ' ', ':', ' (2)');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.string({ unit, maxLength: 5 }), { size: 'medium' }), (keys) => {
       const files = pathsOf(keys).map((path) => win32.resolve('C:\\out', path).toLowerCase());
       expect(new Set(files).size).toBe(keys.length);

@@ -56,8 +56,8 @@ export function zipRoutes(options: RouteOptions): Hono<AdminEnv> {
         'SlowDown',
         'too many zips are being downloaded; try again when one has finished',
       );
-    // The `close` event has already passed.
-    if (outgoing.destroyed) return RESPONSE_ALREADY_SENT;
+    // The listener below would wait for an event that has already passed.
+    if (c.env.outgoing.destroyed) return RESPONSE_ALREADY_SENT;
 
     const end = new AbortController();
     const { signal } = end;

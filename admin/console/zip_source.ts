@@ -112,7 +112,8 @@ export class ZipSource {
       'InvalidRequest',
       { message: `S3 answered with status ${answer.status}` },
     ];
-    throw new HttpError(`cannot ${purpose}: ${message}`, {
+    const advice = code === 'AccessDenied' ? '. Leave it out, or ask an administrator for the right.' : '';
+    throw new HttpError(`cannot ${purpose}: ${message}${advice}`, {
       code,
       status: answer.status as ContentfulStatusCode,
     });

@@ -96,9 +96,17 @@ function errorOf(request: XMLHttpRequest): ApiError {
     const { error = '', message = fallback } = JSON.parse(responseText) as Record<string, string>;
     return new ApiError(message, { status, code: error });
   }
-  return new ApiError(textOf(request.responseXML, 'Message') || fallback, {
-    status,
-    // An error that repeats a key with control characters isn't valid XML.
-    code: /<Code>(\w+)</.exec(responseText)?.[1] ?? '',
-  });
+  // An error that repeats a key with control characters isn't valid XML, so it isn't given to the browser's parser.
+  const [, code = ''] = /<Code>(\w+)</.exec(responseText) ?? [];
+  const [, message = ''] = /<Message>([^<]*)</.exec(responseText) ?? [];
+  return new ApiError(unescaped(message) || fallback, { status, code });
+}
+
+function unescaped(xmlText: string): string {
+  const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+  return xmlText.replace(
+    /&(?:#(x[\da-fA-F]{1,4}|\d{1,5})|(\w+));/g,
+    (whole, number?: string, name?: string) =>
+      number === undefined ? (entities[name ?? ''] ?? whole) : String.fromCodePoint(Number(`0${number}`)),
+  );
 }

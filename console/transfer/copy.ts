@@ -1,6 +1,7 @@
 import { ApiError, hasCode, messageOf, textOf } from '../api/http.ts';
 import { s3, s3Xml, type ObjectName, type S3Request } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
+import { xmlOf } from '../objects/xml.ts';
 
 /** Size of a part, and of the largest object that one request copies. So no request takes long, and progress shows. */
 const minPartBytes = 64 * 1024 ** 2;
@@ -116,7 +117,7 @@ async function copyInParts(
   if (uploadId === undefined) throw new Error('The gateway did not begin the copy.');
   try {
     const partBytes = Math.max(minPartBytes, Math.ceil(sizeBytes / maxParts));
-    const xml = document.implementation.createDocument(null, 'CompleteMultipartUpload');
+    const parts = [];
     for (let start = 0; start < sizeBytes; start += partBytes) {
       const end = Math.min(start + partBytes, sizeBytes);
       const partNumber = String(start / partBytes + 1);
@@ -130,9 +131,7 @@ async function copyInParts(
         },
       });
       confirmed(answer, 'CopyPartResult');
-      const part = xml.documentElement.appendChild(xml.createElement('Part'));
-      part.appendChild(xml.createElement('PartNumber')).append(partNumber);
-      part.appendChild(xml.createElement('ETag')).append(textOf(answer.responseXML, 'ETag'));
+      parts.push({ PartNumber: partNumber, ETag: textOf(answer.responseXML, 'ETag') });
       copy.onCopied?.(end - start);
     }
     const completed = await s3(session, {
@@ -140,7 +139,7 @@ async function copyInParts(
       method: 'POST',
       query: { uploadId },
       headers: { ...only(headers, conditionHeader), 'x-amz-mp-object-size': String(sizeBytes) },
-      body: new XMLSerializer().serializeToString(xml),
+      body: xmlOf('CompleteMultipartUpload', { Part: parts }),
     });
     confirmed(completed, 'CompleteMultipartUploadResult');
   } catch (error) {

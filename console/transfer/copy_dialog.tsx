@@ -52,7 +52,9 @@ export function CopyDialog(props: CopyProps): VNode {
   const submit = async (field: (name: string) => string): Promise<void> => {
     const roots = entries.map((entry) => {
       const isFolder = entry.object === undefined;
-      const name = single === undefined ? nameOf(entry) : field('name');
+      // A text field drops line breaks, which must not change a name that the person has left alone.
+      const isKept = single === undefined || field('name') === nameOf(entry).replace(/[\r\n]/g, '');
+      const name = isKept ? nameOf(entry) : field('name');
       const key = to.prefix + (isFolder && !name.endsWith('/') ? `${name}/` : name);
       return { from: entry.key, to: key, isFolder, sizeBytes: entry.object?.sizeBytes ?? 0 };
     });

@@ -73,8 +73,8 @@ function Report({ job, to, done, onClose }: ProgressProps): VNode {
   return (
     <>
       <p role="status" aria-busy={isRunning}>
-        {counts.done.toLocaleString('en')} of {counted(steps.length + counts.skipped, 'object')} {done} (
-        {readableBytes(counts.copiedBytes)}).
+        {counts.done.toLocaleString('en')} of {counted(steps.length + counts.skipped, 'object')} {done}.
+        {isRunning && ` ${readableBytes(counts.copiedBytes)} of ${readableBytes(totalBytes)}.`}
         {counts.skipped > 0 && ` ${counted(counts.skipped, 'object')} skipped.`}
       </p>
       {isRunning && (
