@@ -23,3 +23,14 @@ it('keeps only the message of a very long line', () => {
     { level: 'error', time: '2026-01-01T00:00:00.000Z', msg: 'failed', omitted_characters: 1_000_078 },
   ]);
 });
+
+it('finds the audit log behind many requests, whatever their fields say', () => {
+  const history = new LogHistory();
+  history.add(line('info', 'admin action', { audit: 'action' }));
+  history.add(line('info', 'identity changed'));
+  history.add(line('info', 'started', { key: '"audit":"' }));
+  for (let at = 0; at < 10; at++) history.add(line('info', 'request', { headers: { audit: 'action' } }));
+  const messages = (part: 'events' | 'audit') => history.recent('debug', 5, part).map(({ msg }) => msg);
+  expect(messages('audit')).toEqual(['admin action', 'identity changed']);
+  expect(messages('events')).toEqual(['admin action', 'identity changed', 'started']);
+});
