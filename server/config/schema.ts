@@ -91,7 +91,8 @@ export const configSchema = z.strictObject({
           }),
         )
         .max(32)
-        .default([]),
+        .default([])
+        .describe('Other levels for some buckets or prefixes'),
       body_size: smallSize.default(1024).describe('How much of a body the level `bodies` shows'),
     })
     .prefault({}),

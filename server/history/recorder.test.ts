@@ -42,20 +42,23 @@ async function setUp() {
           sentBytes: 10,
         });
     };
-    const read = async () => summarizeTraffic((await recorder.traffic(0)).rows, { nowMs: clock.nowMs() });
+    const read = async () =>
+      summarizeTraffic((await recorder.traffic(clock.startMs)).rows, { nowMs: clock.nowMs() });
     return { recorder, serve, read };
   }
-  return { clock, state, start };
+  // A gateway that has just started sets its first timer a moment later.
+  const pass = (ms: number): Promise<void> => clock.advance(0).then(() => clock.advance(ms));
+  return { pass, clock, state, start };
 }
 
 test('adds up gateways and their histograms, and counts its own requests at once and only once', async () => {
-  const { clock, start } = await setUp();
+  const { pass, start } = await setUp();
   const [a, b] = [start('a'), start('b')];
   a.serve(90);
   b.serve(7, { status: 404, operation: 'HeadObject' });
   b.serve(3, { status: 503, durationMs: 40_000 });
   expect((await a.read()).total.requests).toBe(90);
-  await clock.advance(tickMs);
+  await pass(tickMs);
   const figures = {
     requests: 100,
     client_errors: 7,
@@ -73,13 +76,13 @@ test('adds up gateways and their histograms, and counts its own requests at once
 });
 
 test('a restart keeps the requests of its interval, and the time without a process is a gap', async () => {
-  const { clock, start } = await setUp();
+  const { pass, start } = await setUp();
   for (const count of [5, 2]) {
     const { serve, recorder } = start('a');
     serve(count);
     await recorder.close();
   }
-  await clock.advance(2 * trafficIntervalMs);
+  await pass(2 * trafficIntervalMs);
   const { intervals } = await start('a').read();
   expect(intervals).toMatchObject([
     { requests: 7, gateways: 1, seconds: 300 },
@@ -89,11 +92,11 @@ test('a restart keeps the requests of its interval, and the time without a proce
 });
 
 test('an idle gateway writes once in each interval', async () => {
-  const { clock, state, start } = await setUp();
+  const { pass, state, start } = await setUp();
   const { read } = start('a');
-  await clock.advance(tickMs);
+  await pass(tickMs);
   const batches = vi.spyOn(state, 'batch');
-  await clock.advance(3 * trafficIntervalMs);
+  await pass(3 * trafficIntervalMs);
   expect(batches).toHaveBeenCalledTimes(3);
   expect((await read()).intervals.map(({ requests }) => requests)).toEqual([0, 0, 0, 0]);
 });
@@ -101,44 +104,44 @@ test('an idle gateway writes once in each interval', async () => {
 test.each(['away', 'full', 'without room'])(
   'figures are missing while the database is %s, and follow later',
   async (fault) => {
-    const { clock, state, start } = await setUp();
+    const { pass, state, start } = await setUp();
     let hasRoom = fault !== 'without room';
     state.isNearlyFull = fault === 'full';
     state.failure = fault === 'away' ? new UnavailableError('no leader') : undefined;
     start('a', { hasRoom: async () => hasRoom }).serve(4);
-    await clock.advance(trafficIntervalMs + tickMs);
+    await pass(trafficIntervalMs + tickMs);
     expect(state.rows.size).toBe(0);
     [hasRoom, state.isNearlyFull, state.failure] = [true, false, undefined];
-    await clock.advance(tickMs);
+    await pass(tickMs);
     expect((await start('b').read()).intervals.map(({ requests }) => requests)).toEqual([4, 0]);
   },
 );
 
 test('deletes the old rows of a gateway that is gone, and keeps the capacity for longer', async () => {
-  const { clock, state, start } = await setUp();
+  const { pass, clock, state, start } = await setUp();
   const visit = async (name: string) => {
     const { recorder, serve, read } = start(name);
     serve(1);
-    await clock.advance(tickMs);
+    await pass(tickMs);
     await recorder.close();
-    const samples = (await recorder.capacity(0)).length - 1;
+    const samples = (await recorder.capacity(clock.startMs - dayMs)).length - 1;
     const reports = (await recorder.reports()).map((report) => report.name);
     return { traffic: (await read()).gateways.map((one) => one.name), reports, samples };
   };
   await visit('a');
-  await clock.advance(dayMs - tickMs);
+  await pass(dayMs - tickMs);
   expect(await visit('b')).toEqual({ traffic: ['a', 'b'], reports: ['b', 'a'], samples: 2 });
-  await clock.advance(2 * dayMs);
+  await pass(2 * dayMs);
   expect(await visit('c')).toEqual({ traffic: ['c'], reports: ['c'], samples: 3 });
-  await clock.advance(92 * dayMs);
+  await pass(92 * dayMs);
   expect(await visit('d')).toEqual({ traffic: ['d'], reports: ['d'], samples: 1 });
   expect(state.rows.size).toBe(3);
 });
 
 test('reads only the intervals that are asked for, and skips a row of a later version', async () => {
-  const { clock, state, start } = await setUp();
+  const { pass, clock, state, start } = await setUp();
   start('a');
-  await clock.advance(2 * trafficIntervalMs + tickMs);
+  await pass(2 * trafficIntervalMs + tickMs);
   const fromMs = startOf(clock.nowMs(), trafficIntervalMs) - trafficIntervalMs;
   await state.set('state', timeKey(trafficPrefix, fromMs), Buffer.of(2));
   const { rows } = await start('b').recorder.traffic(fromMs);
