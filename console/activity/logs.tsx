@@ -55,8 +55,10 @@ export function Logs(props: PageProps): VNode {
           aria-label="Search the log"
           placeholder="Search"
           value={text}
-          onInput={({ currentTarget }) => setText(currentTarget.value)}
-          onBlur={() => text !== (parameters.get('text') ?? '') && setParameters(route, { text })}
+          onInput={({ currentTarget: { value } }) => {
+            setText(value);
+            setParameters(route, { text: value });
+          }}
         />
         <Choice route={route} name="level" label="Level" options={levels} />
         <Choice route={route} name="part" label="Kind of lines" options={kinds} />

@@ -8,8 +8,8 @@ import { counted } from '../ui/format.ts';
 import { Icon } from '../ui/icon.tsx';
 import { Alert, Badge, Name } from '../ui/parts.tsx';
 
-/** Lines that a page keeps. */
-export const maxLines = 2000;
+/** Lines that a page keeps when it has twice as many. */
+const maxLines = 2000;
 const maxLineLength = 1024 ** 2;
 const renderMs = 250;
 const reconnectMs = 3000;
@@ -21,7 +21,7 @@ const hiddenMs = 300_000;
 type Item = Extract<StreamLine, { type: 'request' | 'log' }>;
 
 interface Received {
-  /** In the order of their arrival, each with a number that no other has. */
+  /** Requests are in the order of their arrival. Each item has a number that no other has. */
   items: (Item & { readonly id: number })[];
   count: number;
   dropped: number;
@@ -104,7 +104,6 @@ export function useStream(
   }, [received, isPaused, attempt]);
   return {
     ...received,
-    items: received.items.slice(-maxLines),
     isPaused,
     reconnect,
     setPaused: (is) => setPausedAt(is ? received : undefined),
@@ -116,7 +115,10 @@ function add(received: Received, line: StreamLine): void {
   if (line.type === 'unreachable') received.unreachable.set(line.gateway, line.message);
   if (line.type !== 'request' && line.type !== 'log') return;
   received.items.push({ ...line, id: received.count++ });
-  if (received.items.length >= 2 * maxLines) received.items = received.items.slice(-maxLines);
+  if (received.items.length < 2 * maxLines) return;
+  // Each gateway begins with its old lines, which must not push out the newer ones of another.
+  const timeOf = (item: Item): number => (item.type === 'log' ? Date.parse(item.entry.time) : 0);
+  received.items = received.items.sort((a, b) => timeOf(a) - timeOf(b)).slice(-maxLines);
 }
 
 /** Reads the stream until it fails or the signal aborts. */
