@@ -1,6 +1,6 @@
 import type { ErrorHandler } from 'hono';
 import type { ContentfulStatusCode as Status } from 'hono/utils/http-status';
-import { AuthError } from '../../auth/errors.ts';
+import { AuthError, StepsExceededError } from '../../auth/errors.ts';
 import { BackendError, type BackendErrorCode } from '../../backend/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { OwnAccessDeniedError } from '../../iam/login/own_access.ts';
@@ -88,6 +88,7 @@ function answerOf(
     if (error instanceof type) return { status: others[error.code] ?? usual, code: error.code, message };
   }
   if (error instanceof HttpError) return error;
+  if (error instanceof StepsExceededError) return { status: 409, code: 'PolicyTooComplex', message };
   if (error instanceof SealedSecretError) return { status: 409, code: 'InvalidSecret', message };
   if (error instanceof UnavailableError || error instanceof UnknownOutcomeError)
     return {

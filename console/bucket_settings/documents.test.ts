@@ -6,9 +6,9 @@ import { formatPolicy, parsePolicy, rulesOf, withRules } from './public_rules.ts
 import { element, formatXml, parseXml, withAt } from './xml.ts';
 
 describe('XML', () => {
-  test('keeps every text, also blanks and control characters', () => {
+  test('keeps every text, also blanks and control characters', async () => {
     const texts = fc.oneof(fc.string({ unit: 'binary-ascii' }), fc.string({ unit: 'binary' }));
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         const tree = element('A', [element('B', text), element('C', [element('D', ` ${text} `)])]);
         expect(parseXml(formatXml(tree))).toEqual(tree);
@@ -61,10 +61,10 @@ describe('public rules', () => {
   const policyOf = (...statements: object[]) =>
     parsePolicy(JSON.stringify({ Version: '2012-10-17', Id: 'id', Statement: statements }));
 
-  test('are read back as they were written, with wildcards as plain text', () => {
+  test('are read back as they were written, with wildcards as plain text', async () => {
     const access = fc.constantFrom('read', 'list', 'write', 'both', 'delete');
     const prefix = fc.string({ unit: fc.constantFrom('a', '/', '*', '?', '$', '{', '}', '"') });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record({ access, prefix }), (rule) => {
         const text = formatPolicy(withRules('b', parsePolicy(''), [rule]));
         expect(rulesOf('b', parsePolicy(text))).toMatchObject([{ ...rule }]);

@@ -76,7 +76,10 @@ function Draft({ target, setting, loaded }: Props & { readonly loaded: string })
     });
   };
   const submit = (): void => {
-    if (draft === stored) return setStatus('Nothing has changed.');
+    if (draft === stored) {
+setStatus('Nothing has changed.');
+return;
+}
     try {
       const review = setting.review?.({
         target,
@@ -93,7 +96,7 @@ function Draft({ target, setting, loaded }: Props & { readonly loaded: string })
   };
   const removal = (
     <Dialog title="Remove this setting?" onClose={onClose}>
-      <Form verb="Remove" isDestructive onSubmit={() => Promise.resolve(commit(setting.blank))}>
+      <Form verb="Remove" isDestructive onSubmit={() => commit(setting.blank)}>
         <p>
           {setting.title}: <Name text={setting.summary(stored)} />
         </p>

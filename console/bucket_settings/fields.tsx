@@ -311,7 +311,7 @@ export function Tags({ at }: { readonly at: At }): VNode {
   );
 }
 
-/** Fields that few people need. They are shown from the start, and opened later, if one of them is in use. */
+/** Fields that few people need. They are folded away unless one of them is in use. */
 export function More(props: {
   readonly label: string;
   readonly isUsed: boolean;

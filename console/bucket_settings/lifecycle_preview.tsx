@@ -10,11 +10,11 @@ import type { Change, Target } from './setting.tsx';
 
 const maxExamples = 5;
 const effects = [
-  ['deleted', 'version', 'deleted for good'],
+  ['deleted', 'object version', 'deleted for good'],
   ['hidden', 'object', 'deleted, but kept as an old version'],
   ['uploads', 'unfinished upload', 'aborted'],
   ['markers', 'delete marker', 'removed'],
-  ['locked', 'version', 'due, but kept by object lock'],
+  ['locked', 'object version', 'due, but kept by object lock'],
 ] as const;
 
 type Sum = Omit<LifecyclePreview, 'next_marker'>;
@@ -177,9 +177,9 @@ export function LifecycleReview({ target, after, onConfirmed, onClose }: Change)
           <DestroyForm
             verb="Save and delete"
             name={target.bucket}
-            onConfirmed={() => Promise.resolve(onConfirmed())}
+            onConfirmed={onConfirmed}
           >
-            <p>The deletion begins within a minute after you save.</p>
+            <p>The rules begin to delete about a minute after you save.</p>
           </DestroyForm>
         </div>
       )}

@@ -88,9 +88,9 @@ function LockFields(at: FormProps<Xml>): VNode {
   const mode = modeOf(value);
   const unit = find(retention.value, 'Years') === undefined ? 'Days' : 'Years';
   const setMode = (next: string): void => {
-    if (next === '') return onInput(withAt(value, 'Rule', undefined));
     const period = mode === '' ? [element('Days', '30')] : [];
-    retention.onInput(withChildren(retention.value, ['Mode'], [element('Mode', next), ...period]));
+    if (next === '') onInput(withAt(value, 'Rule', undefined));
+    else retention.onInput(withChildren(retention.value, ['Mode'], [element('Mode', next), ...period]));
   };
   return (
     <>
@@ -151,7 +151,7 @@ function reviewLock({ target, before, after, onConfirmed, onClose }: Change): VN
   if (!isNew && !isCompliance) return undefined;
   return (
     <Dialog title="This can't be undone" onClose={onClose}>
-      <DestroyForm verb="Lock" name={target.bucket} onConfirmed={() => Promise.resolve(onConfirmed())}>
+      <DestroyForm verb="Lock" name={target.bucket} onConfirmed={onConfirmed}>
         {isNew && <p>Object lock and versioning stay on for as long as this bucket exists.</p>}
         {isCompliance && <ComplianceWarning root={root} />}
       </DestroyForm>

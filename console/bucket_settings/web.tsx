@@ -72,7 +72,7 @@ export const cors = xmlSetting({
             <Text
               at={rule}
               path="MaxAgeSeconds"
-              label="Browsers remember it (seconds)"
+              label="Cache for (seconds)"
               kind="number"
               placeholder="Optional"
             />

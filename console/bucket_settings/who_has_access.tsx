@@ -69,11 +69,12 @@ function Users({ target, users }: { readonly target: Target; readonly users: rea
   );
   return (
     <>
-      <section class="card">
+      <section class="card stack">
+        <h2>Who has access</h2>
         <Form
           verb="Show"
           onSubmit={(field) =>
-            Promise.resolve(setView({ filter: field('filter'), prefix: field('prefix'), first: 0 }))
+            setView({ filter: field('filter'), prefix: field('prefix'), first: 0 })
           }
         >
           <p class="quiet">

@@ -76,7 +76,7 @@ it('counts exactly what the job then does, in bounded steps, and changes nothing
   const { engine } = fixture;
   const seen = new Set<string>();
   const kinds = fc.constantFrom('plain', 'switching', 'switching', 'locked');
-  const property = fc.asyncProperty(
+  const property = fc.property(
     kinds,
     events,
     fc.array(rule, { minLength: 1, maxLength: 3 }),

@@ -1,6 +1,9 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import * as aws from '@aws-sdk/client-s3';
 import type { Locator } from 'playwright-core';
-import { expect, test } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 import { testKeys } from '../../harness/test_config.ts';
 import { button } from './browser.ts';
 import { inspect, onEachBackend } from './visit.ts';
@@ -15,14 +18,16 @@ const allow = (Action: string, path: string) => ({
 const basic = (keys: typeof testKeys) => ({
   authorization: `Basic ${btoa(`${keys.accessKeyId}:${keys.secretAccessKey}`)}`,
 });
-// No test changes an object in a bucket with events, so nothing is sent to this destination.
+const hook = createServer((_, response) => response.end()).listen(0, '127.0.0.1');
+await once(hook, 'listening');
+afterAll(() => hook[Symbol.asyncDispose]());
 const config = `
 [website]
 domain = "web.example.com"
 [[notifications]]
 name = "hook"
 type = "webhook"
-url = "http://127.0.0.1:1/secret-path"
+url = "http://127.0.0.1:${(hook.address() as AddressInfo).port}/secret-path"
 `;
 
 onEachBackend((visit) => {
@@ -139,7 +144,7 @@ onEachBackend((visit) => {
     await xml.fill(text);
     expect(await rule.getByLabel('(prefix)').inputValue()).toBe('tmp/');
     await button(rule, 'What would it delete today?').click();
-    await rule.getByText('2 versions (10 B) would be deleted for good').waitFor();
+    await rule.getByText('2 object versions (10 B) would be deleted for good').waitFor();
     await rule.getByText(`tmp/${markup}`).scrollIntoViewIfNeeded();
     await inspect(visit, 'settings-lifecycle');
 
@@ -155,7 +160,7 @@ onEachBackend((visit) => {
     });
     const dialog = page.getByRole('dialog');
     await button(page, 'Save').click();
-    await dialog.getByText('At least 2 versions (10 B)').waitFor();
+    await dialog.getByText('At least 2 object versions (10 B)').waitFor();
     await button(dialog, 'Stop counting').click();
     await dialog.getByText('The count is not complete').waitFor();
     await inspect(visit, 'settings-review');
@@ -173,7 +178,7 @@ onEachBackend((visit) => {
     ]);
     await button(page, 'Remove setting').click();
     await button(dialog, 'Remove').click();
-    await expect.poll(() => rules().catch((error: Error) => error.name)).toBe('NoSuchLifecycleConfiguration');
+    await expect.poll(() => rules().catch((error: unknown) => (error as Error).name)).toBe('NoSuchLifecycleConfiguration');
   });
 
   test('public rules keep the other statements, and a change by somebody else is not overwritten', async () => {
