@@ -77,9 +77,9 @@ function Draft({ target, setting, loaded }: Props & { readonly loaded: string })
   };
   const submit = (): void => {
     if (draft === stored) {
-setStatus('Nothing has changed.');
-return;
-}
+      setStatus('Nothing has changed.');
+      return;
+    }
     try {
       const review = setting.review?.({
         target,

@@ -174,11 +174,7 @@ export function LifecycleReview({ target, after, onConfirmed, onClose }: Change)
       )}
       {mustConfirm && (
         <div ref={focusField}>
-          <DestroyForm
-            verb="Save and delete"
-            name={target.bucket}
-            onConfirmed={onConfirmed}
-          >
+          <DestroyForm verb="Save and delete" name={target.bucket} onConfirmed={onConfirmed}>
             <p>The rules begin to delete about a minute after you save.</p>
           </DestroyForm>
         </div>

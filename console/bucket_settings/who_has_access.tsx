@@ -73,9 +73,7 @@ function Users({ target, users }: { readonly target: Target; readonly users: rea
         <h2>Who has access</h2>
         <Form
           verb="Show"
-          onSubmit={(field) =>
-            setView({ filter: field('filter'), prefix: field('prefix'), first: 0 })
-          }
+          onSubmit={(field) => setView({ filter: field('filter'), prefix: field('prefix'), first: 0 })}
         >
           <p class="quiet">
             The answers are for one folder. Somebody without access here may have it in a folder below.

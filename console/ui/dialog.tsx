@@ -41,7 +41,7 @@ export function Dialog(props: {
 export function Form(props: {
   readonly verb: string;
   readonly isDestructive?: boolean;
-  readonly onSubmit: (field: (name: string) => string) => Promise<void>;
+  readonly onSubmit: (field: (name: string) => string) => Promise<void> | void;
   readonly children: ComponentChildren;
 }): VNode {
   const action = useAction();
@@ -51,7 +51,7 @@ export function Form(props: {
         event.preventDefault();
         const data = new FormData(event.currentTarget);
         if (!action.isBusy)
-          action.run(() => props.onSubmit((name) => (data.get(name) as string | null) ?? ''));
+          action.run(async () => props.onSubmit((name) => (data.get(name) as string | null) ?? ''));
       }}
     >
       {props.children}
@@ -67,7 +67,7 @@ export function Form(props: {
 export function DestroyForm(props: {
   readonly verb: string;
   readonly name: string;
-  readonly onConfirmed: (field: (name: string) => string) => Promise<void>;
+  readonly onConfirmed: (field: (name: string) => string) => Promise<void> | void;
   readonly children: ComponentChildren;
 }): VNode {
   const name = visibleText(props.name);

@@ -178,7 +178,9 @@ onEachBackend((visit) => {
     ]);
     await button(page, 'Remove setting').click();
     await button(dialog, 'Remove').click();
-    await expect.poll(() => rules().catch((error: unknown) => (error as Error).name)).toBe('NoSuchLifecycleConfiguration');
+    await expect
+      .poll(() => rules().catch((error: unknown) => (error as Error).name))
+      .toBe('NoSuchLifecycleConfiguration');
   });
 
   test('public rules keep the other statements, and a change by somebody else is not overwritten', async () => {
