@@ -1,3 +1,4 @@
+import type { Person } from '../admin/console/api.ts';
 import type { IconName } from './ui/icon.tsx';
 import { lazy } from './ui/lazy.tsx';
 import type { View } from './ui/pages.tsx';
@@ -8,6 +9,8 @@ interface Room {
   readonly icon: IconName;
   /** Hides the room from other people. The gateway checks the rights in any case. */
   readonly needsAdmin?: true;
+  /** Shows it to some of them nevertheless. */
+  readonly isAlsoFor?: (person: Person) => boolean;
   readonly View: View;
 }
 
@@ -24,6 +27,7 @@ export const rooms: readonly [Room, ...Room[]] = [
     title: 'People',
     icon: 'people',
     needsAdmin: true,
+    isAlsoFor: (person) => person.may_list_identities === true,
     View: lazy(async () => (await import('./people/room.tsx')).PeopleRoom),
   },
   {

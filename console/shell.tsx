@@ -16,7 +16,9 @@ export function Shell({ session }: { readonly session: Session }): VNode {
   const [queue] = useState(() => new UploadQueue(session));
   const route = useRoute();
   const leaving = useAction();
-  const allowed = rooms.filter(({ needsAdmin }) => person.admin || needsAdmin !== true);
+  const allowed = rooms.filter(
+    ({ needsAdmin, isAlsoFor }) => person.admin || needsAdmin !== true || isAlsoFor?.(person),
+  );
   const room = allowed.find(({ id }) => id === route.room) ?? rooms[0];
   useLayoutEffect(() => queue.start(), []);
   useLayoutEffect(() => {

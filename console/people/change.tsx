@@ -32,8 +32,7 @@ export function useChange(session: Session, onChanged: () => void): readonly [As
   // A change can remove the button that began it. The focus then goes to the part of the page that held the button.
   useLayoutEffect(() => {
     if (change !== undefined || origin.current === null || document.activeElement !== document.body) return;
-    origin.current.tabIndex = -1;
-    origin.current.focus({ preventScroll: true });
+    focusOn(origin.current);
     origin.current = null;
   });
   const ask: Ask = (next) => {
@@ -78,7 +77,7 @@ function ChangeDialog(props: {
     }
     const steps = (await change.steps(field)).filter(({ words }) => !done.has(words));
     for (const [at, { words, run }] of steps.entries()) {
-      if (closed.signal.aborted) return onChanged();
+      if (closed.signal.aborted) break;
       setProgress({ value: at, max: steps.length });
       try {
         await run();
@@ -95,7 +94,7 @@ function ChangeDialog(props: {
       done.add(words);
     }
     if (change.next === undefined || closed.signal.aborted) onChanged();
-    else location.hash = change.next(field);
+    else goTo(change.next(field));
     if (!closed.signal.aborted) onClose();
   };
   const fields = (
@@ -127,6 +126,16 @@ function ChangeDialog(props: {
       )}
     </Dialog>
   );
+}
+
+function focusOn(part: HTMLElement | null): void {
+  part?.setAttribute('tabindex', '-1');
+  part?.focus({ preventScroll: true });
+}
+
+function goTo(address: string): void {
+  addEventListener('hashchange', () => focusOn(document.querySelector('main')), { once: true });
+  location.hash = address;
 }
 
 function listed(label: string, steps: readonly string[]): string {

@@ -156,8 +156,9 @@ interface Plan {
 /** IAM deletes only an entity that holds nothing, so each thing in it needs a step of its own. */
 async function planDeletion(session: Session, entities: readonly Entity[]): Promise<Plan> {
   const { steps, losses }: Plan = { steps: [], losses: new Map() };
-  const lose = (noun: string, count = 0): void =>
-    void (count > 0 && losses.set(noun, (losses.get(noun) ?? 0) + count));
+  const lose = (noun: string, count = 0): void => {
+    if (count > 0) losses.set(noun, (losses.get(noun) ?? 0) + count);
+  };
   const users = session.person.admin && entities[0]?.kind === 'user' ? await allUsers(session) : undefined;
   for (const entity of entities) {
     const { kind, id, account = session.person.account_id } = entity;

@@ -12,6 +12,7 @@ import { disabling } from './changes.tsx';
 import { Boundary, Card, Detail, HolderPolicies, Links, LoadedCard, Tags, type Subject } from './detail.tsx';
 import { allUsers, callOn, isExternal, isInOwnAccount, loginProfile, nameOf, userPath } from './entities.ts';
 import { Held } from './fields.tsx';
+import { IamKeys } from './iam_keys.tsx';
 
 interface Known {
   /** Only administrators get it. */
@@ -56,8 +57,9 @@ export function UserPage(subject: Subject): VNode {
         <>
           <About {...{ ...subject, user, answer, ask }} />
           {answer && <Password {...subject} />}
+          {user === undefined && <IamKeys {...subject} />}
           {user && (
-            <div class="whole stack">
+            <div class="whole stack people-keys">
               <UserKeys session={session} user={`${account}:${id}`} />
             </div>
           )}

@@ -8,7 +8,7 @@ test.each([
       Action: ['s3:GetObject', 's3:Put*'],
       Resource: ['arn:aws:s3:::a', 'arn:aws:s3:::a/b/*'],
     },
-    'may download objects and use s3:Put* on the bucket a and the objects b/* in a.',
+    'may download objects and use s3:Put*. This applies to the bucket a and the objects b/* in a.',
   ],
   [
     {
@@ -17,7 +17,7 @@ test.each([
       NotResource: 'arn:aws:s3:::a/*',
       Condition: { Null: { k: true } },
     },
-    'may not use any action except s3:GetObject on anything except all objects in a if k Null true.',
+    'may not use any action except s3:GetObject if k Null true. This applies to anything except all objects in a.',
   ],
   [
     { Effect: 'Allow', Principal: { AWS: 'arn:aws:iam::7:root' }, Action: 'sts:AssumeRole' },

@@ -44,11 +44,15 @@ export function sentencesOf(document: string): Sentence[] {
       isAllowing ? 'may' : 'may not',
       Action && listed(Action, (action) => allWords.get(action) ?? `use ${action}`),
       NotAction && `use any action except ${listed(NotAction, String)}`,
-      Resource && `on ${listed(Resource, place)}`,
-      NotResource && `on anything except ${listed(NotResource, place)}`,
       conditions.length > 0 && `if ${conditions.join(' and ')}`,
     ];
-    return { isAllowing, text: `${parts.filter(Boolean).join(' ')}.` };
+    const where = Resource
+      ? listed(Resource, place)
+      : NotResource && `anything except ${listed(NotResource, place)}`;
+    return {
+      isAllowing,
+      text: `${parts.filter(Boolean).join(' ')}.${where ? ` This applies to ${where}.` : ''}`,
+    };
   });
 }
 

@@ -71,7 +71,7 @@ onEachBackend((visit) => {
     await page.keyboard.press('Enter');
     await page.getByText('Yes: allowed by the statement at line 4 of the draft.').waitFor();
     await submit('Create');
-    await page.getByText('may download objects on all objects in photos.').waitFor();
+    await page.getByText('may download objects. This applies to all objects in photos.').waitFor();
     await button(card('Attached to'), 'Attach').click();
     await choose('reader');
     await submit('Attach');
@@ -274,7 +274,7 @@ onEachBackend((visit) => {
     const { page } = visit;
     await iam().createUser({ UserName: 'deputy' });
     const PolicyDocument = policy({
-      Action: ['iam:*User', 'iam:ListUser*', 'iam:ListAttached*', 'iam:Simulate*'],
+      Action: ['iam:*User', 'iam:*AccessKey*', 'iam:ListUser*', 'iam:ListAttached*', 'iam:Simulate*'],
       Resource: '*',
     });
     await iam().putUserPolicy({ UserName: 'deputy', PolicyName: 'some', PolicyDocument });
@@ -299,12 +299,31 @@ onEachBackend((visit) => {
     await card('Password').getByText('Ask an administrator for iam:GetLoginProfile.').waitFor();
     await button(page, 'Edit some').waitFor();
     await inspect(visit, 'user-limited');
+    await iam().createUser({ UserName: 'intern' });
+    await visit.open('people?name=intern');
+    await button(page, 'New key').click();
+    await submit('Create');
+    await page.getByText('shown only now').waitFor();
+    await card('Access keys')
+      .getByRole('button', { name: /^Disable / })
+      .click();
+    await submit('Disable');
+    expect((await iam().listAccessKeys({ UserName: 'intern' })).AccessKeyMetadata).toMatchObject([
+      { Status: 'Inactive' },
+    ]);
     await page.getByRole('link', { name: 'Check access' }).last().click();
     await page.getByLabel('On what').fill('photos/cat.jpg');
     await button(page, 'Check').click();
     await page.getByText('No: no policy allows it.').waitFor();
     await page.getByRole('link', { name: 'Roles' }).click();
     await page.getByText('Ask an administrator for iam:ListRoles.').waitFor();
+    await iam().attachUserPolicy({ UserName: 'deputy', PolicyArn: builtIn('IAMFullAccess') });
+    await iam().attachUserPolicy({ UserName: 'intern', PolicyArn: builtIn('IAMReadOnlyAccess') });
+    await visit.open('people?name=intern');
+    await button(page, 'Delete').click();
+    await page.getByText('It also removes 1 access key, 1 policy attachment.').waitFor();
+    await destroy('intern');
+    await expect(iam().getUser({ UserName: 'intern' })).rejects.toThrow('cannot be found');
     await page.context().clearCookies();
     for (const path of ['/account/policies/check', '/users/deputy/admin'])
       expect(await post(path, draft)).toBe(401);
