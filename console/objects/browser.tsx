@@ -121,7 +121,10 @@ export function Browser(props: BrowserProps): VNode {
   const askForTime = (): void =>
     setDialog(<TimeDialog at={at} onTime={(time) => setView({ at: time })} onClose={close} />);
   const open = ({ key, object }: Entry): void => {
-    if (object === undefined) return go(key);
+    if (object === undefined) {
+      go(key);
+      return;
+    }
     const { versionId, modified } = object;
     const onAction = (verb: CopyMode | 'delete', sizeBytes = object.sizeBytes): void => {
       const entries = [{ key, object: { sizeBytes, modified } }];

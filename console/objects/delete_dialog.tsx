@@ -35,10 +35,10 @@ export function DeleteDialog(props: DeleteProps): VNode {
   const setting = useLoaded((signal) => readVersioning(session, { bucket, signal }), []);
   const versioning = setting.error === undefined ? setting.value : 'Unknown';
   const areDeleted = entries.every(({ isDeleted }) => isDeleted === true);
-  const [hasVersions, setHasVersions] = useState(areDeleted);
+  const [allVersions, setAllVersions] = useState(areDeleted);
   const plan = useMemo(
-    () => versioning && planOf(session, { entries, versioning, hasVersions }),
-    [versioning, hasVersions],
+    () => versioning && planOf(session, { entries, versioning, allVersions }),
+    [versioning, allVersions],
   );
   return (
     <RemovalDialog
@@ -47,19 +47,19 @@ export function DeleteDialog(props: DeleteProps): VNode {
       verb="Delete"
       name={confirmationOf(bucket, entries)}
       plan={plan}
-      onDone={() => props.onDone(hasVersions ? undefined : versioning)}
+      onDone={() => props.onDone(allVersions ? undefined : versioning)}
     >
       <EntryNames entries={entries} />
       {versioning === undefined ? (
         <Loading />
       ) : (
         <p class="quiet">
-          {hasVersions ? "All versions are deleted, so this can't be undone." : explanations[versioning]}
+          {allVersions ? "All versions are deleted, so this can't be undone." : explanations[versioning]}
         </p>
       )}
       {versioning !== undefined && versioning !== 'Never' && !areDeleted && (
         <label>
-          <input type="checkbox" checked={hasVersions} onChange={() => setHasVersions(!hasVersions)} />
+          <input type="checkbox" checked={allVersions} onChange={() => setAllVersions(!allVersions)} />
           Also delete all versions
         </label>
       )}
@@ -72,11 +72,11 @@ function planOf(
   choice: {
     readonly entries: readonly Entry[];
     readonly versioning: Versioning;
-    readonly hasVersions: boolean;
+    readonly allVersions: boolean;
   },
 ): Plan {
-  const { entries, versioning, hasVersions } = choice;
-  if (hasVersions) {
+  const { entries, versioning, allVersions } = choice;
+  if (allVersions) {
     const targets: Walk = (walking) => newestLast(versionsIn(session, { ...walking, entries }));
     return { targets, lost: targets };
   }

@@ -62,7 +62,7 @@ export class Listing extends EventTarget {
   async all(): Promise<readonly Entry[]> {
     const pages = this.#slots.map((_, page) => this.#cache.get(page)?.entries);
     const isCached = this.isComplete && pages.every((page) => page !== undefined);
-    return isCached ? pages.flatMap((page) => page ?? []) : readAll(this.#read);
+    return isCached ? pages.flat() : readAll(this.#read);
   }
 
   /** Loads what is needed to show these rows. */

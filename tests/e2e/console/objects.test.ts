@@ -103,6 +103,14 @@ onEachBackend((visit) => {
     for (let count = 0; count < 11; count++) await put('plan', 'later');
     await put('new/file', 'new');
 
+    await visit.open('buckets?bucket=history');
+    await button(page, 'More').click();
+    await button(page, 'Key for this bucket…').click();
+    await button(dialog('Key for an application'), 'Close').click();
+    await button(page, 'More').click();
+    await button(page, 'Go back in time…').click();
+    await button(page, 'Show').click();
+    await see('Nothing was here then');
     await visit.open(`buckets?bucket=history&at=${then!.toISOString()}`);
     await see('2 items');
     await row('old/').waitFor();
