@@ -58,19 +58,6 @@ export async function s3Xml(session: Session, request: S3Request): Promise<Docum
   return responseXML;
 }
 
-export async function listBuckets(session: Session): Promise<{ name: string; created: string }[]> {
-  const buckets = [];
-  let token = '';
-  do {
-    const xml = await s3Xml(session, { query: token === '' ? {} : { 'continuation-token': token } });
-    for (const bucket of xml.querySelectorAll('Bucket')) {
-      buckets.push({ name: textOf(bucket, 'Name'), created: textOf(bucket, 'CreationDate') });
-    }
-    token = textOf(xml, 'ContinuationToken');
-  } while (token !== '');
-  return buckets;
-}
-
 /** Returns one page of a listing, with its folders first. The empty token stands for the first page. */
 export async function listPage(
   session: Session,
