@@ -59,7 +59,7 @@ onEachBackend((visit) => {
     const Policy = document({ ...allow('s3:GetObject', 'photos/*'), Principal: '*' });
     await s3.send(new PutBucketPolicyCommand({ Bucket, Policy }));
     await s3.send(new CreateBucketCommand({ Bucket: 'notes' }));
-    for (const route of ['buckets?bucket=photos']) {
+    for (const route of ['buckets/settings?bucket=photos', 'buckets?bucket=photos']) {
       await visit.open(route);
       await page.locator('.bucket-header').getByText('Public', { exact: true }).waitFor();
     }
