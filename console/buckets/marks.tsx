@@ -9,8 +9,8 @@ import { useBucket } from './summary.ts';
 /** Share of a quota from which it is shown as a warning. */
 const nearlyFull = 0.9;
 
-export function PublicMark({ bucket }: { readonly bucket: AccountBucket | undefined }): VNode | null {
-  return bucket?.public === true ? <Badge tone="warn">Public</Badge> : null;
+function PublicMark({ bucket }: { readonly bucket: AccountBucket }): VNode | null {
+  return bucket.public === true ? <Badge tone="warn">Public</Badge> : null;
 }
 
 /** Warns if a bucket is public. It is for dialogs that seem to limit access, such as those for links and keys. */
