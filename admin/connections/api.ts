@@ -31,7 +31,6 @@ export const connections = {
     body: table.describe(
       'Keys as in a config file. `[withheld]` keeps a secret, unless the address changes.',
     ),
-    maxBodyBytes: 32 * 1024,
     answer: outcome,
   },
   'DELETE /connections/{kind}/{name}': {

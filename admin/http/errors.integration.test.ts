@@ -33,6 +33,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'GET /buckets/{bucket}/inspect': { query: '?key=k' },
   'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
   'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
+  'PUT /connections/{kind}/{name}': { json: {} },
   'POST /disks/replace': { json: { role: 'node', id: 1 } },
   'POST /account/buckets/{bucket}/lifecycle-preview': {
     json: {
@@ -97,6 +98,7 @@ beforeAll(async () => {
     // S3 reaches the database only through the backend, which converts its errors.
     s3: createHarness({ backend: failing(unavailable) }).app,
     config: failing(),
+    connections: failing(),
     jobs: failing(),
     history: Object.create(failing(), { nowMs: { value: Date.now } }) as never,
     users,
@@ -124,7 +126,11 @@ afterAll(() => server.close());
 async function send(line: string, body?: string | Buffer): Promise<{ status: number; text: string }> {
   const [method = '', path = ''] = line.split(' ');
   const { query = '', json } = requests[line] ?? {};
-  const target = path.replace('{id}', '1').replace(/\{\w+\}/g, 'mine') + query;
+  const target =
+    path
+      .replace('{id}', '1')
+      .replace('{kind}', 'oidc')
+      .replace(/\{\w+\}/g, 'mine') + query;
   const response = await fetch(`http://127.0.0.1:${server.port}${target}`, {
     method,
     headers: { authorization: `Basic ${btoa('AK:secret')}`, connection: 'close' },

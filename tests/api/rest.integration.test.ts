@@ -189,6 +189,9 @@ describe('the OpenAPI document', () => {
     for (const path of ['/health', '/health/live', '/health/ready', '/metrics', '/config'])
       await ok(`GET ${path}`);
     await ok('PUT /config', { json: { 'repair.rate': '20MiB/s' } });
+    await ok('PUT /connections/notifications/hook', { json: { type: 'webhook', url: 'http://127.0.0.1:1' } });
+    await ok('GET /connections');
+    await ok('DELETE /connections/notifications/hook');
     await ok('PUT /buckets/theirs/quota', { json: { max_bytes: 5, max_objects: 1 } });
     for (const method of ['GET', 'DELETE', 'GET']) await ok(`${method} /buckets/theirs/quota`);
   });
