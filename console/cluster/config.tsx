@@ -74,10 +74,7 @@ export function Config({ session }: PageProps): VNode {
   };
   return (
     <>
-      <Heading
-        title="Settings"
-        hint="Changes reach all gateways within seconds. All other settings are in the config file."
-      >
+      <Heading title="Settings" hint="These change without a restart.">
         {loaded.value !== undefined && <Files settings={loaded.value.settings} change={change} />}
       </Heading>
       <When loaded={loaded}>
@@ -164,7 +161,7 @@ function Setting(props: {
           )}
         </div>
         <div id={`${id}-state`}>
-          <Alert message={action.error} />
+          <Alert message={action.error?.replace(`${about.key}: `, '')} />
           <small>
             {setting.source === 'runtime' && <Badge tone="warn">Changed</Badge>}{' '}
             <span role="status">{outcome}</span>{' '}

@@ -4,7 +4,7 @@ import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sd
 import type { Page } from 'playwright-core';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Answer } from '../../../admin/api.ts';
-import { attemptsUnderFaults, awsSdk } from '../../harness/aws_sdk.ts';
+import { awsSdk } from '../../harness/aws_sdk.ts';
 import { otherKeys, testKeys } from '../../harness/test_config.ts';
 import { button, openConsole, patience, screenshot } from './browser.ts';
 import { inspect, onEachBackend } from './visit.ts';
@@ -223,7 +223,7 @@ test('one page shows the requests, logs and jobs of several gateways, also after
   const { page, url, cluster } = fixture;
   const nameOf = (id: number): string => `127.0.0.1:${cluster.gatewayPort(id)}`;
   const put = (id: number, kib: number) =>
-    awsSdk({ ...cluster.endpoint(id), attempts: attemptsUnderFaults }).send(
+    awsSdk(cluster.endpoint(id)).send(
       new PutObjectCommand({ Bucket, Key: `by-${id}`, Body: Buffer.alloc(kib * 1024) }),
     );
   await fixture.s3.send(new CreateBucketCommand({ Bucket }));
