@@ -1,5 +1,38 @@
-import type { LifecycleRule } from '../lifecycle/rules.ts';
 import type { Authorize, BucketRequest } from './buckets.ts';
+
+/** `<Rule>` element of a lifecycle configuration. The setting `lifecycle` is a JSON array of rules. */
+export interface LifecycleRule {
+  readonly id: string;
+  readonly enabled: boolean;
+  readonly filter: LifecycleFilter;
+  readonly expiration?: Expiration;
+  readonly noncurrentExpiration?: NoncurrentExpiration;
+  /** Days after which an unfinished multipart upload is aborted. */
+  readonly abortDays?: number;
+}
+
+/** Conditions for a rule. All given ones must match. */
+export interface LifecycleFilter {
+  /**
+   * Place of the conditions in the client's XML document. `prefix`: directly in `<Rule>`, the older form. `filter`: in
+   * `<Filter>`. `and`: in `<And>` within `<Filter>`.
+   */
+  readonly form: 'prefix' | 'filter' | 'and';
+  readonly prefix?: string;
+  readonly tags?: readonly (readonly [key: string, value: string])[];
+  /** Size limits in bytes, both exclusive. */
+  readonly largerThan?: number;
+  readonly smallerThan?: number;
+}
+
+export type Expiration =
+  { readonly days: number } | { readonly dateMs: number } | { readonly deleteMarker: boolean };
+
+export interface NoncurrentExpiration {
+  readonly days: number;
+  /** Number of newest noncurrent versions that are kept whatever their age. */
+  readonly newer?: number;
+}
 
 /** Asks what rules would do if they were executed now. One request reads a bounded number of rows. */
 export interface LifecyclePreviewRequest extends BucketRequest {
