@@ -1,4 +1,5 @@
 /** The admin listener of a real cluster. `CheckedClient` holds every answer against the OpenAPI document. */
+import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -313,6 +314,8 @@ describe('the OpenAPI document', () => {
     for (const line of ['GET /findings', 'GET /disks']) await ok(line);
     const working = await api.send('POST /disks/replace', { json: { role: 'node', id: 0 } });
     expect([working.status, working.text]).toEqual([409, expect.stringContaining('disk_in_service')]);
+    await rename(join(store.config.basePath, 'shards/node-0'), join(store.config.directory, 'failed-disk'));
+    await vi.waitFor(() => ok('POST /disks/replace', { json: { role: 'node', id: 0 } }), 60_000);
     for (const line of ['GET /nodes', 'POST /audit/resume', 'POST /audit/approve']) await ok(line);
   });
 

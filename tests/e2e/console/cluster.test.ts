@@ -48,7 +48,7 @@ onEachBackend((visit) => {
     await store(visit.s3, 'shown');
     await visit.open('cluster');
     await page.getByText('Everything is fine').waitFor();
-    await page.getByLabel('Capacity', { exact: true }).getByText('usable').waitFor();
+    await page.getByLabel('Capacity', { exact: true }).getByText(/free of .* usable$/).waitFor();
     await page.getByLabel('Contents').getByText('4, with old versions').waitFor(patience);
     expect(await isShown('may fail now')).toBe(hasNodes);
     expect(await isShown('leader')).toBe(visit.backend === 'distributed');
