@@ -7,6 +7,8 @@ export interface ClusterView {
   readonly clusterId: string;
   /** Replicas of the metadata database. Empty for the filesystem backend. */
   databases(): Promise<readonly DatabaseView[]>;
+  /** Whether `databases` stands for PostgreSQL, whose roles mean nothing. */
+  readonly usesPostgres?: boolean;
   nodes(): Promise<readonly NodeView[]>;
   /** Division of the hash ring. Absent for the filesystem backend. */
   ring?(): RingView;

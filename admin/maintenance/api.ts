@@ -25,6 +25,10 @@ const storeInfo = named('StoreInfo', {
   erasure_code: erasureCode.nullable(),
   nodes: z.array(shardNode),
   db: z.array(databaseReplica),
+  postgres: z
+    .boolean()
+    .optional()
+    .describe('True if the metadata is in PostgreSQL, for which db then stands.'),
   disks: z.array(storeDisk),
   usage: storedAmount.nullable(),
   repair: repair.nullable(),

@@ -46,6 +46,7 @@ export async function describeStore(options: AdminOptions, maintenance: Maintena
     erasure_code: maintenance.cluster?.code ?? null,
     nodes: nodes.map(describeNode),
     db: databases.map(({ id, role, up }) => ({ id, role, up })),
+    postgres: view.usesPostgres === true || undefined,
     disks: disks.map(describeDisk),
     usage,
     repair: repair === undefined ? null : describeRepair(repair),

@@ -75,7 +75,7 @@ export function Overview({ session }: PageProps): VNode {
               <CapacityTrend session={session} />
               <div class="tiles">
                 <Software store={store} disks={disks.value} />
-                {store.db.length > 0 && <Replicas store={store} />}
+                {store.db.length > 0 && store.postgres !== true && <Replicas store={store} />}
               </div>
             </>
           )}
@@ -154,7 +154,10 @@ function Software({
   );
   const byVersion = Map.groupBy(nodes, ({ id }) => versions.get(id) ?? 'unknown');
   const ofNodes = [...byVersion].map(([version, { length }]) => `${version} on ${counted(length, 'node')}`);
-  const metadata = store.db.length === 0 ? 'PostgreSQL' : counted(store.db.length, 'replica');
+  const metadata =
+    store.postgres === true
+      ? `PostgreSQL, ${store.db.some(({ up }) => up) ? 'up' : 'down'}`
+      : counted(store.db.length, 'replica');
   const ofCluster = [
     ['Shard nodes', `${nodes.filter(({ state }) => state === 'up').length} of ${nodes.length} up`],
     ['Versions', disks === undefined ? '…' : ofNodes.join(', ')],

@@ -208,6 +208,7 @@ export async function startDistributed(
   const cluster = distributedView(sources);
   const view = {
     ...cluster,
+    usesPostgres: usesPostgres(config),
     directories: viewDirectories({ state, disks }),
     failedDisks: viewFailedDisks({ state, disks, nodes, database }),
     writeObstacles: async () => [

@@ -1073,6 +1073,8 @@ StoreInfo = TypedDict("StoreInfo", {
     "erasure_code": "ErasureCode | None",
     "nodes": "list[ShardNode]",
     "db": "list[DatabaseReplica]",
+    # True if the metadata is in PostgreSQL, for which db then stands.
+    "postgres": NotRequired[bool],
     "disks": "list[StoreDisk]",
     "usage": "StoredAmount | None",
     "repair": "Repair | None",

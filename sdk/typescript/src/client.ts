@@ -1074,6 +1074,8 @@ export interface StoreInfo {
   erasure_code: ErasureCode | null;
   nodes: ShardNode[];
   db: DatabaseReplica[];
+  /** True if the metadata is in PostgreSQL, for which db then stands. */
+  postgres?: boolean | undefined;
   disks: StoreDisk[];
   usage: StoredAmount | null;
   repair: Repair | null;
