@@ -15,8 +15,10 @@ import { hrefOf } from '../ui/route.ts';
 import { BucketCards } from './bucket_cards.tsx';
 import { homesOf, reachableBuckets, type Reachable } from './summary.ts';
 
-const CreateDialog = lazy(async () => (await import('./create_dialog.tsx')).CreateDialog);
-const EmptyBucketDialog = lazy(async () => (await import('../objects/empty_bucket.tsx')).EmptyBucketDialog);
+const CreateDialog = lazy(() => import('./create_dialog.tsx').then(({ CreateDialog }) => CreateDialog));
+const EmptyBucketDialog = lazy(() =>
+  import('../objects/empty_bucket.tsx').then(({ EmptyBucketDialog }) => EmptyBucketDialog),
+);
 
 /** Lists the buckets that the person can reach, and creates and deletes them. */
 export function Buckets({ session, route }: PageProps): VNode {

@@ -3,8 +3,10 @@ import { lazy } from '../ui/lazy.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Buckets } from './bucket_list.tsx';
 
-const BucketPage = lazy(async () => (await import('./bucket_page.tsx')).BucketPage);
-const BucketSettings = lazy(async () => (await import('../bucket_settings/settings.tsx')).BucketSettings);
+const BucketPage = lazy(() => import('./bucket_page.tsx').then(({ BucketPage }) => BucketPage));
+const BucketSettings = lazy(() =>
+  import('../bucket_settings/settings.tsx').then(({ BucketSettings }) => BucketSettings),
+);
 
 /** Shows the list of buckets, or the bucket that the address names. */
 export function BucketsRoom(props: PageProps): VNode {

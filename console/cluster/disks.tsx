@@ -16,7 +16,7 @@ import { Space } from './parts.tsx';
 import { Moves, OrphanDialog, Orphans, Repairs } from './repair.tsx';
 import { ReplaceDialog } from './replace_dialog.tsx';
 
-const AddDialog = lazy(async () => (await import('./add_dialog.tsx')).AddDialog);
+const AddDialog = lazy(() => import('./add_dialog.tsx').then(({ AddDialog }) => AddDialog));
 
 interface State {
   readonly cluster: Cluster;

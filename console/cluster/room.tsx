@@ -3,15 +3,21 @@ import { lazy } from '../ui/lazy.tsx';
 import { Pages, type Page, type PageProps } from '../ui/pages.tsx';
 
 const pages: readonly [Page, ...Page[]] = [
-  { id: '', title: 'Overview', View: lazy(async () => (await import('./overview.tsx')).Overview) },
-  { id: 'disks', title: 'Disks', View: lazy(async () => (await import('./disks.tsx')).Disks) },
+  { id: '', title: 'Overview', View: lazy(() => import('./overview.tsx').then(({ Overview }) => Overview)) },
+  { id: 'disks', title: 'Disks', View: lazy(() => import('./disks.tsx').then(({ Disks }) => Disks)) },
   {
     id: 'events',
     title: 'Events',
-    View: lazy(async () => (await import('../connections/event_destinations.tsx')).EventDestinations),
+    View: lazy(() =>
+      import('../connections/event_destinations.tsx').then(({ EventDestinations }) => EventDestinations),
+    ),
   },
-  { id: 'jobs', title: 'Jobs', View: lazy(async () => (await import('./jobs.tsx')).Jobs) },
-  { id: 'settings', title: 'Settings', View: lazy(async () => (await import('./config.tsx')).Config) },
+  { id: 'jobs', title: 'Jobs', View: lazy(() => import('./jobs.tsx').then(({ Jobs }) => Jobs)) },
+  {
+    id: 'settings',
+    title: 'Settings',
+    View: lazy(() => import('./config.tsx').then(({ Config }) => Config)),
+  },
 ];
 
 export function ClusterRoom(props: PageProps): VNode {

@@ -7,7 +7,7 @@ import { Icon, IconButton } from '../ui/icon.tsx';
 import { lazy } from '../ui/lazy.tsx';
 import { hrefOf } from '../ui/route.ts';
 
-const KeyDialog = lazy(async () => (await import('../keys/key_dialog.tsx')).KeyDialog);
+const KeyDialog = lazy(() => import('../keys/key_dialog.tsx').then(({ KeyDialog }) => KeyDialog));
 /** Its value is `begun` once this browser has seen the store empty, and `over` when the list is done, dismissed or not needed. */
 const storageKey = 's3d.first-run';
 

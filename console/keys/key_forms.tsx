@@ -10,7 +10,7 @@ import { ExpiryField, expiryOf } from './expiry_field.tsx';
 import { pathOf, post, type Keeper, type Key, type MadeKey } from './keeper.ts';
 import { Secret } from './secret.tsx';
 
-const PolicyEditor = lazy(async () => (await import('../policies/editor.tsx')).PolicyEditor);
+const PolicyEditor = lazy(() => import('../policies/editor.tsx').then(({ PolicyEditor }) => PolicyEditor));
 const example = JSON.stringify(
   {
     Version: '2012-10-17',

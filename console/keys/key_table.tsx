@@ -11,9 +11,9 @@ import type { Keeper, Key } from './keeper.ts';
 import { Sentences } from './own_rights.tsx';
 import { sentencesOf } from './plain_rights.ts';
 
-const ChangeKeys = lazy(async () => (await import('./key_forms.tsx')).ChangeKeys);
-const EditKey = lazy(async () => (await import('./key_forms.tsx')).EditKey);
-const RotateKey = lazy(async () => (await import('./key_forms.tsx')).RotateKey);
+const ChangeKeys = lazy(() => import('./key_forms.tsx').then(({ ChangeKeys }) => ChangeKeys));
+const EditKey = lazy(() => import('./key_forms.tsx').then(({ EditKey }) => EditKey));
+const RotateKey = lazy(() => import('./key_forms.tsx').then(({ RotateKey }) => RotateKey));
 const pageSize = 25;
 const maxWithoutFilter = 5;
 

@@ -12,8 +12,8 @@ import { Heading, Name } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { KeyTable } from './key_table.tsx';
 
-const KeyDialog = lazy(async () => (await import('./key_dialog.tsx')).KeyDialog);
-const NewKey = lazy(async () => (await import('./key_forms.tsx')).NewKey);
+const KeyDialog = lazy(() => import('./key_dialog.tsx').then(({ KeyDialog }) => KeyDialog));
+const NewKey = lazy(() => import('./key_forms.tsx').then(({ NewKey }) => NewKey));
 
 interface DialogProps {
   readonly session: Session;

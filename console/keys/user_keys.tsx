@@ -9,8 +9,8 @@ import { When } from '../ui/loaded.tsx';
 import { Heading } from '../ui/parts.tsx';
 import { KeyTable } from './key_table.tsx';
 
-const KeyDialog = lazy(async () => (await import('./key_dialog.tsx')).KeyDialog);
-const NewKey = lazy(async () => (await import('./key_forms.tsx')).NewKey);
+const KeyDialog = lazy(() => import('./key_dialog.tsx').then(({ KeyDialog }) => KeyDialog));
+const NewKey = lazy(() => import('./key_forms.tsx').then(({ NewKey }) => NewKey));
 
 function useAllKeys(session: Session): Loaded<readonly UserKey[]> {
   return useLoaded(async (signal) => (await session.json<{ keys: UserKey[] }>('/keys', { signal })).keys, []);

@@ -27,8 +27,8 @@ import { exactTime } from './times.ts';
 import { readVersioning, type Versioning } from './versions.ts';
 import { readerOf, viewOf, type View } from './views.ts';
 
-const CopyDialog = lazy(async () => (await import('../transfer/copy_dialog.tsx')).CopyDialog);
-const KeyDialog = lazy(async () => (await import('../keys/key_dialog.tsx')).KeyDialog);
+const CopyDialog = lazy(() => import('../transfer/copy_dialog.tsx').then(({ CopyDialog }) => CopyDialog));
+const KeyDialog = lazy(() => import('../keys/key_dialog.tsx').then(({ KeyDialog }) => KeyDialog));
 
 /** Shortest time between two refreshes while uploads finish. */
 const refreshMs = 700;

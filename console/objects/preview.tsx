@@ -11,7 +11,7 @@ import { Empty } from '../ui/parts.tsx';
 const maxTextBytes = 64 * 1024;
 const maxImageBytes = 32 * 1024 ** 2;
 
-const CsvPreview = lazy(async () => (await import('./preview_csv.tsx')).CsvPreview);
+const CsvPreview = lazy(() => import('./preview_csv.tsx').then(({ CsvPreview }) => CsvPreview));
 
 interface PreviewProps {
   readonly session: Session;
