@@ -48,7 +48,10 @@ onEachBackend((visit) => {
     await store(visit.s3, 'shown');
     await visit.open('cluster');
     await page.getByText('Everything is fine').waitFor();
-    await page.getByLabel('Capacity', { exact: true }).getByText(/free of .* usable$/).waitFor();
+    await page
+      .getByLabel('Capacity', { exact: true })
+      .getByText(/free of .* usable$/)
+      .waitFor();
     await page.getByLabel('Contents').getByText('4, with old versions').waitFor(patience);
     expect(await isShown('may fail now')).toBe(hasNodes);
     expect(await isShown('leader')).toBe(visit.backend === 'distributed');
@@ -202,7 +205,9 @@ test.skipIf(!canMountDisks)(
       Disk.mount(join(directory, 'a')),
       Disk.mount(join(directory, 'b')),
     ]);
-    onTestFinished(async () => void (await Promise.all([disk.close(), other.close()])));
+    onTestFinished(async () => {
+      await Promise.all([disk.close(), other.close()]);
+    });
     const moved = [
       ['shards/node-2/', hosts[1], `${disk.path}/shards`],
       ['db/node-2/', hosts[1], `${disk.path}/db`],
@@ -228,7 +233,9 @@ test.skipIf(!canMountDisks)(
         args,
         logFile: join(directory, `${at}.log`),
       });
-      onTestFinished(async () => void (await server.kill('SIGKILL')));
+      onTestFinished(async () => {
+        await server.kill('SIGKILL');
+      });
       return server;
     };
     const servers = await Promise.all([start(0), start(1), start(2)]);
