@@ -2,7 +2,7 @@
 import { counted } from '../ui/format.ts';
 import { Choice, Each, Either, Flag, inside, isTrue, Text } from './fields.tsx';
 import { xmlSetting } from './setting.tsx';
-import { childrenOf, element, find, textAt, withAt } from './xml.ts';
+import { childrenOf, element, find, textAt, withAt } from '../api/xml.ts';
 
 const switches = [
   ['BlockPublicPolicy', 'Refuse new public policies'],

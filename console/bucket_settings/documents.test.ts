@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { checksumHeaders } from '../api/checksum.ts';
 import { conditionsOf, describeRule, withConditions } from './lifecycle_rule.ts';
 import { formatPolicy, parsePolicy, rulesOf, withRules } from './public_rules.ts';
-import { element, formatXml, parseXml, withAt } from './xml.ts';
+import { element, formatXml, parseXml, withAt } from '../api/xml.ts';
 
 describe('XML', () => {
   test('keeps every text, also blanks and control characters', async () => {

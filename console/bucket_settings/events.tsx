@@ -6,7 +6,7 @@ import { When } from '../ui/loaded.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { Checks, Choice, Each, Input, inside, Text, type At, type Options } from './fields.tsx';
 import { xmlSetting, type FormProps } from './setting.tsx';
-import { childrenOf, element, textAt, type Xml } from './xml.ts';
+import { childrenOf, element, textAt, type Xml } from '../api/xml.ts';
 
 /** S3 has three names for a rule. The element with its destination has the same name without `Configuration`. */
 const ruleNames = ['QueueConfiguration', 'TopicConfiguration', 'CloudFunctionConfiguration'];

@@ -3,9 +3,9 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import { parseBytes } from '../../base/byte_sizes.ts';
 import { visibleText } from '../../base/visible_text.ts';
-import { Rows } from './rows.tsx';
-import { TagFields } from './tag_fields.tsx';
-import { childrenOf, element, find, textAt, withAt, withChildren, type Xml } from './xml.ts';
+import { Rows } from '../ui/rows.tsx';
+import { TagFields } from '../ui/tag_fields.tsx';
+import { childrenOf, element, find, textAt, withAt, withChildren, type Xml } from '../api/xml.ts';
 
 /** An element, and the way to replace it. */
 export interface At {

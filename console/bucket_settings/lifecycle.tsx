@@ -5,7 +5,7 @@ import { Choice, Each, Either, Flag, inside, More, Tags, Text, type At } from '.
 import { LifecycleReview, RulePreview } from './lifecycle_preview.tsx';
 import { conditionsOf, describeRule, withConditions } from './lifecycle_rule.ts';
 import { xmlSetting, type Target } from './setting.tsx';
-import { element, find, formatXml, parseXml, textAt, withAt, type Xml } from './xml.ts';
+import { element, find, formatXml, parseXml, textAt, withAt, type Xml } from '../api/xml.ts';
 
 const root = 'LifecycleConfiguration';
 

@@ -1,6 +1,6 @@
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted } from '../ui/format.ts';
-import { childrenOf, element, find, textAt, withChildren, type Xml } from './xml.ts';
+import { childrenOf, element, find, textAt, withChildren, type Xml } from '../api/xml.ts';
 
 /** Returns all conditions of a rule in one element. S3 has three places for them: the rule, its `Filter`, and an `And`. */
 export function conditionsOf(rule: Xml): Xml {

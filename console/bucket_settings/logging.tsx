@@ -7,7 +7,7 @@ import { Choice, Either, inside, Text, type At } from './fields.tsx';
 import { policy } from './policy.tsx';
 import { formatPolicy, parsePolicy, patternOf } from './public_rules.ts';
 import { xmlSetting, type Target } from './setting.tsx';
-import { element, find, textAt } from './xml.ts';
+import { element, find, textAt } from '../api/xml.ts';
 
 export const logging = xmlSetting({
   title: 'Access log',

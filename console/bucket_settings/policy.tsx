@@ -12,7 +12,7 @@ import {
   type Access,
   type PublicRule,
 } from './public_rules.ts';
-import { Rows } from './rows.tsx';
+import { Rows } from '../ui/rows.tsx';
 import type { Setting } from './setting.tsx';
 
 const query = { policy: '' };

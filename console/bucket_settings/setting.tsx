@@ -3,7 +3,7 @@ import { hasCode } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { checksumHeaders } from '../api/checksum.ts';
-import { element, formatXml, parseXml, type Xml } from './xml.ts';
+import { element, formatXml, parseXml, type Xml } from '../api/xml.ts';
 
 /** The form would be too slow with more rules. */
 const maxFormItems = 100;

@@ -3,7 +3,7 @@ import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted } from '../ui/format.ts';
 import { Flag, Input, inside, Select, Tags, Text } from './fields.tsx';
 import { xmlSetting, type Setting, type Target } from './setting.tsx';
-import { childrenOf, element, find, textAt, withAt } from './xml.ts';
+import { childrenOf, element, find, textAt, withAt } from '../api/xml.ts';
 
 const byDefault = 'Rule/ApplyServerSideEncryptionByDefault';
 const algorithms = new Map([

@@ -5,7 +5,7 @@ import { counted } from '../ui/format.ts';
 import { hrefOf } from '../ui/route.ts';
 import { Checkbox, Choice, Either, inside, Select, Text } from './fields.tsx';
 import { xmlSetting, type Change, type FormProps } from './setting.tsx';
-import { element, find, parseXml, textAt, withAt, withChildren, type Xml } from './xml.ts';
+import { element, find, parseXml, textAt, withAt, withChildren, type Xml } from '../api/xml.ts';
 
 const states = new Map([
   ['Enabled', 'On: old versions are kept'],

@@ -7,7 +7,7 @@ import { When } from '../ui/loaded.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { Checks, Choice, Each, Either, inside, More, Select, Text, Texts, type At } from './fields.tsx';
 import { xmlSetting, type FormProps, type Target } from './setting.tsx';
-import { childrenOf, element, find, textAt, type Xml } from './xml.ts';
+import { childrenOf, element, find, textAt, type Xml } from '../api/xml.ts';
 
 const methods = [
   ['GET', 'Read (GET)'],

@@ -17,7 +17,7 @@ import { homesOf, reachableBuckets, type Reachable } from './summary.ts';
 
 const CreateDialog = lazy(() => import('./create_dialog.tsx').then(({ CreateDialog }) => CreateDialog));
 const EmptyBucketDialog = lazy(() =>
-  import('../objects/empty_bucket.tsx').then(({ EmptyBucketDialog }) => EmptyBucketDialog),
+  import('../objects/delete/empty_bucket.tsx').then(({ EmptyBucketDialog }) => EmptyBucketDialog),
 );
 
 /** Lists the buckets that the person can reach, and creates and deletes them. */

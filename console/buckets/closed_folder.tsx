@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import type { BucketPlace } from '../../admin/account/buckets_api.ts';
 import type { Folder } from '../api/s3.ts';
-import { Breadcrumbs } from '../objects/breadcrumbs.tsx';
+import { Breadcrumbs } from '../objects/list/breadcrumbs.tsx';
 import { useAction } from '../ui/hooks.ts';
 import { Alert, Empty } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';

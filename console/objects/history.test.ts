@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { restorations, type Goal } from './restore.ts';
-import { newestLast, replacedByMarkers } from './targets.ts';
-import { tokenAfter, type Version } from './versions.ts';
-import { newestAt, sorted } from './views.ts';
+import { restorations, type Goal } from './restore/restore.ts';
+import { newestLast, replacedByMarkers } from './delete/targets.ts';
+import { tokenAfter, type Version } from '../api/versions.ts';
+import { newestAt, sorted } from './list/views.ts';
 
 /** Parses versions such as `a:3 a:x2 a:null1`: the key, `x` for a delete marker, and the time in seconds. */
 function history(text: string): Version[] {

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { textOf } from '../api/http.ts';
 import { documentOf } from '../api/iam.ts';
 import type { Session } from '../api/session.ts';
-import { TagFields, type Pair } from '../bucket_settings/tag_fields.tsx';
+import { TagFields, type Pair } from '../ui/tag_fields.tsx';
 import { useAction, useLoaded } from '../ui/hooks.ts';
 import { IconButton } from '../ui/icon.tsx';
 import { When } from '../ui/loaded.tsx';

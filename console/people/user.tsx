@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import type { Policy, User } from '../../admin/users/api.ts';
 import { textOf } from '../api/http.ts';
-import { Rows } from '../bucket_settings/rows.tsx';
+import { Rows } from '../ui/rows.tsx';
 import { UserKeys } from '../keys/user_keys.tsx';
 import { readableTime } from '../ui/format.ts';
 import { NewPassword, newPasswordOf } from '../ui/new_password.tsx';

@@ -1,9 +1,9 @@
 /** Parts that the sections of an object's drawer share. */
 import type { ComponentChildren, VNode } from 'preact';
-import type { Entry, ObjectName } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import type { Loaded } from '../ui/hooks.ts';
-import { When } from '../ui/loaded.tsx';
+import type { Entry, ObjectName } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import type { Loaded } from '../../ui/hooks.ts';
+import { When } from '../../ui/loaded.tsx';
 
 export interface DrawerProps {
   readonly session: Session;

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { Entry } from '../api/s3.ts';
-import { Name } from '../ui/parts.tsx';
+import type { Entry } from '../../api/s3.ts';
+import { Name } from '../../ui/parts.tsx';
 
 const maxNames = 8;
 

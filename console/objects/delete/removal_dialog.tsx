@@ -1,12 +1,12 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import type { Session } from '../api/session.ts';
-import { DestroyForm, Dialog, Form } from '../ui/dialog.tsx';
-import { counted } from '../ui/format.ts';
-import { useLoaded } from '../ui/hooks.ts';
-import { Alert } from '../ui/parts.tsx';
-import { JobReport, Step, useJob } from './job.tsx';
+import { readableBytes } from '../../../base/byte_sizes.ts';
+import type { Session } from '../../api/session.ts';
+import { DestroyForm, Dialog, Form } from '../../ui/dialog.tsx';
+import { counted } from '../../ui/format.ts';
+import { useLoaded } from '../../ui/hooks.ts';
+import { Alert } from '../../ui/parts.tsx';
+import { JobReport, Step, useJob } from '../../ui/job.tsx';
 import { remove } from './removal.ts';
 import type { Target, Walk } from './targets.ts';
 

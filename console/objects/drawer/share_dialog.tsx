@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ObjectName } from '../api/s3.ts';
-import type { Link } from '../../admin/console/api.ts';
-import type { Session } from '../api/session.ts';
-import { PublicNotice } from '../buckets/marks.tsx';
-import { Dialog, Form } from '../ui/dialog.tsx';
-import { readableTime } from '../ui/format.ts';
+import type { ObjectName } from '../../api/s3.ts';
+import type { Link } from '../../../admin/console/api.ts';
+import type { Session } from '../../api/session.ts';
+import { PublicNotice } from '../../buckets/marks.tsx';
+import { Dialog, Form } from '../../ui/dialog.tsx';
+import { readableTime } from '../../ui/format.ts';
 
 const storageKey = 's3d.endpoint';
 const lifetimes = { '1 hour': 3600, '12 hours': 43_200, '1 day': 86_400, '7 days': 604_800 };

@@ -1,6 +1,6 @@
-import { isDenial, textOf } from '../api/http.ts';
-import { decoded, s3Xml, type Entry, type PageRequest } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
+import { isDenial, textOf } from './http.ts';
+import { decoded, s3Xml, type Entry, type PageRequest } from './s3.ts';
+import type { Session } from './session.ts';
 import { readBucket } from '../buckets/summary.ts';
 
 /** `Unknown` means that the person may not read the setting. */

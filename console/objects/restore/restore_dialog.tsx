@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
-import type { Entry } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { Dialog, Form } from '../ui/dialog.tsx';
-import { counted } from '../ui/format.ts';
-import { EntryNames } from './entry_names.tsx';
-import { JobReport, Step, useJob } from './job.tsx';
+import type { Entry } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { Dialog, Form } from '../../ui/dialog.tsx';
+import { counted } from '../../ui/format.ts';
+import { EntryNames } from '../list/entry_names.tsx';
+import { JobReport, Step, useJob } from '../../ui/job.tsx';
 import { restore, type Goal } from './restore.ts';
-import { exactTime } from './times.ts';
+import { exactTime } from '../times.ts';
 
 /** Restores deleted files, one version, or the state at a time. */
 export function RestoreDialog(props: {

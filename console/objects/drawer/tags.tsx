@@ -1,13 +1,13 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { textOf } from '../api/http.ts';
-import { s3, s3Xml } from '../api/s3.ts';
-import { TagFields, type Pair } from '../bucket_settings/tag_fields.tsx';
-import { Dialog, Form } from '../ui/dialog.tsx';
-import { useLoaded } from '../ui/hooks.ts';
-import { Facts } from '../ui/parts.tsx';
+import { textOf } from '../../api/http.ts';
+import { s3, s3Xml } from '../../api/s3.ts';
+import { TagFields, type Pair } from '../../ui/tag_fields.tsx';
+import { Dialog, Form } from '../../ui/dialog.tsx';
+import { useLoaded } from '../../ui/hooks.ts';
+import { Facts } from '../../ui/parts.tsx';
 import { EditButton, Section, type DrawerProps } from './section.tsx';
-import { xmlOf } from './xml.ts';
+import { xmlOf } from '../xml.ts';
 
 const maxTags = 10;
 

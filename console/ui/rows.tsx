@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { Icon, IconButton } from '../ui/icon.tsx';
+import { Icon, IconButton } from './icon.tsx';
 
 /** Editable list of like items, such as rules. The focus moves into a new item, and to "Add" after a removal. */
 export function Rows<T>(props: {

@@ -1,9 +1,9 @@
-import { textOf } from '../api/http.ts';
-import { s3, s3Xml, sha256Of } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import type { Progress } from './progress.ts';
+import { textOf } from '../../api/http.ts';
+import { s3, s3Xml, sha256Of } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import type { Progress } from '../../ui/progress.ts';
 import type { Target } from './targets.ts';
-import { xmlOf } from './xml.ts';
+import { xmlOf } from '../xml.ts';
 
 /** Small enough that a stop takes effect soon. */
 const batchSize = 200;

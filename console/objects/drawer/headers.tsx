@@ -1,16 +1,16 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { ApiError, hasCode, isDenial, textOf } from '../api/http.ts';
-import { s3, s3Xml, type ObjectName } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { TagFields, type Pair } from '../bucket_settings/tag_fields.tsx';
-import { copyObject, headersOf } from '../transfer/copy.ts';
-import { Dialog, Form } from '../ui/dialog.tsx';
-import { Facts } from '../ui/parts.tsx';
+import { ApiError, hasCode, isDenial, textOf } from '../../api/http.ts';
+import { s3, s3Xml, type ObjectName } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { TagFields, type Pair } from '../../ui/tag_fields.tsx';
+import { copyObject, headersOf } from '../../transfer/copy.ts';
+import { Dialog, Form } from '../../ui/dialog.tsx';
+import { Facts } from '../../ui/parts.tsx';
 import { decodeHeader, encodeHeader, metadataPrefix } from './header_text.ts';
-import { wouldReplaceVersion } from './restore.ts';
+import { wouldReplaceVersion } from '../restore/restore.ts';
 import { EditButton, type DrawerProps } from './section.tsx';
-import { nullVersion, readVersioning } from './versions.ts';
+import { nullVersion, readVersioning } from '../../api/versions.ts';
 
 export type Head = Readonly<Record<string, string>>;
 

@@ -1,5 +1,5 @@
-import { isDenial, messageOf } from '../api/http.ts';
-import type { Entry, Page } from '../api/s3.ts';
+import { isDenial, messageOf } from '../../api/http.ts';
+import type { Entry, Page } from '../../api/s3.ts';
 
 const maxCachedPages = 8;
 /** Rows before and after the visible ones that are loaded in advance. */

@@ -1,14 +1,14 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import type { Entry } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { counted } from '../ui/format.ts';
-import { useLoaded } from '../ui/hooks.ts';
-import { Loading } from '../ui/loaded.tsx';
-import { confirmationOf, EntryNames } from './entry_names.tsx';
+import type { Entry } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { counted } from '../../ui/format.ts';
+import { useLoaded } from '../../ui/hooks.ts';
+import { Loading } from '../../ui/loaded.tsx';
+import { confirmationOf, EntryNames } from '../list/entry_names.tsx';
 import { RemovalDialog, type Plan } from './removal_dialog.tsx';
 import { newestLast, objectsIn, replacedByMarkers, unlessDenied, type Walk } from './targets.ts';
-import { readVersioning, versionsIn, type Versioning } from './versions.ts';
+import { readVersioning, versionsIn, type Versioning } from '../../api/versions.ts';
 
 const explanations: Readonly<Record<Versioning, string>> = {
   Never: "This bucket keeps no versions, so this can't be undone.",

@@ -1,14 +1,14 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ObjectLayout, PartLayout } from '../../admin/maintenance/api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import type { ObjectName } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { Dialog } from '../ui/dialog.tsx';
-import { counted } from '../ui/format.ts';
-import { useLoaded } from '../ui/hooks.ts';
-import { When } from '../ui/loaded.tsx';
-import { Badge, Name, Table, type Tone } from '../ui/parts.tsx';
+import type { ObjectLayout, PartLayout } from '../../../admin/maintenance/api.ts';
+import { readableBytes } from '../../../base/byte_sizes.ts';
+import type { ObjectName } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { Dialog } from '../../ui/dialog.tsx';
+import { counted } from '../../ui/format.ts';
+import { useLoaded } from '../../ui/hooks.ts';
+import { When } from '../../ui/loaded.tsx';
+import { Badge, Name, Table, type Tone } from '../../ui/parts.tsx';
 
 const places: Readonly<Record<PartLayout['storage'], string>> = {
   shards: 'in shards',

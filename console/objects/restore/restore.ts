@@ -1,10 +1,10 @@
-import { ApiError, isDenial } from '../api/http.ts';
-import { inParallel } from '../api/parallel.ts';
-import { s3, type Entry } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { copyObject } from '../transfer/copy.ts';
-import type { Progress } from './progress.ts';
-import { nullVersion, readVersioning, versionsIn, type Version } from './versions.ts';
+import { ApiError, isDenial } from '../../api/http.ts';
+import { inParallel } from '../../api/parallel.ts';
+import { s3, type Entry } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { copyObject } from '../../transfer/copy.ts';
+import type { Progress } from '../../ui/progress.ts';
+import { nullVersion, readVersioning, versionsIn, type Version } from '../../api/versions.ts';
 
 const batchSize = 100;
 /** A key with more delete markers on top is restored by a copy. */

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { hasCode } from '../api/http.ts';
-import { s3 } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
+import { hasCode } from '../../api/http.ts';
+import { s3 } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
 import { RemovalDialog } from './removal_dialog.tsx';
 import { everythingIn, type Walk } from './targets.ts';
 

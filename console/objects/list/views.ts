@@ -1,9 +1,9 @@
 /** The ways to list a folder: as it is, with its deleted files, or as it was; each in any order. */
-import { inParallel } from '../api/parallel.ts';
-import { listPage, type Entry, type Page, type PageRequest } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
+import { inParallel } from '../../api/parallel.ts';
+import { listPage, type Entry, type Page, type PageRequest } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
 import { readAll } from './listing.ts';
-import { keyOfToken, listVersions, tokenAfter, type Version, type VersionPage } from './versions.ts';
+import { keyOfToken, listVersions, tokenAfter, type Version, type VersionPage } from '../../api/versions.ts';
 
 /** Number of folders of a page, and of versions in each, that are searched to find folders that were empty at a time. */
 const maxProbed = 100;

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
-import type { Folder } from '../api/s3.ts';
-import { Name } from '../ui/parts.tsx';
-import { hrefOf } from '../ui/route.ts';
+import type { Folder } from '../../api/s3.ts';
+import { Name } from '../../ui/parts.tsx';
+import { hrefOf } from '../../ui/route.ts';
 
 /** Links to the folders above this one. `view` holds further parameters of their addresses. */
 export function Breadcrumbs({

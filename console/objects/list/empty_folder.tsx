@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
-import { isDenial } from '../api/http.ts';
-import type { Folder } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { useLoaded } from '../ui/hooks.ts';
-import { When } from '../ui/loaded.tsx';
-import { Empty } from '../ui/parts.tsx';
-import { listVersions } from './versions.ts';
+import { isDenial } from '../../api/http.ts';
+import type { Folder } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { useLoaded } from '../../ui/hooks.ts';
+import { When } from '../../ui/loaded.tsx';
+import { Empty } from '../../ui/parts.tsx';
+import { listVersions } from '../../api/versions.ts';
 import type { View } from './views.ts';
 
 interface EmptyProps {

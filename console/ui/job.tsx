@@ -1,8 +1,8 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../api/http.ts';
-import { counted } from '../ui/format.ts';
-import { Alert, Name } from '../ui/parts.tsx';
+import { counted } from './format.ts';
+import { Alert, Name } from './parts.tsx';
 import { Progress } from './progress.ts';
 
 interface Job {

@@ -1,12 +1,12 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import type { Entry } from '../api/s3.ts';
-import { counted, readableTime } from '../ui/format.ts';
-import { useEvent } from '../ui/hooks.ts';
-import { Icon } from '../ui/icon.tsx';
-import { Loading, When } from '../ui/loaded.tsx';
-import { Name } from '../ui/parts.tsx';
+import { readableBytes } from '../../../base/byte_sizes.ts';
+import type { Entry } from '../../api/s3.ts';
+import { counted, readableTime } from '../../ui/format.ts';
+import { useEvent } from '../../ui/hooks.ts';
+import { Icon } from '../../ui/icon.tsx';
+import { Loading, When } from '../../ui/loaded.tsx';
+import { Name } from '../../ui/parts.tsx';
 import type { Listing } from './listing.ts';
 import { useVirtualScroll } from './virtual_scroll.ts';
 

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { counted } from '../ui/format.ts';
-import { Name } from '../ui/parts.tsx';
+import { counted } from '../../ui/format.ts';
+import { Name } from '../../ui/parts.tsx';
 import { decodeTable, maxColumns, parseTable } from './preview_table.ts';
 
 /** Shows the start of a CSV or TSV file as a table, or `fallback` if it holds none. */

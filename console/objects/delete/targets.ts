@@ -1,8 +1,8 @@
 /** Finds what a deletion removes. Each walk is a single pass, so it ends even if nothing can be deleted. */
-import { isDenial, textOf } from '../api/http.ts';
-import { decoded, listPage, s3Xml, type Entry, type Page } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { nullVersion, readVersioning, versionsIn, type Reading, type Version } from './versions.ts';
+import { isDenial, textOf } from '../../api/http.ts';
+import { decoded, listPage, s3Xml, type Entry, type Page } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { nullVersion, readVersioning, versionsIn, type Reading, type Version } from '../../api/versions.ts';
 
 export interface Target {
   readonly kind: 'object' | 'old version' | 'delete marker' | 'unfinished upload';

@@ -1,8 +1,8 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { Code } from '../ui/code.tsx';
-import { Dialog } from '../ui/dialog.tsx';
-import { Icon } from '../ui/icon.tsx';
+import { Code } from './code.tsx';
+import { Dialog } from './dialog.tsx';
+import { Icon } from './icon.tsx';
 
 /** Button that discloses further buttons and links. Tab and the arrow keys move among them, and Escape closes it. */
 export function Menu(props: { readonly label: string; readonly children: ComponentChildren }): VNode {

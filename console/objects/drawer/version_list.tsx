@@ -1,19 +1,19 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import type { ObjectName } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { counted } from '../ui/format.ts';
-import { useLoaded } from '../ui/hooks.ts';
-import { Icon, IconButton } from '../ui/icon.tsx';
-import { Badge } from '../ui/parts.tsx';
-import { confirmationOf } from './entry_names.tsx';
-import { RemovalDialog, type Plan } from './removal_dialog.tsx';
-import { RestoreDialog } from './restore_dialog.tsx';
+import { readableBytes } from '../../../base/byte_sizes.ts';
+import type { ObjectName } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { counted } from '../../ui/format.ts';
+import { useLoaded } from '../../ui/hooks.ts';
+import { Icon, IconButton } from '../../ui/icon.tsx';
+import { Badge } from '../../ui/parts.tsx';
+import { confirmationOf } from '../list/entry_names.tsx';
+import { RemovalDialog, type Plan } from '../delete/removal_dialog.tsx';
+import { RestoreDialog } from '../restore/restore_dialog.tsx';
 import { contentLink, entryOf, Section, type DrawerProps } from './section.tsx';
-import { targetOf, type Walk } from './targets.ts';
-import { exactTime } from './times.ts';
-import { listVersionsOf, versionsIn, type Version } from './versions.ts';
+import { targetOf, type Walk } from '../delete/targets.ts';
+import { exactTime } from '../times.ts';
+import { listVersionsOf, versionsIn, type Version } from '../../api/versions.ts';
 
 const pageSize = 10;
 

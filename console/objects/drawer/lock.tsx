@@ -1,15 +1,15 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { hasCode, textOf } from '../api/http.ts';
-import { s3, s3Xml, type ObjectName } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { Dialog, Form } from '../ui/dialog.tsx';
-import { useAction, useLoaded, type Loaded } from '../ui/hooks.ts';
-import { Alert } from '../ui/parts.tsx';
-import { bypassHeader } from './removal.ts';
+import { hasCode, textOf } from '../../api/http.ts';
+import { s3, s3Xml, type ObjectName } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { Dialog, Form } from '../../ui/dialog.tsx';
+import { useAction, useLoaded, type Loaded } from '../../ui/hooks.ts';
+import { Alert } from '../../ui/parts.tsx';
+import { bypassHeader } from '../delete/removal.ts';
 import { EditButton, Section, type DrawerProps } from './section.tsx';
-import { exactTime, localTime } from './times.ts';
-import { xmlOf } from './xml.ts';
+import { exactTime, localTime } from '../times.ts';
+import { xmlOf } from '../xml.ts';
 
 const dayMs = 86_400_000;
 

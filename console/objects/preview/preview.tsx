@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import type { ObjectName } from '../api/s3.ts';
-import type { Session } from '../api/session.ts';
-import { useLoaded } from '../ui/hooks.ts';
-import { lazy } from '../ui/lazy.tsx';
-import { When } from '../ui/loaded.tsx';
-import { Empty } from '../ui/parts.tsx';
+import { readableBytes } from '../../../base/byte_sizes.ts';
+import type { ObjectName } from '../../api/s3.ts';
+import type { Session } from '../../api/session.ts';
+import { useLoaded } from '../../ui/hooks.ts';
+import { lazy } from '../../ui/lazy.tsx';
+import { When } from '../../ui/loaded.tsx';
+import { Empty } from '../../ui/parts.tsx';
 
 const maxTextBytes = 64 * 1024;
 const maxImageBytes = 32 * 1024 ** 2;

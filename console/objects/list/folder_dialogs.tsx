@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import { Dialog, Form } from '../ui/dialog.tsx';
-import { localTime } from './times.ts';
+import { Dialog, Form } from '../../ui/dialog.tsx';
+import { localTime } from '../times.ts';
 
 export function NewFolder(props: {
   readonly onName: (name: string) => void;
