@@ -29,7 +29,7 @@ export interface ProtectionContext {
   readonly atRest: boolean;
   /** Buckets whose objects are plain files. */
   readonly plainBuckets: ReadonlySet<string>;
-  readonly compression: CompressionOptions;
+  compression: CompressionOptions;
 }
 
 /** Dependencies of the engine's operations. */

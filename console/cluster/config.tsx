@@ -22,6 +22,10 @@ const meanings: Readonly<Record<string, readonly [string, string]>> = {
     'Speed of compaction',
     'How fast each node may read to give back the space of deleted data.',
   ],
+  'compression.algorithm': [
+    'Compression',
+    'How new objects are compressed. Stored objects stay as they are.',
+  ],
   'gc.delay': [
     'Delay before space is freed',
     'How long deleted content stays on the disks. Running downloads and older backups of the metadata need it.',

@@ -19,6 +19,7 @@ export const runtimeKeys: Readonly<Record<string, (config: Config) => unknown>> 
   'cache.size': ({ cache }) => size(cache.size),
   'cache.ttl': ({ cache }) => duration(cache.ttl),
   'compaction.rate': ({ compaction }) => rate(compaction.rate),
+  'compression.algorithm': ({ compression }) => compression.algorithm,
   'gc.delay': ({ gc }) => duration(gc.delay),
   'gc.ratio': ({ gc }) => gc.ratio,
   'integrity.verify_objects': ({ integrity }) => integrity.verify_objects,

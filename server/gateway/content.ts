@@ -39,6 +39,7 @@ export function superviseContent(
       cacheTtlMs: config.cache.ttl,
       ...given({ locationTtlMs: locationTtlMs(config) }),
       verifyObjects: config.integrity.verify_objects,
+      compression: config.compression.algorithm,
     }),
   );
   contentMetrics(registry, (name) => {

@@ -96,6 +96,11 @@ test('filesystem backend: compression by bucket, and no complete answer with wro
   }
   expect(await metric('content_mismatches_total')).toBe(6);
   await expect.poll(log, patience).toMatch(/"key":"100".*upload the object again/);
+
+  await set('compression.algorithm=zstd');
+  await put('plain', 'text', text);
+  expect(await find(join(basePath, 'fs'), text.subarray(0, 100))).toBeUndefined();
+  expect(text.equals(await read('/plain/text'))).toBe(true);
 });
 
 test('distributed backend with two threads: a wrong shard is replaced, and hot objects are cached', async () => {

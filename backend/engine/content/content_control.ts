@@ -1,6 +1,7 @@
 import { given } from '../../../base/given.ts';
 import type { CacheStats } from '../../cache/object_cache.ts';
 import { cacheRanges } from '../../cache/options.ts';
+import { compressionAlgorithms, expectedLevel, type CompressionOptions } from '../../compression/rules.ts';
 import type { EngineContext } from '../context.ts';
 
 export interface ContentStats extends CacheStats {
@@ -15,25 +16,36 @@ export interface ContentSettings {
   /** Maximum age of a cached location. */
   readonly locationTtlMs?: number;
   readonly verifyObjects?: boolean;
+  /** Algorithm for new content to which no rule applies. */
+  readonly compression?: CompressionOptions['algorithm'];
 }
 
-/** Figures and settings of the cache for hot objects and of the verification of reads. */
+/** Figures and settings of the cache for hot objects, of compression and of the verification of reads. */
 export interface ContentControl {
   stats(): ContentStats;
   /** @throws RangeError or TypeError for a bad value; nothing is changed then */
   configure(settings: ContentSettings): void;
 }
 
-export function contentControl({ cache, contents, integrity }: EngineContext): ContentControl {
+export function contentControl({ cache, contents, integrity, protection }: EngineContext): ContentControl {
   return {
     stats: () => ({ ...cache.stats, mismatches: integrity.mismatches }),
     configure: (settings) => {
       checkSettings(settings);
+      protection.compression = withAlgorithm(protection.compression, settings.compression);
       cache.setLimits(given({ sizeBytes: settings.cacheBytes, ttlMs: settings.cacheTtlMs }));
       contents.keepMs = settings.locationTtlMs ?? contents.keepMs;
       integrity.verifyObjects = settings.verifyObjects ?? integrity.verifyObjects;
     },
   };
+}
+
+function withAlgorithm(before: CompressionOptions, algorithm = before.algorithm): CompressionOptions {
+  const known = ['none', ...compressionAlgorithms];
+  if (!known.includes(algorithm)) throw new RangeError(`compression must be one of ${known.join(', ')}`);
+  const expected = expectedLevel({ ...before, algorithm });
+  if (expected !== undefined) throw new RangeError(`the level of compression must be ${expected}`);
+  return { ...before, algorithm };
 }
 
 function checkSettings(settings: ContentSettings): void {
