@@ -4,6 +4,7 @@ import { finishProviderLogin } from './api/provider_login.ts';
 import { Session } from './api/session.ts';
 import { Login } from './login.tsx';
 import { Shell } from './shell.tsx';
+import { keepFocus } from './ui/focus.ts';
 import { currentTheme, setTheme } from './ui/theme.ts';
 
 function showLogin(error?: string): void {
@@ -22,6 +23,7 @@ for (const type of ['dragover', 'drop'] as const) {
   });
 }
 
+keepFocus();
 try {
   setTheme(currentTheme());
   const session = await (location.pathname === '/console/callback'

@@ -8,7 +8,7 @@ import { currentTheme, setTheme } from './ui/theme.ts';
 export function Preferences({ session: { person } }: { readonly session: Session }): VNode {
   return (
     <>
-      <Heading title="Settings" hint="These apply to this browser." />
+      <Heading title="Preferences" hint="These apply to this browser." />
       <section class="card bar">
         <h2 class="grow">Theme</h2>
         <select

@@ -52,7 +52,7 @@ export const rooms: readonly [Room, ...Room[]] = [
   },
   {
     id: 'settings',
-    title: 'Settings',
+    title: 'Preferences',
     icon: 'settings',
     View: lazy(() => import('./preferences.tsx').then(({ Preferences }) => Preferences)),
   },

@@ -3,6 +3,7 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Session } from './api/session.ts';
 import { AttentionMark } from './cluster/attention.tsx';
 import { rooms } from './rooms.tsx';
+import { focusContent } from './ui/focus.ts';
 import { useAction } from './ui/hooks.ts';
 import { Icon, IconButton } from './ui/icon.tsx';
 import { Alert, Name } from './ui/parts.tsx';
@@ -21,11 +22,11 @@ export function Shell({ session }: { readonly session: Session }): VNode {
   );
   const room = allowed.find(({ id }) => id === route.room) ?? rooms[0];
   useLayoutEffect(() => queue.start(), []);
-  useLayoutEffect(() => {
-    document.title = `${room.title} · s3d`;
-  }, [room]);
   return (
     <div class="shell">
+      <button type="button" class="skip" onClick={focusContent}>
+        Skip to the content
+      </button>
       <div class="brand">
         <img src="/console/icon.svg" alt="" />
         s3d
@@ -49,7 +50,7 @@ export function Shell({ session }: { readonly session: Session }): VNode {
         <IconButton icon="exit" label="Sign out" onClick={() => leaving.run(() => session.signOut())} />
       </div>
       <div class="content">
-        <main>
+        <main tabIndex={-1}>
           <Alert message={leaving.error} />
           <room.View session={session} queue={queue} route={{ ...route, room: room.id }} />
         </main>

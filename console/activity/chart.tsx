@@ -53,7 +53,7 @@ export function Chart(props: ChartProps): VNode {
   return (
     <section class="card graph" aria-label={title}>
       <h2>{title}</h2>
-      <strong>{props.headline}</strong>
+      <strong class="figure">{props.headline}</strong>
       <div class="graph-frame">
         <div class="graph-values" aria-hidden="true">
           {[1, 0.5, 0].map((share) => (

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import type { AccountBucket } from '../../admin/account/buckets_api.ts';
 import type { Session } from '../api/session.ts';
+import { useTitle } from '../ui/hooks.ts';
 import { Tabs } from '../ui/pages.tsx';
 import { Name } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
@@ -20,6 +21,7 @@ export function BucketHeader({ session, ...props }: HeaderProps & { readonly ses
 /** @param props.summary undefined while it loads, and if it can't be loaded. The page below then shows the reason. */
 export function LoadedHeader(props: HeaderProps & { readonly summary: AccountBucket | undefined }): VNode {
   const { bucket, page, summary } = props;
+  useTitle(page === '' ? bucket : `Settings of ${bucket}`);
   const tabs = [
     { title: 'Objects', href: hrefOf('buckets', { bucket }), isCurrent: page === '' },
     { title: 'Settings', href: hrefOf('buckets/settings', { bucket }), isCurrent: page === 'settings' },

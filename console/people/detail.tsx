@@ -8,7 +8,7 @@ import { TagFields, type Pair } from '../ui/tag_fields.tsx';
 import { useAction, useLoaded } from '../ui/hooks.ts';
 import { IconButton } from '../ui/icon.tsx';
 import { When } from '../ui/loaded.tsx';
-import { Alert, Facts, Heading, Name } from '../ui/parts.tsx';
+import { Alert, Card, Facts, Heading, Name } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { Offer, useChange, type Ask, type Change } from './change.tsx';
 import { deletion, linking } from './changes.tsx';
@@ -74,34 +74,13 @@ export function Detail<T>(
       </Heading>
       <When loaded={loaded} needs={`iam:Get${word}`}>
         {(known) => (
-          <div key={keyOf(entity)} class="people-cards">
+          <div key={keyOf(entity)} class="cards">
             {props.children(known, ask, loaded.reload)}
           </div>
         )}
       </When>
       {dialog}
     </>
-  );
-}
-
-export function Card(props: {
-  readonly title: string;
-  readonly hint?: string | undefined;
-  readonly actions?: ComponentChildren;
-  readonly isWide?: boolean;
-  readonly children: ComponentChildren;
-}): VNode {
-  return (
-    <section class={props.isWide === true ? 'card stack whole' : 'card stack'} aria-label={props.title}>
-      <div class="bar">
-        <div class="grow people-title">
-          <h2>{props.title}</h2>
-          <small>{props.hint}</small>
-        </div>
-        {props.actions}
-      </div>
-      {props.children}
-    </section>
   );
 }
 

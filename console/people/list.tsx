@@ -120,7 +120,6 @@ export function EntityList(props: {
                 )}
                 <input
                   type="search"
-                  class="people-filter"
                   aria-label="Filter"
                   placeholder="Filter"
                   value={filter}

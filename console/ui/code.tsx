@@ -1,10 +1,11 @@
 import type { VNode } from 'preact';
-import { useAction } from './hooks.ts';
 import { useState } from 'preact/hooks';
+import { visibleText } from '../../base/visible_text.ts';
+import { useAction } from './hooks.ts';
 import { Icon } from './icon.tsx';
 import { Alert } from './parts.tsx';
 
-/** Shows a document or a command, with a button that copies it. */
+/** Shows a document or a command, with its invisible characters spelled out. The button copies the original. */
 export function Code({ label, text }: { readonly label: string; readonly text: string }): VNode {
   const copying = useAction();
   const [copied, setCopied] = useState<string>();
@@ -23,7 +24,7 @@ export function Code({ label, text }: { readonly label: string; readonly text: s
         </button>
       </div>
       <pre role="region" aria-label={label} tabIndex={0}>
-        {text}
+        {visibleText(text.replaceAll('\r\n', '\n'))}
       </pre>
       <Alert message={copying.error} />
     </div>

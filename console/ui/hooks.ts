@@ -1,5 +1,15 @@
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import { visibleText } from '../../base/visible_text.ts';
 import { isDenial, messageOf } from '../api/http.ts';
+import type { Session } from '../api/session.ts';
+
+/** Names the page in the browser's tab and history while the component is shown. */
+export function useTitle(title: string): void {
+  useLayoutEffect(() => {
+    document.title = `${visibleText(title)} · s3d`;
+    return () => void (document.title = 's3d');
+  }, [title]);
+}
 
 /** Renders the component again whenever `source` dispatches the event. */
 export function useEvent(source: EventTarget, type = 'change'): void {
@@ -61,6 +71,11 @@ export function useLoaded<T>(
     };
   }, [subject, round]);
   return { ...(last?.subject === subject ? last.outcome : pending), reload };
+}
+
+/** Loads the answer of an admin route, like `useLoaded`. */
+export function useJson<T>(session: Session, url: string, everyMs?: number): Loaded<T> {
+  return useLoaded((signal) => session.json<T>(url, { signal }), [url], everyMs);
 }
 
 interface Action {

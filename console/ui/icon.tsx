@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { visibleText } from '../../base/visible_text.ts';
 
 const paths = {
   bucket: 'M4 7a8 3 0 0 0 16 0A8 3 0 0 0 4 7l2 11a6 2.5 0 0 0 12 0l2-11',
@@ -45,8 +46,9 @@ export function IconButton(props: {
   readonly label: string;
   readonly onClick: () => void;
 }): VNode {
+  const label = visibleText(props.label);
   return (
-    <button type="button" class="plain" title={props.label} aria-label={props.label} onClick={props.onClick}>
+    <button type="button" class="plain" title={label} aria-label={label} onClick={props.onClick}>
       <Icon name={props.icon} />
     </button>
   );

@@ -1,7 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { visibleText } from '../../base/visible_text.ts';
 import type { Loaded } from './hooks.ts';
-import { Empty } from './parts.tsx';
+import { Empty, Sentence } from './parts.tsx';
 
 export function Loading(): VNode {
   return (
@@ -27,7 +26,7 @@ export function When<T>(props: {
   if (loaded.error !== undefined) {
     return (
       <div class="notice bad bar" role="alert">
-        <p class="grow sentence">{visibleText(loaded.error)}</p>
+        <Sentence class="grow" text={loaded.error} />
         <button type="button" onClick={loaded.reload}>
           Try again
         </button>

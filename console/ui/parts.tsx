@@ -1,5 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { visibleText } from '../../base/visible_text.ts';
+import { useTitle } from './hooks.ts';
 import { Icon, type IconName } from './icon.tsx';
 
 /** Shows text that a client chose, with its invisible characters spelled out and its writing direction isolated. */
@@ -15,10 +16,20 @@ export function Badge(props: { readonly tone: Tone; readonly children: Component
 
 export function Alert({ message }: { readonly message: string | undefined }): VNode | null {
   return message === undefined ? null : (
-    <p class={/^\p{L}/u.test(message) ? 'notice bad sentence' : 'notice bad'} role="alert">
+    <p class={classOf(message, 'notice bad')} role="alert">
       {visibleText(message)}
     </p>
   );
+}
+
+/** Shows a message of the server as a sentence. */
+export function Sentence(props: { readonly text: string; readonly class?: string }): VNode {
+  return <p class={classOf(props.text, props.class)}>{visibleText(props.text)}</p>;
+}
+
+/** The capital letter would reach past a quotation mark, and change a name. */
+function classOf(text: string, others = ''): string {
+  return /^\p{L}/u.test(text) ? `${others} sentence` : others;
 }
 
 export function Empty(props: {
@@ -43,9 +54,10 @@ export function Heading(props: {
   readonly hint: string;
   readonly children?: ComponentChildren;
 }): VNode {
+  useTitle(props.title);
   return (
     <header class="bar">
-      <div class="grow">
+      <div class="grow title">
         <h1>
           <Name text={props.title} />
         </h1>
@@ -53,6 +65,29 @@ export function Heading(props: {
       </div>
       {props.children}
     </header>
+  );
+}
+
+export function Card(props: {
+  readonly title: string;
+  readonly hint?: string | undefined;
+  /** Buttons beside the title. */
+  readonly actions?: ComponentChildren;
+  /** Whether it takes a whole row of `.cards`. */
+  readonly isWide?: boolean;
+  readonly children: ComponentChildren;
+}): VNode {
+  return (
+    <section class={props.isWide === true ? 'card stack whole' : 'card stack'} aria-label={props.title}>
+      <div class="bar">
+        <div class="grow title">
+          <h2>{props.title}</h2>
+          <small>{props.hint}</small>
+        </div>
+        {props.actions}
+      </div>
+      {props.children}
+    </section>
   );
 }
 

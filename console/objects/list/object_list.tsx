@@ -2,6 +2,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Entry } from '../../api/s3.ts';
+import { isFocusIdle } from '../../ui/focus.ts';
 import { counted, readableTime } from '../../ui/format.ts';
 import { useEvent } from '../../ui/hooks.ts';
 import { Icon } from '../../ui/icon.tsx';
@@ -82,7 +83,7 @@ export function ObjectList(props: ListProps): VNode {
   }, [wantsEnd, isComplete]);
   useLayoutEffect(() => {
     // Opening a folder or ending a selection removes the element that had the focus.
-    if (document.activeElement === document.body) viewport.current?.focus();
+    if (isFocusIdle()) viewport.current?.focus();
   }, [listing, ...props.focusAfter]);
   const { error, isDenied } = listing;
   const reload = (): void => void listing.refresh();

@@ -188,7 +188,7 @@ test('a dropped folder continues after a visit to another room and a reload', as
   const parts = await watchParts(page, 1);
   await drop(page, [folder]);
   await expect.poll(() => parts.stored, patience).toEqual([1]);
-  await page.getByRole('link', { name: 'Settings' }).click();
+  await page.getByRole('link', { name: 'Preferences' }).click();
   await page.getByLabel('Theme').waitFor();
   await page.reload();
   parts.limit = 2;

@@ -59,11 +59,15 @@ onEachBackend((visit) => {
     await s3.send(subscribe);
     await s3.send(new PutObjectCommand({ Bucket: 'watched', Key: 'a', Body: 'a' }));
     await expect.poll(() => received).toEqual(['Bearer token watched/a']);
+    const queue = page.getByRole('table', { name: 'Delivery since' }).getByRole('row', { name: 'hook' });
+    await queue.getByRole('cell').nth(2).getByText('1').waitFor();
+    await inspect(visit, 'event-queues');
 
     await button(page, 'Remove hook').click();
     await page.keyboard.type('hook');
     await save(page);
     await page.getByText('No destinations yet').waitFor();
+    await page.locator('main:focus').waitFor();
     await expect(s3.send(subscribe)).rejects.toMatchObject({ name: 'InvalidArgument' });
   });
 
