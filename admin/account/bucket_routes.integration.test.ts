@@ -12,6 +12,7 @@ import { openFilesystemBackend } from '../../backend/filesystem/filesystem_backe
 import { encodeAcl } from '../../s3/access/acl.ts';
 import { alice, aliceOwner, bob, region } from '../../s3/testing/harness.ts';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
+import { writeMarker } from '../buckets/markers.ts';
 import { administrators } from '../http/authenticate.ts';
 import type { AdminOptions } from '../options.ts';
 import { serveAdmin, type AdminServer } from '../server.ts';
@@ -201,20 +202,44 @@ test('pages that run out of time miss nothing, and their markers name no hidden 
   let nowMs = performance.now();
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 4000));
   const names = [];
-  const marked = [];
+  const markers = [];
   for (let query = ''; ;) {
     const { buckets, next_marker: marker } = await list(caller, query);
     names.push(...buckets.map(({ name }) => name));
     if (marker === null) break;
-    marked.push(Buffer.from(marker.split('.')[0] ?? '', 'base64url').toString());
+    markers.push(Buffer.from(marker, 'base64url').toString('latin1'));
     query = `?marker=${marker}`;
   }
   clock.mockRestore();
   expect(names).toEqual(['by-acl', 'team']);
-  expect([...new Set(marked)]).toEqual(['', 'by-acl', 'team']);
+  expect(markers.join()).not.toMatch(/blocked|policy|homes|their/);
+  expect(new Set(markers.map(({ length }) => length)).size).toBe(1);
   expect((await list(caller, '?max_buckets=1')).buckets).toHaveLength(1);
   expect((await send('GET /account/buckets?marker=x', basic(caller))).status).toBe(400);
 });
+
+test("a caller can't choose where a page begins, which would let it search for hidden names", async () => {
+  const caller = user('seeker', { policy: [{ bucket: 'team', actions: ['s3:*'] }] });
+  const marker = writeMarker({ key: 'h', id: '1' }) ?? '';
+  expect((await send(`GET /account/buckets?marker=${marker}`, basic(caller))).status).toBe(400);
+});
+
+test.each(['key', 'session'] as const)(
+  "a %s with a policy of its own doesn't read its user's",
+  async (kind) => {
+    const policies = rightsOf(homeFolders);
+    const boundary = { kind: 'boundary', policies } as const;
+    const rights = async (fields: Partial<Credential>): Promise<unknown> =>
+      JSON.parse((await send('GET /account/rights', basic(user('reader', { policies, ...fields })))).body);
+    expect(await rights({ limits: [boundary] })).toMatchObject({
+      policies: [{ document: homeFolders }],
+      limits: [{ kind: 'boundary' }],
+    });
+    expect(await rights({ limits: [boundary, { kind, policies: narrowed }] })).toEqual({
+      limits: [{ kind, policies: [{ source: 'a test', document: narrowed[0]?.rights }] }],
+    });
+  },
+);
 
 test('temporary credentials sign their requests', async () => {
   const caller = user('session', { policy: allOfHomes, temporary: { token: 'token', issuedMs: 0 } });

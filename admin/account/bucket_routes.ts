@@ -1,13 +1,14 @@
+import { randomBytes } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import type { Hono } from 'hono';
 import { mayBeGrantedAnywhere } from '../../auth/policy/reach.ts';
 import type { Backend, Bucket, Owner } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
-import { readMarker, writeMarker } from '../buckets/markers.ts';
+import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { Router } from '../http/router.ts';
-import { invalidParameter } from '../http/validation.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
+import { bucketOfMarker, markerAfter } from './bucket_markers.ts';
 import { BucketView, type Amounts } from './bucket_view.ts';
 import { accountBuckets as api, type AccountBucket } from './buckets_api.ts';
 
@@ -23,36 +24,24 @@ const reuseMs = 10_000;
 /** Routes that tell callers which buckets and prefixes are theirs. */
 export function accountBucketRoutes(options: AdminOptions): Hono<AdminEnv> {
   const { backend } = options;
+  const sealer = options.console?.sealer ?? new SecretSealer({ clusterSecret: randomBytes(32), randomBytes });
   const router = new Router(api);
   const readAmounts = amountReader(options);
 
   router.serve('GET /account/buckets', async ({ query }, c) => {
-    // A marker names the last bucket that was shown and counts those after it, whose names the caller must not learn.
-    const { key = '', id = '0' } = readMarker(query.marker);
-    if (!/^\d{1,9}$/.test(id)) throw invalidParameter('marker', 'expected next_marker of the previous page');
+    const after = query.marker === undefined ? undefined : bucketOfMarker(query.marker, sealer);
     const view = new BucketView(c, { ...options, amounts: await readAmounts() });
     const buckets: AccountBucket[] = [];
     const page = { buckets, may_create: mayBeGrantedAnywhere(c.var.credential, 's3:createbucket') };
     const endMs = performance.now() + pageMs;
     let pauseMs = 0;
-    let hidden = 0;
-    let toSkip = Number(id);
-    let hasAdvanced = false;
-    for await (const bucket of allBuckets(backend, { owner: c.var.owner, after: key })) {
-      if (toSkip-- > 0) {
-        hidden += 1;
-        continue;
-      }
-      if (buckets.length === query.max_buckets || (hasAdvanced && performance.now() > endMs)) {
-        return {
-          ...page,
-          next_marker: writeMarker({ key: buckets.at(-1)?.name ?? key, id: String(hidden) }),
-        };
-      }
+    let last: string | undefined;
+    for await (const bucket of allBuckets(backend, { owner: c.var.owner, after })) {
+      if (last !== undefined && (buckets.length === query.max_buckets || performance.now() > endMs))
+        return { ...page, next_marker: markerAfter(last, sealer) };
       const row = view.listed(bucket);
       if (row !== undefined) buckets.push(row);
-      hidden = row === undefined ? hidden + 1 : 0;
-      hasAdvanced = true;
+      last = bucket.name;
       if (performance.now() > pauseMs) {
         await setImmediate();
         pauseMs = performance.now() + turnMs;
@@ -72,9 +61,9 @@ export function accountBucketRoutes(options: AdminOptions): Hono<AdminEnv> {
 
 async function* allBuckets(
   backend: Backend,
-  { owner, after }: { readonly owner: Owner; readonly after: string },
+  { owner, after }: { readonly owner: Owner; readonly after: string | undefined },
 ): AsyncGenerator<Bucket> {
-  let startAfter = after === '' ? undefined : after;
+  let startAfter = after;
   do {
     const page = await backend.listBuckets({
       ...{ owner, ofAllOwners: true, withSettings: true, maxBuckets: bucketsPerListing },

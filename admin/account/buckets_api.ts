@@ -51,7 +51,7 @@ export const accountBuckets = {
     summary:
       'Lists the buckets that the caller can reach, with their usage and the prefixes that are open to it.',
     query: z.strictObject({
-      marker: text.max(256).optional().describe('next_marker of the previous page.'),
+      marker: text.max(512).optional().describe('next_marker of the previous page.'),
       max_buckets: wholeNumber(1, 1000).default(1000),
     }),
     answer: page,

@@ -13,8 +13,10 @@ const heldPolicy = named('HeldPolicy', {
   policy: users['POST /users/{name}/policy'].body.shape.policy,
   document: text.optional().describe('An IAM policy document in place of policy.'),
 });
+export type HeldPolicy = Json<typeof heldPolicy>;
+
 const ownRights = named('OwnRights', {
-  policies: z.array(heldPolicy),
+  policies: z.array(heldPolicy).optional().describe('Absent for a key or a token with a policy of its own.'),
   limits: z
     .array(
       named('RightsLimit', { kind: z.enum(['key', 'boundary', 'session']), policies: z.array(heldPolicy) }),

@@ -1,11 +1,11 @@
 import type { Hono } from 'hono';
-import type { NamedPolicy } from '../../auth/credentials.ts';
+import type { Limit, NamedPolicy } from '../../auth/credentials.ts';
 import { PolicyError } from '../../auth/errors.ts';
 import { prefixPolicy } from '../../auth/policy/prefix_policy.ts';
 import { ControlRefusedError } from '../http/refused_error.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { clients as api, type OwnRights } from './client_api.ts';
+import { clients as api, type HeldPolicy, type OwnRights } from './client_api.ts';
 
 export function clientRoutes({ clientTrust }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(api);
@@ -22,15 +22,22 @@ export function clientRoutes({ clientTrust }: AdminOptions): Hono<AdminEnv> {
   });
   router.serve('GET /account/rights', (_, c) => {
     const { policy, policies = [], limits = [] } = c.var.credential;
+    const own = limits.filter(({ kind }) => kind !== 'boundary');
+    // Such a key is made to be handed to others, who must not learn what else its user can reach.
+    if (own.length > 0) return { limits: own.map(describeLimit) };
     const grants = policy.length === 0 ? [] : [{ source: 'grants', rights: policy }];
     return {
       policies: [...grants, ...policies].map(describePolicy),
-      limits: limits.map((limit) => ({ kind: limit.kind, policies: limit.policies.map(describePolicy) })),
+      limits: limits.map(describeLimit),
     };
   });
   return router;
 }
 
-function describePolicy({ source, rights }: NamedPolicy): OwnRights['policies'][number] {
+function describeLimit({ kind, policies }: Limit): OwnRights['limits'][number] {
+  return { kind, policies: policies.map(describePolicy) };
+}
+
+function describePolicy({ source, rights }: NamedPolicy): HeldPolicy {
   return typeof rights === 'string' ? { source, document: rights } : { source, policy: rights };
 }

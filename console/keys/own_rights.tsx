@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { OwnRights } from '../../admin/account/client_api.ts';
+import type { HeldPolicy, OwnRights } from '../../admin/account/client_api.ts';
 import type { Session } from '../api/session.ts';
 import { Code } from '../ui/code.tsx';
 import { useLoaded } from '../ui/hooks.ts';
@@ -27,7 +27,11 @@ export function MyRights({ session }: { readonly session: Session }): VNode {
       <When loaded={loaded}>
         {({ policies, limits }) => (
           <>
-            {policies.length === 0 ? (
+            {policies === undefined ? (
+              <p class="notice quiet">
+                This key has a policy of its own, so it doesn't show those of its user.
+              </p>
+            ) : policies.length === 0 ? (
               <Empty icon="policy" title="No policy gives you rights" hint="Ask an administrator for some." />
             ) : (
               <Policies title="Your policies" hint='"May not" wins over "May".' policies={policies} />
@@ -35,7 +39,7 @@ export function MyRights({ session }: { readonly session: Session }): VNode {
             {limits.map(({ kind, policies }) => (
               <Policies
                 title={limitTitles[kind]}
-                hint="This adds nothing. Of the rights above, you keep those that it allows too."
+                hint="This adds nothing. Of your user's rights, you keep those that it allows too."
                 policies={policies}
               />
             ))}
@@ -46,7 +50,9 @@ export function MyRights({ session }: { readonly session: Session }): VNode {
   );
 }
 
-function Policies(props: Pick<OwnRights, 'policies'> & Readonly<Record<'title' | 'hint', string>>): VNode {
+function Policies(
+  props: { readonly policies: readonly HeldPolicy[] } & Readonly<Record<'title' | 'hint', string>>,
+): VNode {
   return (
     <section class="card stack">
       <div>

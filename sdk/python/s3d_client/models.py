@@ -751,7 +751,8 @@ Outcome = TypedDict("Outcome", {
 })
 
 OwnRights = TypedDict("OwnRights", {
-    "policies": "list[HeldPolicy]",
+    # Absent for a key or a token with a policy of its own.
+    "policies": NotRequired["list[HeldPolicy]"],
     # Each limit must allow a request too.
     "limits": "list[RightsLimit]",
 })

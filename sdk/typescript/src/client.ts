@@ -752,7 +752,8 @@ export interface Outcome {
 }
 
 export interface OwnRights {
-  policies: HeldPolicy[];
+  /** Absent for a key or a token with a policy of its own. */
+  policies?: HeldPolicy[] | undefined;
   /** Each limit must allow a request too. */
   limits: RightsLimit[];
 }
