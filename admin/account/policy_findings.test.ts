@@ -59,3 +59,10 @@ test.each([
     { severity: 'error', line, message: expect.stringContaining(words) as string },
   ]);
 });
+
+test("statements aren't checked one by one if together they have too many wildcards, because each is expensive", () => {
+  const wild = { ...read, Action: Array.from({ length: 200 }, () => 's3:Get*') };
+  expect(found(documentOf(wild, wild, { ...read, Effect: 'allow' }))).toEqual([
+    expect.stringContaining('at most 256 actions with wildcards'),
+  ]);
+});

@@ -1,7 +1,7 @@
 /** Runs the checks that storing a policy would run, and finds the line of each mistake. */
 import { PolicyError } from '../../auth/errors.ts';
 import { checkDocument, documentWarnings } from '../../auth/policy/access.ts';
-import { maxPolicyBytes, parsePolicy } from '../../auth/policy/document.ts';
+import { hasTooManyWildcards, maxPolicyBytes, parsePolicy } from '../../auth/policy/document.ts';
 import { describePlace, statementSpans } from '../../auth/policy/places.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
 import { actionMistake } from '../../auth/policy/vocabulary.ts';
@@ -24,13 +24,16 @@ export function policyFindings(draft: PolicyDraft): PolicyFinding[] {
   const { Version, Statement = [] } = (JSON.parse(document) ?? {}) as Fields;
   const spans = statementSpans(document);
   const statements = [Statement].flat().filter(isObject);
+  // One by one, each statement could use up the limit that bounds the work on a whole policy.
+  if (refusal !== undefined && draft.kind !== 'bucket' && hasTooManyWildcards(statements))
+    return [{ severity: 'error', line: 1, message: refusal }];
   // The checker stops at its first mistake, so it gets the statements one by one.
   const findings = Iterator.from(statements)
     .flatMap((statement, at) => {
       const range = { from: spans[at]?.start.line ?? 1, to: spans[at]?.end.line ?? lines.length };
       const version = Version === '2012-10-17' ? { Version } : {};
       const alone = { ...draft, document: JSON.stringify({ ...version, Statement: statement }) };
-      return remarksOn(statement, alone).map((remark) => ({
+      return Iterator.from(remarksOn(statement, alone)).map((remark) => ({
         ...remark,
         line: lineOf(remark.message, { lines, ...range }),
       }));

@@ -1,6 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import { unzipSync } from 'fflate';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { alice, openHarness, region } from '../../s3/testing/harness.ts';
 import { zipEntries, zipOf } from './zip_archive.ts';
 import { ZipSource, type SourceObject } from './zip_source.ts';
@@ -75,4 +75,11 @@ test.each([
     head: async (key: string) => objectOf(key),
   };
   await expect(zipEntries(source, everything)).rejects.toThrow(limit);
+});
+
+test('a folder within another one of the selection is not listed again', async () => {
+  const { source } = await bucketWith({ 'a/b/c': 'C', d: 'D' });
+  const list = vi.spyOn(source, 'list');
+  await zipEntries(source, { ...everything, folders: ['a/b/', 'a/', 'a/b'] });
+  expect(list.mock.calls).toEqual([['a/']]);
 });

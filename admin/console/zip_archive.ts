@@ -1,3 +1,4 @@
+import { coveringPrefixes } from '../../base/covering_prefixes.ts';
 import type { ReplyStream } from '../../s3/http/reply.ts';
 import { ConsoleError } from './requests.ts';
 import { ZipPaths } from './zip_paths.ts';
@@ -47,7 +48,7 @@ export async function zipEntries(
       throw tooLarge('at most 100,000 files and folders, and 8 MiB of names');
   };
   for (const name of new Set(objects)) add(await source.head(prefix + name));
-  for (const name of new Set(folders)) {
+  for (const name of coveringPrefixes(folders)) {
     let isTried = false;
     for await (const object of source.list(prefix + name)) {
       add(object);

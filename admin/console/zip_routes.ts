@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
+import { principalArn } from '../../auth/policy/access.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
 import { requestClient } from '../../base/request_client.ts';
@@ -50,7 +51,7 @@ export function zipRoutes(options: RouteOptions): Hono<AdminEnv> {
       { ...c.req.query(), object: c.req.queries('object'), folder: c.req.queries('folder') },
       zipQuery,
     );
-    const person = session.keyless?.person ?? session.credential.accessKeyId;
+    const person = principalArn(session.credential);
     if (running.length >= maxZips || running.filter((other) => other === person).length >= maxZipsOfPerson)
       throw new ConsoleError(
         'SlowDown',

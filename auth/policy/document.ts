@@ -94,7 +94,7 @@ export function parsePolicy(text: string, rules: PolicyRules | DocumentKind): Po
   if (listed.length === 0 || listed.length > maxStatements) {
     throw new PolicyError(`A policy must have 1 to ${maxStatements} statements`);
   }
-  if (typeof rules === 'string' && listed.flatMap(wildcardActionsOf).length > maxWildcardActions) {
+  if (typeof rules === 'string' && hasTooManyWildcards(listed)) {
     throw new PolicyError(`A policy can have at most ${maxWildcardActions} actions with wildcards`);
   }
   const variables = version === '2012-10-17';
@@ -113,6 +113,11 @@ export function parsePolicy(text: string, rules: PolicyRules | DocumentKind): Po
     }
   });
   return { statements, variables, byAction: new Map() };
+}
+
+/** Returns whether the statements of an IAM document, as parsed JSON, exceed the limit on actions with wildcards. */
+export function hasTooManyWildcards(statements: readonly unknown[]): boolean {
+  return statements.flatMap(wildcardActionsOf).length > maxWildcardActions;
 }
 
 function wildcardActionsOf(item: unknown): unknown[] {

@@ -1,3 +1,4 @@
+import { coveringPrefixes } from '../../base/covering_prefixes.ts';
 import type { Tags } from '../backend.ts';
 import type { LifecycleFilter, LifecycleRule } from './rules.ts';
 
@@ -142,7 +143,5 @@ function matches(filter: LifecycleFilter, version: RuledVersion): boolean {
 
 /** Returns the fewest prefixes that cover all object keys to which the rules apply, ordered by their UTF-8 bytes. */
 export function prefixesOf(rules: readonly LifecycleRule[]): string[] {
-  const all = rules.filter(({ enabled }) => enabled).map(({ filter }) => filter.prefix ?? '');
-  const sorted = [...new Set(all)].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
-  return sorted.filter((prefix, i) => !sorted.slice(0, i).some((shorter) => prefix.startsWith(shorter)));
+  return coveringPrefixes(rules.filter(({ enabled }) => enabled).map(({ filter }) => filter.prefix ?? ''));
 }

@@ -38,6 +38,7 @@ export function consoleGateway() {
       context: {},
     } as ExternalIdentity,
     providers: new Set(['corp']),
+    s3App: undefined as ReturnType<ConsoleOptions['s3App']>,
   };
   const clock = (): number => world.nowMs;
   const clusterSecret = randomBytes(32);
@@ -69,7 +70,7 @@ export function consoleGateway() {
     console: {
       ...{ sessions, credentials, directory, passwords, providers, temporary, sealer, clock },
       ownHosts: ['console.example'],
-      s3App: () => undefined,
+      s3App: () => world.s3App,
       s3Listener: { port: 1, tls: true },
     } satisfies ConsoleOptions,
   } as unknown as AdminOptions;
@@ -94,6 +95,7 @@ export function consoleGateway() {
   return {
     ...parts,
     world,
+    console: options.console,
     failedLogins,
     call,
     signIn: (login: object) => call('POST /session', {}, login),

@@ -171,3 +171,13 @@ it('refuses a marker of another bucket or prefix', async () => {
     await expect(wrong()).rejects.toMatchObject({ code: 'InvalidArgument' });
   }
 });
+
+it('reads fewer rows in a step if the rules are long, because each row is compared with all of them', async () => {
+  const bucket = await newBucket();
+  for (const key of ['a', 'b', 'c', 'd']) await put(fixture.engine, { bucket, key }, 'x');
+  const rules = Array.from({ length: 1000 }, (_, at): LifecycleRule => {
+    const prefix = 'a'.repeat(at);
+    return { id: String(at), enabled: true, filter: { form: 'filter', prefix }, expiration: { days: 1 } };
+  });
+  expect((await step(bucket, rules)).examined).toBe(1);
+});

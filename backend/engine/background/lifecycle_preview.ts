@@ -15,6 +15,8 @@ import { startsWith } from './lifecycle_pass.ts';
 
 const maxExamples = 5;
 const maxScans = 20;
+/** Length of the rules, as JSON, above which a step reads fewer rows: it compares each row with all rules without a pause. */
+const fullPageRulesLength = 20_000;
 const markerVersion = 1;
 
 /** Position of a preview. The client keeps it, so any gateway can take the next step. */
@@ -50,14 +52,17 @@ export async function previewLifecycle(
       (prefix) => ({ table: 'multipart', prefix: orderedPrefix(bucket.name, prefix) }) as const,
     ),
   ];
+  const limit = Math.ceil(
+    options.rowsPerPage * Math.min(1, fullPageRulesLength / JSON.stringify(rules).length),
+  );
   const tally = new Tally(context, { request, bucket, now });
   let marker = request.marker === undefined ? { range: 0 } : decodeMarker(request.marker, ranges);
-  for (let scans = 0; scans < maxScans && tally.examined < options.rowsPerPage; scans++) {
+  for (let scans = 0; scans < maxScans && tally.examined < limit; scans++) {
     const range = ranges[marker.range];
     if (range === undefined) break;
     const page = await context.state.scan({
       ...range,
-      limit: options.rowsPerPage,
+      limit,
       ...given({ startAfter: marker.after }),
     });
     const rows: Row[] = [...page.items];
