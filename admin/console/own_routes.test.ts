@@ -92,6 +92,15 @@ describe('a user', () => {
     expect([status, json['message']]).toEqual([403, expect.stringContaining(reason)]);
   });
 
+  test('with a boundary that allows it makes keys, by password and by key', async () => {
+    const inlinePolicies = [{ name: 'p', document: document('Allow', 'iam:*') }];
+    const ann = await asUser('ann', {
+      inlinePolicies,
+      boundary: 'arn:aws:iam::aws:policy/AdministratorAccess',
+    });
+    expect((await create(await asKey(await create(ann)))).status).toBe(200);
+  });
+
   test('changes the password with the old one, which ends its sessions', async () => {
     const ann = await asUser('ann');
     const change = (old: string) =>
@@ -192,6 +201,28 @@ describe('an edit of an own key', () => {
     expect(await widenings(ann, key)).toEqual(allRefused);
   });
 
+  test.each([{ policy: reading }, { expiresMs: Date.UTC(2030, 0, 2) }])(
+    "that is under way doesn't undo an administrator's new terms %j",
+    async (terms) => {
+      const key = await create(await asUser('ann', { inlinePolicies: [managing] }));
+      const session = await asKey(key);
+      vi.spyOn(gateway.directory, 'change').mockImplementationOnce(async (...call) => {
+        await gateway.users.editKey(idOf(key), terms);
+        return gateway.directory.change(...call);
+      });
+      expect((await edit(session, key, { document: null, expires: null })).status).toBe(403);
+      expect((await gateway.directory.keyHolder(idOf(key)))?.key.terms).toEqual(terms);
+    },
+  );
+
+  test("doesn't say whose a chosen ID is", async () => {
+    const ann = await asUser('ann', { admin: true });
+    await create(ann, { chosen });
+    expect((await create(await asUser('bob', { admin: true }), { chosen })).json['message']).toBe(
+      'this access key ID is taken; choose another',
+    );
+  });
+
   test('is refused to a token', async () => {
     const ann = await asUser('ann', { admin: true, inlinePolicies: [managing] });
     const [key, narrow] = [await create(ann), await create(ann, { document: reading })];
@@ -290,4 +321,18 @@ test("the console doesn't tell strangers where the database is that doesn't answ
     status: 503,
     json: { message: 'the metadata database does not answer; try again' },
   });
+});
+
+test('all keys of a user share its limit of zips', async () => {
+  const ann = await asUser('ann');
+  const [first, second] = [await asKey(await create(ann)), await asKey(await create(ann))];
+  const listing = Promise.withResolvers<Response>();
+  const fetch = vi.fn(() => listing.promise);
+  gateway.world.s3App = { fetch } as never;
+  const zips = [ann, first, second].map((session) => gateway.call('GET /zip?bucket=b', session));
+  await expect.poll(() => fetch.mock.calls.length).toBe(3);
+  fetch.mockResolvedValue(new Response(null, { status: 403 }));
+  expect((await gateway.call('GET /zip?bucket=b', second)).status).toBe(429);
+  listing.resolve(new Response(null, { status: 403 }));
+  await Promise.all(zips);
 });

@@ -122,7 +122,7 @@ export function loggedPath({ req: { path } }: Context<AdminEnv>): string {
   const start = /^(?:\/console)?\/keys\//.exec(path)?.[0];
   if (start === undefined) return path;
   // A secret may have slashes, so all that comes before the verb counts as the ID.
-  const verb = /\/(?:rotate|disable|enable)$/.exec(path)?.[0] ?? '';
+  const verb = /\/(?:rotate|disable|enable|terms)$/.exec(path)?.[0] ?? '';
   const claimed = path.slice(start.length, path.length - verb.length);
   return `${start}${loggedKeyId(claimed, { exists: false })}${verb}`;
 }

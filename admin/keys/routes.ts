@@ -17,10 +17,11 @@ export function keyRoutes({ users, directory, backend }: AdminOptions): Hono<Adm
   router.serve('POST /users/{name}/chosen-keys', async ({ path, body }, c) => {
     const { access_key_id: accessKeyId, secret_access_key: secretAccessKey } = body.chosen;
     const terms = given({ expiresMs: body.expires, description: body.description, policy: body.document });
-    c.set('subject', { terms, createdKey: accessKeyId });
     await users
       .by(adminActor(c, 'key add'))
       .addKey(path.name, Object.keys(terms).length > 0 ? terms : undefined, { accessKeyId, secretAccessKey });
+    // Until the key exists, its ID may be a secret in the wrong field.
+    c.set('subject', { terms, createdKey: accessKeyId });
     return body.chosen;
   });
 

@@ -1,7 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess } from '../../auth/policy/access.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
-import { ownUser } from '../credentials/rights.ts';
+import { ownUser, rightsOfKey, rightsOfUser, type CredentialRights } from '../credentials/rights.ts';
 import { arnOf } from '../store/arns.ts';
 import { actorOf } from '../store/audit.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
@@ -107,6 +108,11 @@ export class OwnAccess {
         keys: [...kept, withEditedTerms(key, { expiresMs, description, policy })],
       }));
       return { ...pair, expiresMs };
+    }).catch((error: unknown) => {
+      // The directory's message tells whether the key is one of the config, which are mostly those of administrators.
+      if (error instanceof UserRefusedError && error.code === 'AlreadyExists')
+        throw new UserRefusedError('AlreadyExists', 'this access key ID is taken; choose another');
+      throw error;
     });
   }
 
@@ -169,9 +175,27 @@ export class OwnAccess {
     action: Action,
     work: (change: DirectoryChange, user: User | undefined) => Promise<T>,
   ): Promise<T> {
-    return this.#directory.change(actorOf({ ...this.#caller, action }), async (change) =>
-      work(change, await this.#permitted(action, change)),
-    );
+    return this.#directory.change(actorOf({ ...this.#caller, action }), async (change) => {
+      const user = await this.#permitted(action, change);
+      if (user !== undefined && (await this.#hasOtherRights(change, user)))
+        refuse('your rights have just changed; try again');
+      return work(change, user);
+    });
+  }
+
+  /** The caller's rights were read before the transaction. With those, a request could undo a change that has narrowed them. */
+  async #hasOtherRights(change: DirectoryChange, user: User): Promise<boolean> {
+    const { credential, person } = this.#caller;
+    // The rights of a provider's person are those of the login, and not those of its user.
+    if (person !== undefined) return false;
+    const key = user.keys.find(({ accessKeyId }) => accessKeyId === credential.accessKeyId);
+    const now = await (key === undefined ? rightsOfUser(change, user) : rightsOfKey(change, { user, key }));
+    const bounds = (rights: CredentialRights): unknown[] => {
+      const { admin, policy, policies = [], limits = [], expiresMs } = rights;
+      // A login has an expiry of its own, which doesn't limit its keys.
+      return [admin, policy, policies, limits, key && expiresMs];
+    };
+    return now === undefined || !isDeepStrictEqual(bounds(now), bounds(credential));
   }
 
   async #permitted(action: Action, view: DirectoryView): Promise<User | undefined> {
