@@ -1,11 +1,10 @@
 import type { Hono } from 'hono';
 import { knownActions, knownObjectActions, listingActions } from '../../auth/actions.ts';
-import { PolicyError, StepsExceededError } from '../../auth/errors.ts';
+import { PolicyError } from '../../auth/errors.ts';
 import { describeAnswer, principalArn, type Explanation } from '../../auth/policy/access.ts';
 import { s3Arn, splitS3Arn } from '../../auth/policy/own_rights.ts';
 import { actionMistake, isIdentityKey } from '../../auth/policy/vocabulary.ts';
 import type { DirectoryView } from '../../iam/store/directory.ts';
-import { HttpError } from '../http/errors.ts';
 import type { AnswerOf } from '../http/route.ts';
 import { Router } from '../http/router.ts';
 import { invalidParameter } from '../http/validation.ts';
@@ -44,9 +43,7 @@ export function accessRoutes({ access, directory, backend, region }: AdminOption
         resourceAccount === undefined || resourceAccount === 'aws' ? credential.accountId : resourceAccount,
       values: (key) => values.get(key),
     }).catch((error: unknown) => {
-      if (error instanceof PolicyError) throw invalidParameter('draft', error.message);
-      if (!(error instanceof StepsExceededError)) throw error;
-      throw new HttpError(error.message, { code: 'PolicyTooComplex', status: 409 });
+      throw error instanceof PolicyError ? invalidParameter('draft', error.message) : error;
     });
     const lacksBucket =
       knownActions.has(action) && action !== 's3:createbucket' && explanation.bucketAccount === undefined;

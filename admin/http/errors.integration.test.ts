@@ -1,4 +1,4 @@
-/** Every route of the OpenAPI document answers the same faults in the same way. */
+/** Every route answers the same faults, and the same wrong callers, in the same way. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { staticCredentials } from '../../auth/static_credentials.ts';
 import { BackendError } from '../../backend/errors.ts';
@@ -8,6 +8,8 @@ import { memoryDirectory } from '../../iam/testing/memory_directory.ts';
 import { createRegistry } from '../../server/metrics/registry.ts';
 import { createHarness } from '../../s3/testing/harness.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { createAdminApp } from '../app.ts';
+import { consoleGateway, password } from '../console/testing/console_gateway.ts';
 import { administrators } from './authenticate.ts';
 import { openApiDocument } from '../openapi/document.ts';
 import type { AdminOptions } from '../options.ts';
@@ -76,6 +78,8 @@ const routes = Object.entries(openApiDocument().paths).flatMap(([path, operation
   })),
 );
 
+const gateway = consoleGateway();
+let options: AdminOptions;
 let server: AdminServer;
 let failure: Error;
 const unavailable = new BackendError('ServiceUnavailable', 'no leader');
@@ -88,9 +92,11 @@ function failing(error?: Error): never {
 }
 
 beforeAll(async () => {
-  const credentials = staticCredentials([admin]);
+  const credentials = staticCredentials([admin, { ...admin, accessKeyId: 'USER', admin: false }]);
   const { directory, users } = memoryDirectory({ state: failing() });
-  const options: AdminOptions = {
+  options = {
+    console: gateway.console,
+    diagnostics: failing(),
     view: failing(),
     control: failing(),
     usages: failing(),
@@ -178,3 +184,62 @@ test.each([unavailable, new UnavailableError('no leader'), new UnknownOutcomeErr
     expect(Object.entries(answers).filter(([line, status]) => status !== wanted(line))).toEqual([]);
   },
 );
+
+describe('each route that is mounted', () => {
+  type Headers = Record<string, string>;
+  const open =
+    /^GET \/(?:health(?:\/(?:live|ready|write))?|console\/?|console\/(?:callback|login|x\.js))$|^POST \/console\/(?:login|session)$/;
+  /** These routes check their body before the session. */
+  const bodies: Readonly<Record<string, object>> = {
+    'POST /console/password': { old_password: 'a', new_password: 'b' },
+    'POST /console/share': { bucket: 'b', key: 'k', expires_s: 1, endpoint: 'http://127.0.0.1' },
+  };
+
+  /** Returns the lines whose status is none of the expected ones. */
+  async function exceptions(headers: Headers, { of = /./, expected = 401 } = {}): Promise<string[]> {
+    const lines = createAdminApp(options)
+      .routes.filter(({ method }) => method !== 'ALL')
+      .map(
+        ({ method, path }) =>
+          `${method} ${path.replace(/:name\{.*/, 'x.js').replace(/:\w+(?:\{.*\})?/g, '1')}`,
+      )
+      .filter((line) => of.test(line) && !open.test(line));
+    expect(lines.length).toBeGreaterThan(10);
+    const wrong = [];
+    for (const line of new Set(lines)) {
+      const [method = '', path = ''] = line.split(' ');
+      const body = /^(?:GET|HEAD)$/.test(method) ? null : JSON.stringify(bodies[line] ?? {});
+      const answer = await fetch(`http://127.0.0.1:${server.port}${path}`, { method, headers, body });
+      await answer.arrayBuffer();
+      if (answer.status !== expected) wrong.push(`${line} ${answer.status}`);
+    }
+    return wrong;
+  }
+
+  async function signIn(name: string, fields = { admin: true }): Promise<Headers> {
+    await gateway.addUser(name, fields);
+    return (await gateway.signIn({ user_name: name, password })).session;
+  }
+
+  test('needs credentials, and of a session both the cookie and the token', async () => {
+    const { cookie = '', ...token } = await signIn('half');
+    for (const headers of [{}, { cookie }, token]) expect(await exceptions(headers)).toEqual([]);
+  });
+
+  test('refuses a session that has ended, also where one is accepted without a quorum', async () => {
+    const session = await signIn('gone');
+    await gateway.call('DELETE /session', session);
+    expect(await exceptions(session)).toEqual([]);
+  });
+
+  test('needs an administrator, except under /account/ and /console/', async () => {
+    const key = { authorization: `Basic ${btoa('USER:secret')}` };
+    for (const headers of [key, await signIn('plain', { admin: false })])
+      expect(await exceptions(headers, { of: / \/(?!account\/|console\/)/ })).toEqual([]);
+  });
+
+  test('refuses a change by a page of another origin', async () => {
+    const headers = { ...(await signIn('lured')), origin: 'https://other.example' };
+    expect(await exceptions(headers, { of: /^(?!GET|HEAD)/, expected: 403 })).toEqual([]);
+  });
+});
