@@ -1,11 +1,12 @@
 import type { VNode } from 'preact';
 import type { RequestTotals } from '../../admin/diagnostics/api.ts';
+import { readableMs } from '../../base/durations.ts';
 import { percentileMs } from '../../base/latency_histogram.ts';
 import type { Session } from '../api/session.ts';
-import { useLoaded } from '../ui/hooks.ts';
+import { useJson } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { Empty, Name, Table } from '../ui/parts.tsx';
-import { bytesPerSecond, latency, shortNumber } from './units.ts';
+import { bytesPerSecond, shortNumber } from './units.ts';
 
 const maxRows = 20;
 
@@ -16,7 +17,7 @@ export function Busiest(props: {
   readonly by: string;
 }): VNode {
   const url = `/diagnostics/top?${props.query}&${new URLSearchParams({ by: props.by, interval_ms: '3000' }).toString()}`;
-  const loaded = useLoaded((signal) => props.session.json<RequestTotals>(url, { signal }), [url], 500);
+  const loaded = useJson<RequestTotals>(props.session, url, 500);
   return <When loaded={loaded}>{(totals) => <Totals {...totals} />}</When>;
 }
 
@@ -52,8 +53,8 @@ function Totals({ groups, running, interval_ms, unreachable = [] }: RequestTotal
               `${shortNumber(group.errors / seconds)}/s`,
               bytesPerSecond(group.received_bytes / seconds),
               bytesPerSecond(group.sent_bytes / seconds),
-              latency(percentileMs(group.latency_ms, 0.5)),
-              latency(percentileMs(group.latency_ms, 0.99)),
+              readableMs(percentileMs(group.latency_ms, 0.5)),
+              readableMs(percentileMs(group.latency_ms, 0.99)),
             ])}
         />
       )}
@@ -65,7 +66,7 @@ function Totals({ groups, running, interval_ms, unreachable = [] }: RequestTotal
             request.operation,
             clipped(request.bucket),
             clipped(request.key),
-            latency(request.duration_ms),
+            readableMs(request.duration_ms),
             clipped(request.access_key_id ?? request.client ?? ''),
           ])}
         />

@@ -3,25 +3,17 @@ import type { CapacityHistory } from '../../admin/history/api.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';
-import { useLoaded } from '../ui/hooks.ts';
+import { useJson } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { Chart } from './chart.tsx';
+import { weekdayFormat } from './units.ts';
 
 const dayMs = 86_400_000;
-const hourFormat = new Intl.DateTimeFormat(undefined, {
-  weekday: 'short',
-  hour: 'numeric',
-  minute: '2-digit',
-});
 const dayFormat = new Intl.DateTimeFormat(undefined, { month: 'short', day: 'numeric' });
 
 /** Card with the used space of up to 90 days, and with the time until the store is full if that can be told. */
 export function CapacityTrend({ session }: { readonly session: Session }): VNode {
-  const loaded = useLoaded(
-    (signal) => session.json<CapacityHistory>('/history/capacity', { signal }),
-    [],
-    60_000,
-  );
+  const loaded = useJson<CapacityHistory>(session, '/history/capacity', 60_000);
   return <When loaded={loaded}>{(history) => <Trend {...history} />}</When>;
 }
 
@@ -53,7 +45,9 @@ function Trend({ samples, interval_s, full_in_days: days }: CapacityHistory): VN
       fromMs={nowMs - spanMs}
       toMs={toMs}
       format={readableBytes}
-      formatTime={(timeMs) => (spanMs < 6 * dayMs ? hourFormat : dayFormat).format(Math.min(timeMs, nowMs))}
+      formatTime={(timeMs) =>
+        (spanMs < 6 * dayMs ? weekdayFormat : dayFormat).format(Math.min(timeMs, nowMs))
+      }
       isBytes
     >
       {days === null ? (

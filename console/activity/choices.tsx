@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import type { GatewayList } from '../../admin/history/api.ts';
 import { visibleText } from '../../base/visible_text.ts';
-import { useLoaded } from '../ui/hooks.ts';
+import { useJson } from '../ui/hooks.ts';
 import type { PageProps } from '../ui/pages.tsx';
 import { hrefOf, type Route } from '../ui/route.ts';
 
@@ -40,7 +40,7 @@ export function Choice(props: {
 /** Chooses all gateways or one. A store with a single gateway has no such choice. */
 export function GatewayChoice({ session, route }: PageProps): VNode | null {
   // The page beside it reports a failure, because it needs the same database.
-  const { value } = useLoaded((signal) => session.json<GatewayList>('/gateways', { signal }), [], 15_000);
+  const { value } = useJson<GatewayList>(session, '/gateways', 15_000);
   const gateways = (value?.gateways ?? []).toSorted((a, b) =>
     a.name.localeCompare(b.name, 'en', { numeric: true }),
   );

@@ -1,13 +1,13 @@
 import type { VNode } from 'preact';
 import type { StoreJobs } from '../../admin/history/api.ts';
 import type { Session } from '../api/session.ts';
-import { useLoaded } from '../ui/hooks.ts';
+import { useJson } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { Name, Table } from '../ui/parts.tsx';
 
 /** Shows how many events wait for each destination, and what became of the others. */
 export function EventQueues({ session }: { readonly session: Session }): VNode {
-  const loaded = useLoaded((signal) => session.json<StoreJobs>('/gateways/jobs', { signal }), [], 5000);
+  const loaded = useJson<StoreJobs>(session, '/gateways/jobs', 5000);
   return (
     <When loaded={loaded}>
       {({ event_targets: targets }) =>

@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { LogEntry } from '../../admin/diagnostics/terms.ts';
 import { counted } from '../ui/format.ts';
+import { Filter, hasText } from '../ui/lists.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Badge, Empty, Facts, Heading, Name, type Tone } from '../ui/parts.tsx';
 import { Choice, GatewayChoice, setParameters } from './choices.tsx';
@@ -34,14 +35,14 @@ export function Logs(props: PageProps): VNode {
   });
   const stream = useStream(session, { url: `/diagnostics/logs/follow?${query.toString()}`, repeats: true });
   const [text, setText] = useState(parameters.get('text') ?? '');
+  const search = (value: string): void => {
+    setText(value);
+    setParameters(route, { text: value });
+  };
   const lines = stream.items.filter((item) => item.type === 'log');
   const hasSeveral = new Set(lines.map(({ gateway }) => gateway)).size > 1;
   const found = lines
-    .filter(
-      ({ entry }) =>
-        text === '' ||
-        JSON.stringify(entry).toLowerCase().includes(JSON.stringify(text).slice(1, -1).toLowerCase()),
-    )
+    .filter(({ entry }) => text === '' || hasText(JSON.stringify(text).slice(1, -1), [JSON.stringify(entry)]))
     .reverse()
     .sort((a, b) => Date.parse(b.entry.time) - Date.parse(a.entry.time));
   return (
@@ -50,16 +51,7 @@ export function Logs(props: PageProps): VNode {
         <StreamSwitch stream={stream} />
       </Heading>
       <div class="bar">
-        <input
-          type="search"
-          aria-label="Search the log"
-          placeholder="Search"
-          value={text}
-          onInput={({ currentTarget: { value } }) => {
-            setText(value);
-            setParameters(route, { text: value });
-          }}
-        />
+        <Filter label="Search the log" value={text} onInput={search} />
         <Choice route={route} name="level" label="Level" options={levels} />
         <Choice route={route} name="part" label="Kind of lines" options={kinds} />
         <GatewayChoice {...props} />

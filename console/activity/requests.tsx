@@ -1,7 +1,8 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { TracedRequest } from '../../admin/diagnostics/api.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableMs } from '../../base/durations.ts';
 import { visibleText } from '../../base/visible_text.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
@@ -11,7 +12,7 @@ import type { Route } from '../ui/route.ts';
 import { Busiest } from './busiest.tsx';
 import { Choice, GatewayChoice, setParameters } from './choices.tsx';
 import { StreamProblems, StreamSwitch, useStream } from './stream.tsx';
-import { clockFormat, latency } from './units.ts';
+import { clockFormat } from './units.ts';
 
 type Request = TracedRequest & { readonly gateway?: string };
 
@@ -62,7 +63,7 @@ export function Requests(props: PageProps): VNode {
         <GatewayChoice {...props} />
         <Choice route={route} name="by" label="Show" options={views} />
       </Heading>
-      <Filters route={route} />
+      <Filters route={route} query={query} />
       {by === null ? (
         <Trace session={session} query={query} />
       ) : (
@@ -72,7 +73,10 @@ export function Requests(props: PageProps): VNode {
   );
 }
 
-function Filters({ route }: { readonly route: Route }): VNode {
+function Filters({ route, query }: { readonly route: Route; readonly query: string }): VNode {
+  const form = useRef<HTMLFormElement>(null);
+  // A link can change the address too, and the fields must show the filter that applies.
+  useLayoutEffect(() => form.current?.reset(), [query]);
   const apply = (event: SubmitEvent): void => {
     event.preventDefault();
     setParameters(
@@ -81,7 +85,7 @@ function Filters({ route }: { readonly route: Route }): VNode {
     );
   };
   return (
-    <form class="card live-filters" aria-label="Filter" onSubmit={apply}>
+    <form ref={form} class="card live-filters" aria-label="Filter" onSubmit={apply}>
       {fields.map(([name, label, placeholder]) => (
         <label>
           {label}
@@ -134,7 +138,7 @@ function Trace({ session, query }: Pick<PageProps, 'session'> & { readonly query
     <Badge tone={request.status >= 500 || request.broken ? 'bad' : request.status >= 400 ? 'warn' : 'good'}>
       {request.broken ? 'Broken off' : request.status}
     </Badge>,
-    latency(request.duration_ms),
+    readableMs(request.duration_ms),
     readableBytes(request.received_bytes + request.sent_bytes),
     <Name text={request.access_key_id ?? request.client ?? ''} />,
   ]);
@@ -187,7 +191,7 @@ function Details({ request, onClose }: { readonly request: Request; readonly onC
     ['Status', `${request.status}${request.broken ? ", but the answer wasn't sent completely" : ''}`],
     ['Error', request.error_code],
     ['Reason', request.reason],
-    ['Took', latency(request.duration_ms)],
+    ['Took', readableMs(request.duration_ms)],
     ['Received', readableBytes(request.received_bytes)],
     ['Sent', readableBytes(request.sent_bytes)],
     ['Access key', request.access_key_id ?? 'None, or its signature was wrong'],

@@ -1,8 +1,9 @@
 import type { VNode } from 'preact';
 import type { TrafficHistory } from '../../admin/history/api.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableMs } from '../../base/durations.ts';
 import { counted } from '../ui/format.ts';
-import { useLoaded } from '../ui/hooks.ts';
+import { useJson } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Heading, Name, Table } from '../ui/parts.tsx';
@@ -10,16 +11,11 @@ import { Chart } from './chart.tsx';
 import type { Point } from './chart_geometry.ts';
 import { Choice, GatewayChoice } from './choices.tsx';
 import { LiveCharts } from './live_charts.tsx';
-import { bytesPerSecond, latency, shortNumber } from './units.ts';
+import { bytesPerSecond, shortNumber, weekdayFormat } from './units.ts';
 
 type Interval = TrafficHistory['intervals'][number];
 
 const hourFormat = new Intl.DateTimeFormat(undefined, { timeStyle: 'short' });
-const dayFormat = new Intl.DateTimeFormat(undefined, {
-  weekday: 'short',
-  hour: 'numeric',
-  minute: '2-digit',
-});
 
 /** Requests, bytes, latency and errors of all gateways or of one. */
 export function Traffic(props: PageProps): VNode {
@@ -30,11 +26,7 @@ export function Traffic(props: PageProps): VNode {
     hours: isDay ? '24' : '1',
     ...(gateway !== null && { gateway }),
   }).toString();
-  const loaded = useLoaded(
-    (signal) => session.json<TrafficHistory>(`/history/traffic?${query}`, { signal }),
-    [query],
-    isDay ? 30_000 : 5000,
-  );
+  const loaded = useJson<TrafficHistory>(session, `/history/traffic?${query}`, isDay ? 30_000 : 5000);
   return (
     <>
       <Heading title="Traffic" hint="S3 requests, as the mean of every five minutes.">
@@ -67,7 +59,7 @@ function History(props: {
   const frame = {
     fromMs: Date.parse(from),
     toMs: (Math.floor(Date.parse(props.history.to) / intervalMs) + 1) * intervalMs,
-    formatTime: (timeMs: number) => (props.isDay ? dayFormat : hourFormat).format(timeMs),
+    formatTime: (timeMs: number) => (props.isDay ? weekdayFormat : hourFormat).format(timeMs),
   };
   const pointsOf = (values: (interval: Interval) => (number | null)[]): Point[] =>
     intervals.map((interval) => {
@@ -115,10 +107,10 @@ function History(props: {
         <Chart
           {...frame}
           title="Time to answer (latency)"
-          headline={total.p50_ms === null ? '–' : `Half within ${latency(total.p50_ms)}`}
+          headline={total.p50_ms === null ? '–' : `Half within ${readableMs(total.p50_ms)}`}
           lines={[{ name: 'Half within' }, { name: '99% within', tone: 'warn' }]}
           points={pointsOf((one) => [one.p50_ms, one.p99_ms])}
-          format={latency}
+          format={readableMs}
         />
         <Chart
           {...frame}
@@ -144,7 +136,7 @@ function History(props: {
             one.requests.toLocaleString('en'),
             readableBytes(one.received_bytes),
             readableBytes(one.sent_bytes),
-            one.p99_ms === null ? '–' : latency(one.p99_ms),
+            one.p99_ms === null ? '–' : readableMs(one.p99_ms),
             one.client_errors.toLocaleString('en'),
             one.server_errors.toLocaleString('en'),
           ])}

@@ -3,10 +3,9 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Cluster, NodeList } from '../../admin/cluster/api.ts';
 import { Code } from '../ui/code.tsx';
 import { Dialog, Form } from '../ui/dialog.tsx';
-import { useAction } from '../ui/hooks.ts';
+import { useAction, useJson } from '../ui/hooks.ts';
 import { Alert, Name } from '../ui/parts.tsx';
 import { stepsToAdd, type NewDisk } from './add_steps.ts';
-import { post, usePolled } from './calls.ts';
 import { PlaceFields, type ChangeProps } from './manage_dialog.tsx';
 
 type Answers = NewDisk & { readonly configFile: string };
@@ -116,11 +115,11 @@ function Steps({ session, cluster, disk }: Props & { readonly disk: Answers }): 
     region: session.person.region,
     configFile: disk.configFile,
   });
-  const { value, error, reload } = usePolled<NodeList>(session, '/nodes');
+  const { value, error, reload } = useJson<NodeList>(session, '/nodes', 3000);
   const node = value?.nodes.find(({ id, membership }) => id === disk.id && membership !== 'removed');
   const adding = useAction();
   const add = async (): Promise<void> => {
-    await post(session, '/nodes', { ...disk, path: undefined, configFile: undefined });
+    await session.post('/nodes', { ...disk, path: undefined, configFile: undefined });
     reload();
   };
   const list = useRef<HTMLOListElement>(null);

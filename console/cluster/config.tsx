@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useId, useRef, useState } from 'preact/hooks';
 import type { ConfigKey, ConfigValues, ShownConfig } from '../../admin/settings/api.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
+import { saveFile } from '../ui/download.ts';
 import { useAction, useLoaded } from '../ui/hooks.ts';
 import { Icon } from '../ui/icon.tsx';
 import { When } from '../ui/loaded.tsx';
@@ -181,16 +182,9 @@ function Setting(props: {
 function Files({ settings, change }: { readonly settings: ShownConfig; readonly change: Change }): VNode {
   const picker = useRef<HTMLInputElement>(null);
   const [file, setFile] = useState<File>();
-  const download = (): void => {
-    const link = document.createElement('a');
-    link.href = URL.createObjectURL(new Blob([exported(settings)], { type: 'application/json' }));
-    link.download = 's3d-settings.json';
-    link.click();
-    setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
-  };
   return (
     <>
-      <button type="button" onClick={download}>
+      <button type="button" onClick={() => saveFile('s3d-settings.json', exported(settings))}>
         <Icon name="download" />
         Export
       </button>

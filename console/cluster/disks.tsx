@@ -8,14 +8,14 @@ import { lazy } from '../ui/lazy.tsx';
 import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Badge, Heading, Name, Table } from '../ui/parts.tsx';
-import { pollMs } from './calls.ts';
 import { hostsOf, type DiskRow } from './disk_tree.ts';
 import { Hosts } from './hosts.tsx';
 import { NodeDialog, SetDialog } from './manage_dialog.tsx';
-import { Space } from './parts.tsx';
 import { Moves, OrphanDialog, Orphans, Repairs } from './repair.tsx';
 import { ReplaceDialog } from './replace_dialog.tsx';
+import { Space } from './space.tsx';
 
+const pollMs = 3000;
 const AddDialog = lazy(() => import('./add_dialog.tsx').then(({ AddDialog }) => AddDialog));
 
 interface State {

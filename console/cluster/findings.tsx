@@ -3,10 +3,9 @@ import type { FailedDisk, Finding, FindingList } from '../../admin/cluster/api.t
 import type { Loaded } from '../ui/hooks.ts';
 import { Icon } from '../ui/icon.tsx';
 import { When } from '../ui/loaded.tsx';
-import { Badge } from '../ui/parts.tsx';
+import { Badge, Sentence } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { toneOf, verdictOf } from './attention.tsx';
-import { Sentence } from './parts.tsx';
 
 const verdicts = {
   good: ['Everything is fine', 'Reads and writes work, and nothing needs you.'],

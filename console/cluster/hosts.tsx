@@ -2,9 +2,10 @@ import { Fragment, type VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted, readableTime } from '../ui/format.ts';
-import { Badge, Empty, Name } from '../ui/parts.tsx';
+import { Filter, usePaged } from '../ui/lists.tsx';
+import { Badge, Empty, Name, Sentence } from '../ui/parts.tsx';
 import { filtered, type DiskRow, type Host } from './disk_tree.ts';
-import { Sentence, Space } from './parts.tsx';
+import { Space } from './space.tsx';
 
 const hostsAtOnce = 50;
 /** Up to this number of disks, all hosts are unfolded. */
@@ -18,23 +19,22 @@ interface Actions {
 /** Shows zones, their hosts and their disks. A large cluster unfolds only the hosts with faults. */
 export function Hosts({ hosts, ...actions }: Actions & { readonly hosts: readonly Host[] }): VNode {
   const [filter, setFilter] = useState('');
-  const [limit, setLimit] = useState(hostsAtOnce);
   const found = filtered(hosts, filter);
+  const [shown, pager] = usePaged(found, { size: hostsAtOnce, filter });
   const count = found.reduce((sum, { rows }) => sum + rows.length, 0);
   const hasZones = hosts.some(({ zone }) => zone !== undefined);
   return (
     <section class="stack" aria-label="Hosts">
-      <input
-        type="search"
-        aria-label="Filter disks"
-        placeholder="Filter by host, path, node, set or state"
+      <Filter
+        label="Filter disks"
+        hint="Filter by host, path, node, set or state"
         value={filter}
-        onInput={(event) => setFilter(event.currentTarget.value)}
+        onInput={setFilter}
       />
       {found.length === 0 && <Empty icon="disks" title="No disk matches" hint="Try a shorter filter." />}
-      {found.slice(0, limit).map((host, at) => (
+      {shown.map((host, at) => (
         <Fragment key={host.name}>
-          {hasZones && (at === 0 || found[at - 1]?.zone !== host.zone) && (
+          {hasZones && (at === 0 || shown[at - 1]?.zone !== host.zone) && (
             <h2>
               <Name text={host.zone === undefined ? 'No zone' : `Zone ${host.zone}`} />
             </h2>
@@ -42,11 +42,7 @@ export function Hosts({ hosts, ...actions }: Actions & { readonly hosts: readonl
           <HostCard host={host} isOpenAtFirst={host.faults > 0 || count <= fewDisks} {...actions} />
         </Fragment>
       ))}
-      {found.length > limit && (
-        <button type="button" onClick={() => setLimit(limit + hostsAtOnce)}>
-          Show more of {counted(found.length, 'host')}
-        </button>
-      )}
+      {pager}
     </section>
   );
 }

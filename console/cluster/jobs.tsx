@@ -5,7 +5,7 @@ import { readableBytes } from '../../base/byte_sizes.ts';
 import { readableSeconds } from '../../base/durations.ts';
 import type { Session } from '../api/session.ts';
 import { counted, readableTime } from '../ui/format.ts';
-import { useAction, useLoaded } from '../ui/hooks.ts';
+import { useAction, useJson } from '../ui/hooks.ts';
 import { Icon } from '../ui/icon.tsx';
 import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
@@ -50,7 +50,7 @@ const states: readonly (readonly [Job['state'], string, Tone])[] = [
 
 /** The background jobs of all gateways and shard nodes. */
 export function Jobs({ session }: PageProps): VNode {
-  const loaded = useLoaded((signal) => session.json<StoreJobs>('/gateways/jobs', { signal }), [], 5000);
+  const loaded = useJson<StoreJobs>(session, '/gateways/jobs', 5000);
   return (
     <>
       <Heading
@@ -91,7 +91,7 @@ function Entry(props: {
   const [only] = places;
   const order = (verb: 'pause' | 'resume' | 'run'): void =>
     action.run(async () => {
-      await props.session.send(`/jobs/${encodeURIComponent(name)}/${verb}`, { method: 'POST' });
+      await props.session.post(`/jobs/${encodeURIComponent(name)}/${verb}`);
       setAskedAt(verb === 'run' ? new Date().toLocaleTimeString() : undefined);
       props.onChanged();
     });

@@ -6,7 +6,6 @@ import type { Session } from '../api/session.ts';
 import { DestroyForm, Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
 import { Facts } from '../ui/parts.tsx';
-import { post } from './calls.ts';
 
 export interface ChangeProps {
   readonly session: Session;
@@ -22,7 +21,7 @@ export function NodeDialog({ node, ...props }: Props & { readonly node: ShardNod
   const name = `Node ${node.id}`;
   const path = `/nodes/${node.id}`;
   const change = async (verb: string, body: object): Promise<void> => {
-    await post(props.session, `${path}/${verb}`, body);
+    await props.session.post(`${path}/${verb}`, body);
     props.onDone(`${name} is changed. Shards move by themselves where that is needed.`);
   };
   const locate = async (field: (name: string) => string): Promise<void> => {
@@ -144,7 +143,7 @@ function membershipTasks(
 ): Task[] {
   const { name, path, membership, nodes } = subject;
   const send = (verb: string, outcome: string) => async (): Promise<void> => {
-    await (verb === 'remove' ? session.send(path, { method: 'DELETE' }) : post(session, `${path}/${verb}`));
+    await (verb === 'remove' ? session.send(path, { method: 'DELETE' }) : session.post(`${path}/${verb}`));
     onDone(`${name} ${outcome}.`);
   };
   const amount = <Amount leaving={nodes} all={cluster.nodes} />;

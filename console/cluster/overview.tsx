@@ -6,30 +6,30 @@ import { readableBytes } from '../../base/byte_sizes.ts';
 import { readableSeconds } from '../../base/durations.ts';
 import { CapacityTrend } from '../activity/capacity_trend.tsx';
 import type { Session } from '../api/session.ts';
+import { saveFile } from '../ui/download.ts';
 import { counted } from '../ui/format.ts';
-import { useAction, useLoaded } from '../ui/hooks.ts';
+import { useAction, useJson, useLoaded } from '../ui/hooks.ts';
 import { Icon } from '../ui/icon.tsx';
 import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
-import { Alert, Badge, Facts, Heading, Table } from '../ui/parts.tsx';
+import { Alert, Badge, Facts, Heading, Sentence, Table } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { loadFindings } from './attention.tsx';
-import { pollMs, usePolled } from './calls.ts';
 import { Verdict } from './findings.tsx';
-import { Sentence } from './parts.tsx';
 import { ReplaceDialog } from './replace_dialog.tsx';
 import { Target } from './target.tsx';
 
+const findingsMs = 3000;
 const figuresMs = 10_000;
 const bucketsMs = 60_000;
 
 /** Page that says whether the store is well, and how full it is. */
 export function Overview({ session }: PageProps): VNode {
-  const findings = useLoaded((signal) => loadFindings(session, signal), [], pollMs);
+  const findings = useLoaded((signal) => loadFindings(session, signal), [], findingsMs);
   // The figures are read again at once when the findings change.
   const problems = findings.value?.findings.length;
-  const info = usePolled<StoreInfo>(session, '/info', figuresMs);
-  const disks = usePolled<DiskList>(session, '/disks', figuresMs);
+  const info = useJson<StoreInfo>(session, '/info', figuresMs);
+  const disks = useJson<DiskList>(session, '/disks', figuresMs);
   useLayoutEffect(() => {
     for (const figures of [info, disks]) if (figures.isLoaded) figures.reload();
   }, [problems]);
@@ -117,7 +117,7 @@ function Contents({ session, store }: { readonly session: Session; readonly stor
     value: page,
     isDenied,
     error,
-  } = usePolled<{ buckets: unknown[]; next_marker?: string | null }>(session, '/buckets', bucketsMs);
+  } = useJson<{ buckets: unknown[]; next_marker?: string | null }>(session, '/buckets', bucketsMs);
   const unknown = isDenied ? 'You may not see this' : error === undefined ? '…' : 'Unknown';
   const more = typeof page?.next_marker === 'string' ? 'More than ' : '';
   return (
@@ -194,9 +194,5 @@ function Replicas({ store }: { readonly store: StoreInfo }): VNode {
 
 async function saveReport(session: Session): Promise<void> {
   const report = JSON.stringify(await session.json('/diagnostics/report'), undefined, 2);
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(new Blob([report], { type: 'application/json' }));
-  link.download = `s3d-diagnose-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}.json`;
-  link.click();
-  URL.revokeObjectURL(link.href);
+  saveFile(`s3d-diagnose-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}.json`, report);
 }

@@ -7,11 +7,9 @@ import type { Session } from '../api/session.ts';
 import { DestroyForm, Dialog } from '../ui/dialog.tsx';
 import { counted, readableTime } from '../ui/format.ts';
 import { useAction } from '../ui/hooks.ts';
-import { Alert } from '../ui/parts.tsx';
+import { Alert, Card, Sentence } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
-import { post } from './calls.ts';
 import type { ChangeProps } from './manage_dialog.tsx';
-import { Sentence } from './parts.tsx';
 import { Target } from './target.tsx';
 
 type Audit = Repair['audit'];
@@ -49,15 +47,14 @@ export function Repairs(props: {
   const starting = useAction();
   const [started, setStarted] = useState('');
   const start = async (): Promise<void> => {
-    const { skipped_nodes: skipped } = await post<{ skipped_nodes: number[] }>(props.session, '/heal/start');
+    const { skipped_nodes: skipped } = await props.session.post<{ skipped_nodes: number[] }>('/heal/start');
     const later = ` These nodes are checked when they are back: ${skipped.join(', ')}.`;
     setStarted(`The check has begun.${skipped.length === 0 ? '' : later}`);
     props.onStarted();
   };
   return (
     <Target id="repair">
-      <section class="card stack" aria-label="Repair">
-        <h2>Repair</h2>
+      <Card title="Repair">
         <p>
           {objects === 0
             ? 'No shard is known to be missing.'
@@ -73,7 +70,7 @@ export function Repairs(props: {
           </button>
           <small role="status">{started}</small>
         </div>
-      </section>
+      </Card>
     </Target>
   );
 }
@@ -88,8 +85,7 @@ export function Orphans({
   const waiting = orphansToApprove(audit);
   return (
     <Target id="orphans">
-      <section class="card stack" aria-label="Orphans">
-        <h2>Orphans</h2>
+      <Card title="Orphans">
         <p class="quiet">
           Data that belongs to no object, as after a crash. s3d finds and deletes it by itself.
         </p>
@@ -114,7 +110,7 @@ export function Orphans({
             </button>
           </div>
         )}
-      </section>
+      </Card>
     </Target>
   );
 }
@@ -126,7 +122,7 @@ export function OrphanDialog({
   onClose,
 }: ChangeProps & { readonly audit: Audit }): VNode {
   const decide = async (): Promise<void> => {
-    await post(session, audit.halted ? '/audit/resume' : '/audit/approve');
+    await session.post(audit.halted ? '/audit/resume' : '/audit/approve');
     onDone(audit.halted ? 'Deletion is resumed.' : 'The next search deletes the orphans.');
   };
   const verb = audit.halted ? 'Resume deletion' : 'Delete orphans';

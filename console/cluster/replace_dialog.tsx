@@ -6,11 +6,9 @@ import type { Session } from '../api/session.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
-import { Facts, Name } from '../ui/parts.tsx';
+import { Facts, Name, Sentence } from '../ui/parts.tsx';
 import { loadFindings } from './attention.tsx';
-import { post } from './calls.ts';
 import { userOf } from './disk_tree.ts';
-import { Sentence } from './parts.tsx';
 
 const watchMs = 1500;
 
@@ -38,7 +36,7 @@ function Swap({
   const [isOnSystemDisk, setIsOnSystemDisk] = useState(false);
   const submit = async (field: (name: string) => string): Promise<void> => {
     const body = { role: disk.role, id: disk.id, system_disk: field('system') !== '' };
-    const done = await post<DiskReplacement>(session, '/disks/replace', body).catch((error: unknown) => {
+    const done = await session.post<DiskReplacement>('/disks/replace', body).catch((error: unknown) => {
       if (hasCode(error, 'system_disk')) setIsOnSystemDisk(true);
       throw error;
     });

@@ -16,7 +16,10 @@ export function ConnectionDialog(props: {
   const fields = variant.fields.filter(({ key }) => existing === undefined || key !== 'name');
   const ruleFields = variant.ruleFields && [...variant.ruleFields, ...rightsFields];
   const [rules, setRules] = useState(() =>
-    ((table['rules'] ?? [{}]) as readonly Table[]).map((rule, id) => ({ id, rule })),
+    ((table['rules'] ?? (existing === undefined ? [{}] : [])) as readonly Table[]).map((rule, id) => ({
+      id,
+      rule,
+    })),
   );
   const save = (typed: (name: string) => string): Promise<void> =>
     props.onSave({
@@ -74,7 +77,7 @@ function Inputs(props: {
 }): VNode {
   return (
     <div class="tiles">
-      {props.fields.map(({ key, label, hint, example, type, isRequired }) => (
+      {props.fields.map(({ key, label, hint, example, type, pattern, isRequired }) => (
         <div key={key}>
           <label>
             {label}
@@ -85,6 +88,7 @@ function Inputs(props: {
                 : { type: 'text', autocomplete: 'off' })}
               defaultValue={textOf(props.table[key])}
               placeholder={example}
+              pattern={pattern}
               required={isRequired}
               autocapitalize="off"
             />

@@ -9,6 +9,7 @@ export interface Field {
   readonly hint?: string;
   readonly example?: string;
   readonly type?: 'secret' | 'list';
+  readonly pattern?: string;
   readonly isRequired?: true;
 }
 
@@ -26,6 +27,8 @@ const name: Field = {
   key: 'name',
   label: 'Name',
   hint: 'Lower-case letters, digits and hyphens.',
+  // The name becomes part of a path, from which the browser would drop `.` and `..`.
+  pattern: '[a-z\\d\\-]+',
   isRequired: true,
 };
 const label: Field = { key: 'label', label: 'Name on the login page' };

@@ -64,7 +64,6 @@ export function FirstRun(props: {
   const next = steps.find(({ isDone }) => !isDone);
   const dismiss = (): void => {
     localStorage.setItem(storageKey, 'over');
-    document.querySelector<HTMLElement>('main button')?.focus();
     setOver(true);
   };
   return withDialog(

@@ -13,6 +13,11 @@ test('each client names the CA only if it is needed', () => {
   }
 });
 
+test('a prefix with a key of the terminal, which would end the quotes when pasted, gets no shell commands', () => {
+  const working = settingsOf({ ...connection, prefix: 'a\u0003b/' }).filter(({ text }) => text !== undefined);
+  expect(working.map(({ client }) => client)).toEqual(['boto3']);
+});
+
 test.each(['a//b/', '../', 'a/./'])('clients that would clean the prefix %s get no settings', (prefix) => {
   const working = settingsOf({ ...connection, prefix }).filter(({ text }) => text !== undefined);
   expect(working.map(({ client }) => client)).toEqual(['aws-cli', 'boto3']);

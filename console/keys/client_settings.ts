@@ -1,4 +1,5 @@
 /** Settings to paste into S3 clients. Each value is quoted for the language of its text. */
+import { shellQuote as quoted } from '../../base/shell_quote.ts';
 
 export const authorityFile = 's3d-ca.pem';
 /** The names that the gateway's short form of a policy uses. */
@@ -27,17 +28,16 @@ export interface ClientSettings {
 const testFile = 's3d-test.txt';
 const authorityPath = `"$PWD/${authorityFile}"`;
 
-/** Quotes a word for a POSIX shell. */
-function quoted(word: string): string {
-  return /^[\w@%+:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
-
 function lines(...all: readonly (string | false)[]): string {
   return `${all.filter((line) => line !== false).join('\n')}\n`;
 }
 
 export function settingsOf(connection: Connection): ClientSettings[] {
-  return [awsCli, rclone, restic, boto3].map((of) => of(connection));
+  const forShell = [awsCli, rclone, restic].map((of) => of(connection));
+  // A terminal takes such a character for a key, such as Ctrl+C, which ends the quotes.
+  const hint = 'The name of this folder has control characters, which are not safe to paste into a shell.';
+  const isSafe = !/\p{Cc}/u.test(connection.prefix);
+  return [...(isSafe ? forShell : forShell.map(({ client }) => ({ client, hint }))), boto3(connection)];
 }
 
 function exportedKey({ accessKeyId, secretAccessKey, region }: Connection): string[] {

@@ -23,7 +23,3 @@ export interface Keeper extends Omit<OwnKeys, 'keys' | 'has_password'> {
 export function pathOf({ base }: Keeper, { access_key_id: id }: Pick<Key, 'access_key_id'>): string {
   return `${base}/${encodeURIComponent(id)}`;
 }
-
-export function post<T>(session: Session, url: string, body: object = {}): Promise<T> {
-  return session.json<T>(url, { method: 'POST', body: JSON.stringify(body) });
-}

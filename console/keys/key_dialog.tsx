@@ -12,7 +12,7 @@ import { When } from '../ui/loaded.tsx';
 import { Name } from '../ui/parts.tsx';
 import type { Access } from './client_settings.ts';
 import { ExpiryField, expiryOf } from './expiry_field.tsx';
-import { post, type MadeKey, type Terms } from './keeper.ts';
+import type { MadeKey, Terms } from './keeper.ts';
 import { Secret } from './secret.tsx';
 
 const steps = ['Bucket', 'Folder', 'Rights'];
@@ -100,7 +100,7 @@ function Steps(
       expires: expiryOf(field) ?? undefined,
       document: await policyOf({ prefix, access }),
     };
-    const made = await (makesUser ? addUser(session, terms) : post<MadeKey>(session, '/console/keys', terms));
+    const made = await (makesUser ? addUser(session, terms) : session.post<MadeKey>('/console/keys', terms));
     setDone({ made, access });
   };
   const plain = { ref: first, autocomplete: 'off', autocapitalize: 'off', spellcheck: false } as const;
@@ -182,9 +182,9 @@ async function addUser(session: Session, terms: Terms & { readonly description: 
   // A user of the config file may have a namesake, which would get what bucket policies grant to the name.
   if (name.toLowerCase() === ownName.toLowerCase())
     throw new Error('This is your own name. Choose another one.');
-  const made = await post<MadeKey>(session, '/users', { name, account_id: accountId, document });
+  const made = await session.post<MadeKey>('/users', { name, account_id: accountId, document });
   try {
-    await post(session, `/keys/${made.access_key_id}/terms`, { description, expires });
+    await session.post(`/keys/${made.access_key_id}/terms`, { description, expires });
   } catch (error) {
     // Nobody has seen the secret, and the name must be free for the next try.
     await session.send(`/users/${encodeURIComponent(`${accountId}:${name}`)}`, { method: 'DELETE' });

@@ -7,7 +7,7 @@ import { counted, readableTime } from '../ui/format.ts';
 import { lazy } from '../ui/lazy.tsx';
 import { Name } from '../ui/parts.tsx';
 import { ExpiryField, expiryOf } from './expiry_field.tsx';
-import { pathOf, post, type Keeper, type Key, type MadeKey } from './keeper.ts';
+import { pathOf, type Keeper, type Key, type MadeKey } from './keeper.ts';
 import { Secret } from './secret.tsx';
 
 const PolicyEditor = lazy(() => import('../policies/editor.tsx').then(({ PolicyEditor }) => PolicyEditor));
@@ -95,7 +95,7 @@ export function NewKey({ keeper, user, onClose }: DialogProps & { readonly user?
     const url = user === undefined ? keeper.base : `/users/${encodeURIComponent(user)}/${route}`;
     setMade({
       expires: terms.expires ?? undefined,
-      ...(await post<MadeKey>(session, url, { ...terms, chosen })),
+      ...(await session.post<MadeKey>(url, { ...terms, chosen })),
     });
   };
   return (
@@ -146,7 +146,7 @@ export function NewKey({ keeper, user, onClose }: DialogProps & { readonly user?
 export function EditKey({ keeper, subject, onClose }: DialogProps & { readonly subject: Key }): VNode {
   const { fields, changes } = useTerms(keeper, subject);
   const save = async (field: (name: string) => string): Promise<void> => {
-    await post(keeper.session, `${pathOf(keeper, subject)}/terms`, changes(field));
+    await keeper.session.post(`${pathOf(keeper, subject)}/terms`, changes(field));
     onClose();
   };
   return (
@@ -165,7 +165,7 @@ export function RotateKey({ keeper, subject, onClose }: DialogProps & { readonly
   const [made, setMade] = useState<MadeKey>();
   const rotate = async (): Promise<void> =>
     setMade({
-      ...(await post<MadeKey>(keeper.session, `${pathOf(keeper, subject)}/rotate`)),
+      ...(await keeper.session.post<MadeKey>(`${pathOf(keeper, subject)}/rotate`)),
       expires: subject.expires,
     });
   return (
@@ -204,7 +204,7 @@ export function ChangeKeys(
       await (
         verb === 'Delete'
           ? session.send(path, { method: 'DELETE' })
-          : post(session, `${path}/${verb.toLowerCase()}`)
+          : session.post(`${path}/${verb.toLowerCase()}`)
       ).then(
         () => setLeft((rest) => rest.filter((other) => other !== key)),
         (error: unknown) => failures.push(`${key.access_key_id}: ${messageOf(error)}`),

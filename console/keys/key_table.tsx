@@ -1,15 +1,16 @@
 import type { VNode } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { KeyUses } from '../../admin/keys/api.ts';
+import { sentencesOf } from '../policies/sentences.ts';
+import { PolicySummary } from '../policies/summary.tsx';
 import { counted, readableTime } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { IconButton } from '../ui/icon.tsx';
 import { lazy } from '../ui/lazy.tsx';
+import { Filter, hasText, usePaged, useSelection } from '../ui/lists.tsx';
 import { Alert, Badge, Empty, Name, Table } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
 import type { Keeper, Key } from './keeper.ts';
-import { Sentences } from './own_rights.tsx';
-import { sentencesOf } from './plain_rights.ts';
 
 const ChangeKeys = lazy(() => import('./key_forms.tsx').then(({ ChangeKeys }) => ChangeKeys));
 const EditKey = lazy(() => import('./key_forms.tsx').then(({ EditKey }) => EditKey));
@@ -30,19 +31,11 @@ export function KeyTable(props: {
   const { keeper, keys, showsUser = false } = props;
   const [dialog, setDialog] = useState<VNode>();
   const [filter, setFilter] = useState('');
-  const [wantedPage, setPage] = useState(0);
-  const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
-  const box = useRef<HTMLDivElement>(null);
-  const matching = keys.filter(({ access_key_id: id, description, user }) =>
-    [id, description, user].join('\n').toLowerCase().includes(filter.toLowerCase()),
-  );
-  const pages = Math.max(1, Math.ceil(matching.length / pageSize));
-  const page = Math.min(wantedPage, pages - 1);
-  const { shown, error, isKnown } = useLastUses(keeper, {
-    all: keys,
-    page: matching.slice(page * pageSize, (page + 1) * pageSize),
-  });
-  const chosen = shown.filter((key) => selected.has(key.access_key_id));
+  const selected = useSelection();
+  const matching = keys.filter((key) => hasText(filter, [key.access_key_id, key.description, key.user]));
+  const [page, pager] = usePaged(matching, { size: pageSize, filter });
+  const { shown, error, isKnown } = useLastUses(keeper, { all: keys, page });
+  const chosen = shown.filter((key) => selected.ids.includes(key.access_key_id));
   const onClose = (): void => {
     setDialog(undefined);
     props.onChanged();
@@ -53,15 +46,8 @@ export function KeyTable(props: {
     Delete: keeper.delete_refusal,
   };
   const verbs = (['Enable', 'Disable', 'Delete'] as const).filter((verb) => refusals[verb] === undefined);
-  const ask = (verb: (typeof verbs)[number], subjects: readonly Key[]): void => {
-    // The dialog gives the focus back to this, because the button may be gone by then.
-    box.current?.focus();
+  const ask = (verb: (typeof verbs)[number], subjects: readonly Key[]): void =>
     setDialog(<ChangeKeys keeper={keeper} verb={verb} keys={subjects} onClose={onClose} />);
-  };
-  const toggle = (id: string): void =>
-    setSelected(
-      new Set(selected.has(id) ? [...selected].filter((other) => other !== id) : [...selected, id]),
-    );
 
   const rows = shown.map((key) => {
     const { access_key_id: id, description, disabled, expired, expires, last_used: used } = key;
@@ -72,8 +58,8 @@ export function KeyTable(props: {
           <input
             type="checkbox"
             aria-label={`Select ${id}`}
-            checked={selected.has(id)}
-            onChange={() => toggle(id)}
+            checked={selected.ids.includes(id)}
+            onChange={() => selected.toggle(id)}
           />
         )}
         <span class="grow">
@@ -128,16 +114,10 @@ export function KeyTable(props: {
     ];
   });
   return (
-    <div ref={box} class="stack keys" tabIndex={-1}>
+    <div class="stack keys" tabIndex={-1}>
       {(keys.length > maxWithoutFilter || filter !== '') && (
         <div class="bar tools">
-          <input
-            type="search"
-            aria-label="Filter keys"
-            placeholder="Filter keys"
-            value={filter}
-            onInput={({ currentTarget }) => setFilter(currentTarget.value)}
-          />
+          <Filter label="Filter keys" value={filter} onInput={setFilter} />
           <small role="status">{counted(matching.length, 'key')}</small>
         </div>
       )}
@@ -159,24 +139,14 @@ export function KeyTable(props: {
           {verbs.length > 0 && shown.length > 1 && (
             <button
               class="plain"
-              onClick={() =>
-                setSelected(new Set(chosen.length > 0 ? [] : shown.map((key) => key.access_key_id)))
-              }
+              onClick={() => selected.set(chosen.length > 0 ? [] : shown.map((key) => key.access_key_id))}
             >
               {chosen.length > 0 ? 'Select none' : 'Select all'}
             </button>
           )}
         </Table>
       )}
-      {pages > 1 && (
-        <div class="bar">
-          <button onClick={() => setPage(Math.max(0, page - 1))}>Previous</button>
-          <small role="status">
-            Page {page + 1} of {pages}
-          </small>
-          <button onClick={() => setPage(page + 1)}>Next</button>
-        </div>
-      )}
+      {pager}
       {props.children !== undefined && <div class="bar">{props.children}</div>}
       {dialog}
     </div>
@@ -203,7 +173,7 @@ function useLastUses(
 
 function Limits({ of: key }: { readonly of: Key }): VNode {
   if (key.policy === undefined && key.document === undefined) return <span class="quiet">As its user</span>;
-  const allowed = sentencesOf(key).filter(({ isDenied }) => !isDenied);
+  const allowed = sentencesOf(key).filter(({ isAllowing }) => isAllowing);
   const [first] = allowed;
   const gist = first === undefined ? 'nothing' : first.where === 'everywhere' ? first.what : first.where;
   return (
@@ -211,7 +181,7 @@ function Limits({ of: key }: { readonly of: Key }): VNode {
       <summary>
         Only: <Name text={allowed.length > 1 ? `${gist}, …` : gist} />
       </summary>
-      <Sentences rights={key} />
+      <PolicySummary policy={key.policy} document={key.document} />
     </details>
   );
 }

@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
 import type { HeldPolicy, OwnRights } from '../../admin/account/client_api.ts';
 import type { Session } from '../api/session.ts';
+import { PolicySummary } from '../policies/summary.tsx';
 import { Code } from '../ui/code.tsx';
-import { useLoaded } from '../ui/hooks.ts';
+import { useJson } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
-import { Badge, Empty, Heading, Name } from '../ui/parts.tsx';
-import { sentencesOf, type Rights } from './plain_rights.ts';
+import { Card, Empty, Heading, Name } from '../ui/parts.tsx';
 
 const limitTitles = {
   key: 'Limit of this key',
@@ -15,7 +15,7 @@ const limitTitles = {
 
 /** Says in plain words what the person's policies allow. */
 export function MyRights({ session }: { readonly session: Session }): VNode {
-  const loaded = useLoaded((signal) => session.json<OwnRights>('/account/rights', { signal }), []);
+  const loaded = useJson<OwnRights>(session, '/account/rights');
   return (
     <>
       <Heading title="My rights" hint="A bucket's own policy or ACL can allow or forbid more." />
@@ -54,14 +54,10 @@ function Policies(
   props: { readonly policies: readonly HeldPolicy[] } & Readonly<Record<'title' | 'hint', string>>,
 ): VNode {
   return (
-    <section class="card stack">
-      <div>
-        <h2>{props.title}</h2>
-        <small>{props.hint}</small>
-      </div>
+    <Card title={props.title} hint={props.hint}>
       {props.policies.map((one) => (
         <div class="stack">
-          <Sentences rights={one} />
+          <PolicySummary {...one} />
           <details class="key-details">
             <summary>
               From <Name text={one.source} />
@@ -73,25 +69,6 @@ function Policies(
           </details>
         </div>
       ))}
-    </section>
-  );
-}
-
-export function Sentences({ rights }: { readonly rights: Rights }): VNode {
-  return (
-    <ul class="stack sentences">
-      {sentencesOf(rights).map(({ isDenied, what, where, when }) => (
-        <li>
-          <Badge tone={isDenied ? 'bad' : 'good'}>{isDenied ? 'May not' : 'May'}</Badge>
-          <div class="grow">
-            <Name text={what} />
-            <br />
-            <small>
-              <Name text={when === '' ? where : `${where}, if ${when}`} />
-            </small>
-          </div>
-        </li>
-      ))}
-    </ul>
+    </Card>
   );
 }

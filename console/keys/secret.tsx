@@ -1,10 +1,11 @@
 import type { VNode } from 'preact';
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { ClientTrust } from '../../admin/account/client_api.ts';
 import type { Session } from '../api/session.ts';
 import { Code } from '../ui/code.tsx';
+import { saveFile } from '../ui/download.ts';
 import { readableTime } from '../ui/format.ts';
-import { useLoaded } from '../ui/hooks.ts';
+import { useJson } from '../ui/hooks.ts';
 import { Icon } from '../ui/icon.tsx';
 import { When } from '../ui/loaded.tsx';
 import { Facts, Name } from '../ui/parts.tsx';
@@ -87,10 +88,7 @@ function Clients(props: {
   const { session, isProxy, place, connection } = props;
   const { hostname, protocol } = new URL(connection.endpoint);
   const query = new URLSearchParams({ host: hostname.replace(/^\[|\]$/g, '') }).toString();
-  const trust = useLoaded(
-    (signal) => session.json<ClientTrust>(`/account/trust?${query}`, { signal }),
-    [query],
-  );
+  const trust = useJson<ClientTrust>(session, `/account/trust?${query}`);
   const [passesTls, setPassesTls] = useState(false);
   const [client, setClient] = useState('aws-cli');
   return (
@@ -145,15 +143,10 @@ function Clients(props: {
 }
 
 function Download({ label, name, text }: Readonly<Record<'label' | 'name' | 'text', string>>): VNode {
-  const url = useMemo(
-    () => URL.createObjectURL(new Blob([text], { type: 'application/octet-stream' })),
-    [text],
-  );
-  useLayoutEffect(() => () => URL.revokeObjectURL(url), [url]);
   return (
-    <a class="button" href={url} download={name}>
+    <button type="button" onClick={() => saveFile(name, text)}>
       <Icon name="download" />
       {label}
-    </a>
+    </button>
   );
 }

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { UserKey } from '../../admin/users/api.ts';
 import type { Session } from '../api/session.ts';
-import { useLoaded, type Loaded } from '../ui/hooks.ts';
+import { useJson } from '../ui/hooks.ts';
 import { Icon } from '../ui/icon.tsx';
 import { lazy } from '../ui/lazy.tsx';
 import { When } from '../ui/loaded.tsx';
@@ -12,15 +12,13 @@ import { KeyTable } from './key_table.tsx';
 const KeyDialog = lazy(() => import('./key_dialog.tsx').then(({ KeyDialog }) => KeyDialog));
 const NewKey = lazy(() => import('./key_forms.tsx').then(({ NewKey }) => NewKey));
 
-function useAllKeys(session: Session): Loaded<readonly UserKey[]> {
-  return useLoaded(async (signal) => (await session.json<{ keys: UserKey[] }>('/keys', { signal })).keys, []);
+interface KeyList {
+  readonly keys: readonly UserKey[];
 }
 
-/** Lets an administrator manage the keys of one user, who is named `ACCOUNT:NAME`, or `NAME` in the own account. */
-export function UserKeys(props: { readonly session: Session; readonly user: string }): VNode {
-  const { session } = props;
-  const user = props.user.includes(':') ? props.user : `${session.person.account_id}:${props.user}`;
-  const loaded = useAllKeys(session);
+/** Lets an administrator manage the keys of one user, who is named `ACCOUNT:NAME`. */
+export function UserKeys({ session, user }: { readonly session: Session; readonly user: string }): VNode {
+  const loaded = useJson<KeyList>(session, '/keys');
   const [isAdding, setAdding] = useState(false);
   const keeper = { session, base: '/keys' } as const;
   const close = (): void => {
@@ -30,7 +28,7 @@ export function UserKeys(props: { readonly session: Session; readonly user: stri
   return (
     <>
       <When loaded={loaded}>
-        {(keys) => (
+        {({ keys }) => (
           <KeyTable
             keeper={keeper}
             keys={keys.filter((key) => `${key.account_id}:${key.user}` === user)}
@@ -51,7 +49,7 @@ export function UserKeys(props: { readonly session: Session; readonly user: stri
 
 /** Page with the keys of all users. */
 export function AllKeys({ session }: { readonly session: Session }): VNode {
-  const loaded = useAllKeys(session);
+  const loaded = useJson<KeyList>(session, '/keys');
   const [isAdding, setAdding] = useState(false);
   const close = (): void => {
     setAdding(false);
@@ -68,7 +66,7 @@ export function AllKeys({ session }: { readonly session: Session }): VNode {
         </div>
       </Heading>
       <When loaded={loaded}>
-        {(keys) => (
+        {({ keys }) => (
           <KeyTable
             keeper={{ session, base: '/keys' }}
             keys={keys}

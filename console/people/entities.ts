@@ -24,6 +24,8 @@ export interface Entity {
 /** One call of a change. `words` name it in the imperative, and tell it from the other steps. */
 export interface Step {
   readonly words: string;
+  /** Values that the call stores and that its words leave out. */
+  readonly input?: object;
   readonly run: () => Promise<unknown>;
 }
 

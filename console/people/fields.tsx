@@ -4,9 +4,10 @@ import { useState } from 'preact/hooks';
 import type { Session } from '../api/session.ts';
 import { PolicyEditor } from '../policies/editor.tsx';
 import { useLoaded } from '../ui/hooks.ts';
+import { Filter, hasText, useSelection } from '../ui/lists.tsx';
 import { When } from '../ui/loaded.tsx';
 import { Name } from '../ui/parts.tsx';
-import type { Field } from './change.tsx';
+import type { Field } from './change_dialog.tsx';
 import { isBuiltIn, isExternal, keyOf, kinds, listAll, nameOf, type Entity, type Kind } from './entities.ts';
 
 /** Choices that a picker shows at once. */
@@ -84,24 +85,17 @@ export function Picker(props: {
   const { session, kind, except = [], isSingle = false } = props;
   const { plural } = kinds[kind];
   const [filter, setFilter] = useState('');
-  const [chosen, setChosen] = useState<readonly string[]>([]);
+  const { ids: chosen, toggle, set } = useSelection();
   const loaded = useLoaded(async () => {
     const taken = new Set(except.map(keyOf));
     return (await listAll(session, kind)).filter((one) => !taken.has(keyOf(one)) && !isExternal(one));
   }, [kind]);
-  const toggle = (id: string): void =>
-    setChosen(chosen.includes(id) ? chosen.filter((one) => one !== id) : [...(isSingle ? [] : chosen), id]);
   const choices = (all: readonly Entity[]): VNode => {
-    const matches = all.filter((one) => nameOf(one).toLowerCase().includes(filter.toLowerCase()));
+    const matches = all.filter((one) => hasText(filter, [nameOf(one)]));
     return (
       <>
         {all.length > 8 && (
-          <input
-            type="search"
-            aria-label={`Filter ${plural.toLowerCase()}`}
-            placeholder="Filter"
-            onInput={({ currentTarget }) => setFilter(currentTarget.value)}
-          />
+          <Filter label={`Filter ${plural.toLowerCase()}`} value={filter} onInput={setFilter} />
         )}
         <div class="picker">
           {matches.slice(0, maxChoices).map((one) => (
@@ -110,7 +104,7 @@ export function Picker(props: {
                 type={isSingle ? 'radio' : 'checkbox'}
                 name={`${kind}-choice`}
                 checked={chosen.includes(one.id)}
-                onChange={() => toggle(one.id)}
+                onChange={() => (isSingle ? set([one.id]) : toggle(one.id))}
               />
               <Name text={nameOf(one)} />
               {isBuiltIn(one) && <small>built-in</small>}

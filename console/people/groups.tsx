@@ -3,10 +3,12 @@ import { textOf } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
 import { readableTime } from '../ui/format.ts';
 import type { PageProps } from '../ui/pages.tsx';
-import type { Change } from './change.tsx';
-import { Detail, HolderPolicies, Links } from './detail.tsx';
+import type { Change } from './change_dialog.tsx';
+import { Detail } from './detail.tsx';
 import { callOn, linkStep, listAll, pageOf, type Entity } from './entities.ts';
 import { NameField, picked, Picker } from './fields.tsx';
+import { HolderPolicies } from './holder_policies.tsx';
+import { Links } from './links.tsx';
 import { EntityList } from './list.tsx';
 
 export function Groups({ session, route }: PageProps): VNode {

@@ -5,8 +5,9 @@ import { iamList } from '../api/iam.ts';
 import { Code } from '../ui/code.tsx';
 import { IconButton } from '../ui/icon.tsx';
 import { Badge } from '../ui/parts.tsx';
-import { Offer, type Change } from './change.tsx';
-import { Lines, LoadedCard, type Subject } from './detail.tsx';
+import { Lines, LoadedCard } from './cards.tsx';
+import { Offer, type Change } from './change_dialog.tsx';
+import type { Subject } from './detail.tsx';
 import { callOn, fieldOf } from './entities.ts';
 
 /** The keys of a user, for a person who has rights in IAM but may not use the admin API. */

@@ -3,11 +3,14 @@ import { useState } from 'preact/hooks';
 import type { Session } from '../api/session.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { Icon, type IconName } from '../ui/icon.tsx';
+import { Filter, hasText, usePaged, useSelection } from '../ui/lists.tsx';
 import { When } from '../ui/loaded.tsx';
 import { Empty, Heading, Name, Table } from '../ui/parts.tsx';
-import { Offer, useChange, type Change } from './change.tsx';
-import { deletion, linking } from './changes.tsx';
-import { isBuiltIn, keyOf, kinds, nameOf, pageOf, type Entity, type Kind } from './entities.ts';
+import { EntityLink } from './cards.tsx';
+import { Offer, useChange, type Change } from './change_dialog.tsx';
+import { linking } from './common_changes.tsx';
+import { deletion } from './deletion.tsx';
+import { isBuiltIn, keyOf, kinds, nameOf, type Entity, type Kind } from './entities.ts';
 
 const pageRows = 100;
 
@@ -15,20 +18,6 @@ export interface Row {
   readonly entity: Entity;
   /** The cells after the name. The filter searches them too. */
   readonly cells: readonly string[];
-}
-
-export function EntityLink({
-  entity,
-  text = nameOf(entity),
-}: {
-  readonly entity: Entity;
-  readonly text?: string | undefined;
-}): VNode {
-  return (
-    <a class="link" href={pageOf(entity)}>
-      <Name text={text} />
-    </a>
-  );
 }
 
 /** Page that lists the entities of a kind, creates one, and changes the selected ones. */
@@ -45,22 +34,19 @@ export function EntityList(props: {
   const { plural } = kinds[kind];
   const loaded = useLoaded(props.load, [kind]);
   const [filter, setFilter] = useState('');
-  const [limit, setLimit] = useState(pageRows);
-  const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
+  const selected = useSelection();
   const [ask, dialog] = useChange(session, () => {
-    setSelected(new Set());
+    selected.set([]);
     loaded.reload();
   });
-  const toggle = (key: string): void =>
-    setSelected(new Set(selected.has(key) ? [...selected].filter((one) => one !== key) : [...selected, key]));
   const cellsOf = ({ entity, cells }: Row): ComponentChildren[] => [
     <span class="people-name">
       <input
         type="checkbox"
         aria-label={`Select ${nameOf(entity)}`}
         disabled={isBuiltIn(entity)}
-        checked={selected.has(keyOf(entity))}
-        onChange={() => toggle(keyOf(entity))}
+        checked={selected.ids.includes(keyOf(entity))}
+        onChange={() => selected.toggle(keyOf(entity))}
       />
       <EntityLink entity={entity} />
     </span>,
@@ -70,12 +56,10 @@ export function EntityList(props: {
       </div>
     )),
   ];
-  const matches = (loaded.value ?? []).filter(({ entity, cells }) =>
-    [nameOf(entity), ...cells].join('\n').toLowerCase().includes(filter.toLowerCase()),
-  );
-  const entities = (loaded.value ?? [])
-    .map(({ entity }) => entity)
-    .filter((entity) => selected.has(keyOf(entity)));
+  const { value: rows = [] } = loaded;
+  const matches = rows.filter(({ entity, cells }) => hasText(filter, [nameOf(entity), ...cells]));
+  const [shown, pager] = usePaged(matches, { size: pageRows, filter });
+  const entities = rows.map(({ entity }) => entity).filter((entity) => selected.ids.includes(keyOf(entity)));
   return (
     <>
       <Heading title={plural} hint={hint}>
@@ -85,7 +69,7 @@ export function EntityList(props: {
         </button>
       </Heading>
       <When loaded={loaded} needs={`iam:List${plural}`}>
-        {(rows) =>
+        {() =>
           rows.length === 0 ? (
             <Empty icon={icon} title={`No ${plural.toLowerCase()} yet`} hint={`Begin with "New ${kind}".`} />
           ) : (
@@ -93,7 +77,7 @@ export function EntityList(props: {
               <Table
                 title={`All ${plural.toLowerCase()}`}
                 columns={['Name', ...props.columns]}
-                rows={matches.slice(0, limit).map(cellsOf)}
+                rows={shown.map(cellsOf)}
               >
                 {entities.length > 0 && (
                   <>
@@ -118,22 +102,12 @@ export function EntityList(props: {
                     />
                   </>
                 )}
-                <input
-                  type="search"
-                  aria-label="Filter"
-                  placeholder="Filter"
-                  value={filter}
-                  onInput={({ currentTarget }) => setFilter(currentTarget.value)}
-                />
+                <Filter label="Filter" value={filter} onInput={setFilter} />
               </Table>
-              <div class="bar quiet" role="status">
+              <p class="quiet" role="status">
                 {matches.length === 0 && 'Nothing matches the filter.'}
-                {matches.length > pageRows && (
-                  <button type="button" onClick={() => setLimit(limit + pageRows)}>
-                    Show more ({Math.min(limit, matches.length)} of {matches.length})
-                  </button>
-                )}
-              </div>
+              </p>
+              {pager}
             </>
           )
         }

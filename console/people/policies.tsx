@@ -11,11 +11,14 @@ import { IconButton } from '../ui/icon.tsx';
 import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Badge, Card, Facts } from '../ui/parts.tsx';
-import { Offer, type Ask, type Change } from './change.tsx';
-import { Detail, Lines, Links, LoadedCard, Tags, type Subject } from './detail.tsx';
+import { EntityLink, Lines, LoadedCard } from './cards.tsx';
+import { Offer, type Ask, type Change } from './change_dialog.tsx';
+import { Detail, type Subject } from './detail.tsx';
 import { callOn, fieldOf, isBuiltIn, linkedTo, listAll, nameOf, pageOf, type Step } from './entities.ts';
 import { DescriptionField, NameField, PolicyField, policyOf } from './fields.tsx';
-import { EntityLink, EntityList } from './list.tsx';
+import { Links } from './links.tsx';
+import { EntityList } from './list.tsx';
+import { Tags } from './tags.tsx';
 
 const maxVersions = 5;
 
@@ -135,11 +138,8 @@ function editing(subject: Subject, { document, versions }: Known): Change {
       };
       if (oldest === undefined) return [save];
       // No version may go for a document that is then refused.
-      const body = JSON.stringify({ kind: 'identity', document: PolicyDocument });
-      const { findings } = await session.json<PolicyCheck>('/account/policies/check', {
-        method: 'POST',
-        body,
-      });
+      const draft = { kind: 'identity', document: PolicyDocument };
+      const { findings } = await session.post<PolicyCheck>('/account/policies/check', draft);
       const mistake = findings.find(({ severity }) => severity === 'error');
       if (mistake !== undefined) throw new Error(`Line ${mistake.line}: ${mistake.message}`);
       return [versionRemoval(subject, oldest.id), save];
@@ -154,6 +154,7 @@ function PolicyPage(subject: Subject): VNode {
     <Detail
       {...subject}
       load={() => read(subject)}
+      needs="iam:GetPolicy, iam:GetPolicyVersion and iam:ListPolicyVersions"
       actions={(known, ask) => (
         <>
           {isOwn && <Offer ask={ask} label="Edit" change={() => editing(subject, known)} />}

@@ -7,11 +7,13 @@ import { counted, readableTime } from '../ui/format.ts';
 import type { PageProps } from '../ui/pages.tsx';
 import { Card, Facts } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
-import { Offer, type Change, type Field } from './change.tsx';
-import { Boundary, Detail, HolderPolicies, Tags, type Subject } from './detail.tsx';
+import { Offer, type Change, type Field } from './change_dialog.tsx';
+import { Detail, type Subject } from './detail.tsx';
 import { callOn, linkStep, listAll, pageOf, type Entity } from './entities.ts';
 import { DescriptionField, NameField, picked, Picker, PolicyField, policyOf } from './fields.tsx';
+import { Boundary, HolderPolicies } from './holder_policies.tsx';
 import { EntityList } from './list.tsx';
+import { Tags } from './tags.tsx';
 
 export function Roles({ session, route }: PageProps): VNode {
   const id = route.parameters.get('name');
@@ -86,6 +88,7 @@ function creation(session: Session): Change {
       return [
         {
           words: `create role ${entity.id}`,
+          input: fields,
           run: () => callOn(session, { entity, action: 'CreateRole', ...fields }),
         },
         ...picked(field, 'policy').map((other) => linkStep(session, [entity, other], true)),

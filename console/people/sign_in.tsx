@@ -1,17 +1,16 @@
 import type { VNode } from 'preact';
-import { textOf } from '../api/http.ts';
 import { iam } from '../api/iam.ts';
 import type { Session } from '../api/session.ts';
 import { LoginProviders } from '../connections/login_providers.tsx';
 import { counted } from '../ui/format.ts';
+import { useLoaded } from '../ui/hooks.ts';
 import { IconButton } from '../ui/icon.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Badge, Heading, Name } from '../ui/parts.tsx';
-import { Offer, type Change } from './change.tsx';
-import { disabling } from './changes.tsx';
-import { Lines, LoadedCard } from './detail.tsx';
+import { EntityLink, Lines, LoadedCard } from './cards.tsx';
+import { Offer, type Change } from './change_dialog.tsx';
+import { disabling } from './common_changes.tsx';
 import { allUsers, entityOf } from './entities.ts';
-import { EntityLink } from './list.tsx';
 
 export function SignIn({ session }: PageProps): VNode {
   return (
@@ -47,10 +46,7 @@ function ProviderPeople({ session }: { readonly session: Session }): VNode {
       </>
     ),
     steps: (field) => [
-      {
-        words: 'lock out',
-        run: () => session.send(`/users/${encodeURIComponent(field('user'))}/disable`, { method: 'POST' }),
-      },
+      { words: 'lock out', run: () => session.post(`/users/${encodeURIComponent(field('user'))}/disable`) },
     ],
   };
   return (
@@ -90,17 +86,11 @@ function ProviderPeople({ session }: { readonly session: Session }): VNode {
 }
 
 function RoleProviders({ session }: { readonly session: Session }): VNode {
-  const load = async (): Promise<{ arn: string; url: string; clients: string }[]> => {
-    const providers = [];
-    for (const { textContent: arn } of (await iam(session, 'ListOpenIDConnectProviders')).querySelectorAll(
-      'Arn',
-    )) {
-      const answer = await iam(session, 'GetOpenIDConnectProvider', { OpenIDConnectProviderArn: arn });
-      const clients = Array.from(answer.querySelectorAll('ClientIDList > member'), (id) => id.textContent);
-      providers.push({ arn, url: textOf(answer, 'Url'), clients: clients.join(', ') });
-    }
-    return providers;
-  };
+  const load = async (): Promise<string[]> =>
+    Array.from(
+      (await iam(session, 'ListOpenIDConnectProviders')).querySelectorAll('Arn'),
+      (arn) => arn.textContent,
+    );
   const addition: Change = {
     title: 'Add a provider for roles',
     verb: 'Add',
@@ -156,26 +146,41 @@ function RoleProviders({ session }: { readonly session: Session }): VNode {
       session={session}
       title="Providers that roles can trust"
       hint="Their tokens get nothing until a role's trust policy names them."
-      needs="iam:ListOpenIDConnectProviders and iam:GetOpenIDConnectProvider"
+      needs="iam:ListOpenIDConnectProviders"
       load={load}
       actions={(_, ask) => <Offer ask={ask} label="Add" change={() => addition} />}
     >
       {(providers, ask) => (
         <Lines items={providers}>
-          {({ arn, url, clients }) => (
-            <>
-              <div class="grow">
-                <Name text={arn} />
-                <br />
-                <small>
-                  Audiences: <Name text={clients} />
-                </small>
-              </div>
-              <IconButton icon="trash" label={`Remove ${url}`} onClick={() => ask(removal(arn, url))} />
-            </>
-          )}
+          {(arn) => {
+            const url = arn.slice(arn.indexOf('/') + 1);
+            return (
+              <>
+                <div class="grow">
+                  <Name text={arn} />
+                  <br />
+                  <Audiences session={session} arn={arn} />
+                </div>
+                <IconButton icon="trash" label={`Remove ${url}`} onClick={() => ask(removal(arn, url))} />
+              </>
+            );
+          }}
         </Lines>
       )}
     </LoadedCard>
+  );
+}
+
+/** Each provider costs a request, so only those that are shown are read. */
+function Audiences({ session, arn }: { readonly session: Session; readonly arn: string }): VNode {
+  const { value, error } = useLoaded(
+    () => iam(session, 'GetOpenIDConnectProvider', { OpenIDConnectProviderArn: arn }),
+    [arn],
+  );
+  const ids = value && Array.from(value.querySelectorAll('ClientIDList > member'), (id) => id.textContent);
+  return (
+    <small>
+      Audiences: <Name text={ids?.join(', ') ?? error ?? '…'} />
+    </small>
   );
 }

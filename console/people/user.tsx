@@ -1,18 +1,22 @@
 import type { VNode } from 'preact';
 import type { Policy, User } from '../../admin/users/api.ts';
 import { textOf } from '../api/http.ts';
-import { Rows } from '../ui/rows.tsx';
 import { UserKeys } from '../keys/user_keys.tsx';
 import { readableTime } from '../ui/format.ts';
 import { NewPassword, newPasswordOf } from '../ui/new_password.tsx';
 import { Card, Facts } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
-import { Offer, type Ask, type Change } from './change.tsx';
-import { disabling } from './changes.tsx';
-import { Boundary, Detail, HolderPolicies, Links, LoadedCard, Tags, type Subject } from './detail.tsx';
+import { Rows } from '../ui/rows.tsx';
+import { LoadedCard } from './cards.tsx';
+import { Offer, type Ask, type Change } from './change_dialog.tsx';
+import { disabling } from './common_changes.tsx';
+import { Detail, type Subject } from './detail.tsx';
 import { allUsers, callOn, isExternal, isInOwnAccount, loginProfile, nameOf, userPath } from './entities.ts';
 import { Held } from './fields.tsx';
+import { Boundary, HolderPolicies } from './holder_policies.tsx';
 import { IamKeys } from './iam_keys.tsx';
+import { Links } from './links.tsx';
+import { Tags } from './tags.tsx';
 
 interface Known {
   /** Only administrators get it. */
@@ -97,16 +101,7 @@ function About({ session, entity, user, answer, ask }: Subject & Known & { reado
       </p>
     ),
     affects: () => [entity],
-    steps: () => [
-      {
-        words: verb,
-        run: () =>
-          session.send(`${userPath(session, entity)}/admin`, {
-            method: 'POST',
-            body: JSON.stringify({ admin }),
-          }),
-      },
-    ],
+    steps: () => [{ words: verb, run: () => session.post(`${userPath(session, entity)}/admin`, { admin }) }],
   };
   const names = (arns: readonly string[] = []): string =>
     arns.map((id) => nameOf({ kind: 'policy', id })).join(', ');
@@ -264,16 +259,7 @@ function Grants({ session, entity, user, ask }: Subject & { readonly user: User;
         bucket: bucket.trim(),
         actions: actions.match(/[^\s,]+/g) ?? [],
       }));
-      return [
-        {
-          words: 'save',
-          run: () =>
-            session.send(`${userPath(session, entity)}/policy`, {
-              method: 'POST',
-              body: JSON.stringify({ policy }),
-            }),
-        },
-      ];
+      return [{ words: 'save', run: () => session.post(`${userPath(session, entity)}/policy`, { policy }) }];
     },
   };
   return (

@@ -6,7 +6,7 @@ import type { Session } from '../api/session.ts';
 import { readableTime } from '../ui/format.ts';
 import { NewPassword, newPasswordOf } from '../ui/new_password.tsx';
 import type { PageProps } from '../ui/pages.tsx';
-import type { Change } from './change.tsx';
+import type { Change } from './change_dialog.tsx';
 import {
   allUsers,
   callOn,

@@ -25,7 +25,7 @@ export type Decision = Pick<Explanation, 'decision' | 'reason' | 'missing_keys' 
 
 export function decide(session: Session, question: Question): Promise<Decision> {
   return session.person.admin && question.caller !== ''
-    ? session.json('/access/explain', { method: 'POST', body: JSON.stringify(question) })
+    ? session.post('/access/explain', question)
     : simulate(session, question);
 }
 

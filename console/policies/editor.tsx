@@ -39,8 +39,11 @@ export function PolicyEditor({ session, kind, bucket, value, onInput, user, repl
   const check = useLoaded(
     async (signal) => {
       if (settled.trim() === '') return undefined;
-      const body = JSON.stringify({ kind, bucket, document: settled });
-      return session.json<PolicyCheck>('/account/policies/check', { method: 'POST', body, signal });
+      return session.post<PolicyCheck>(
+        '/account/policies/check',
+        { kind, bucket, document: settled },
+        signal,
+      );
     },
     [settled, kind, bucket],
   );

@@ -1,6 +1,15 @@
 import { expect, test } from 'vitest';
 import { sentencesOf } from './sentences.ts';
 
+const none = { who: '', where: '', when: '' };
+
+test('a grant of all actions promises only those of S3', () => {
+  const [what, where] = ['do everything with buckets and objects', 'buckets logs-* with their objects'];
+  expect(sentencesOf({ policy: [{ bucket: 'logs-*', actions: ['*'] }] })).toEqual([
+    { ...none, isAllowing: true, what, where },
+  ]);
+});
+
 test.each([
   [
     {
@@ -8,23 +17,31 @@ test.each([
       Action: ['s3:GetObject', 's3:Put*'],
       Resource: ['arn:aws:s3:::a', 'arn:aws:s3:::a/b/*'],
     },
-    'may download objects and use s3:Put*. This applies to the bucket a and the objects b/* in a.',
+    { what: 'download objects, s3:Put*', where: 'bucket a, a/b/*' },
   ],
   [
     {
       Effect: 'Deny',
-      NotAction: 's3:GetObject',
-      NotResource: 'arn:aws:s3:::a/*',
-      Condition: { Null: { k: true } },
+      NotAction: ['S3:GETOBJECT', 's3:PutBucketCors'],
+      NotResource: 'arn:aws:s3:::b/open/*',
+      Condition: { Bool: { 'aws:SecureTransport': false }, StringNotEquals: { k: ['a', 'b'] } },
     },
-    'may not use any action except s3:GetObject if k Null true. This applies to anything except all objects in a.',
+    {
+      what: 'do everything except download objects, s3:PutBucketCors',
+      where: 'everywhere except b/open/*',
+      when: 'aws:SecureTransport Bool false, and k StringNotEquals a and b',
+    },
   ],
   [
-    { Effect: 'Allow', Principal: { AWS: 'arn:aws:iam::7:root' }, Action: 'sts:AssumeRole' },
-    'users of account 7 whose own policies agree may assume a role.',
+    {
+      Effect: 'Allow',
+      Principal: { AWS: 'arn:aws:iam::7:root', Federated: 'id.example' },
+      Action: 'sts:AssumeRole',
+    },
+    { who: 'users of account 7 whose own policies agree, id.example', what: 'assume a role' },
   ],
-])('no part of a statement is left out: %#', (Statement, text) => {
-  expect(sentencesOf(JSON.stringify({ Statement }))).toEqual([
-    { isAllowing: Statement.Effect === 'Allow', text },
+])('no part of a statement is left out: %#', (Statement, parts) => {
+  expect(sentencesOf({ document: JSON.stringify({ Statement }) })).toEqual([
+    { ...none, isAllowing: Statement.Effect === 'Allow', ...parts },
   ]);
 });

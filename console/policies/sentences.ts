@@ -1,80 +1,94 @@
-import { actionWords } from './actions.ts';
+/** Puts policies into plain words. It decides nothing. */
+import type { AccessKey } from '../../admin/users/api.ts';
+import { wordsOf } from './actions.ts';
 
-type Values = string | readonly string[];
-type Principals = string | Readonly<Record<string, Values>>;
+/** A policy document, or else grants. */
+export type Rights = Pick<AccessKey, 'policy' | 'document'>;
 
-type Statement = { readonly Effect: string } & Partial<
-  Record<'Action' | 'NotAction' | 'Resource' | 'NotResource', Values> &
-    Record<'Principal' | 'NotPrincipal', Principals> & { Condition: Record<string, Record<string, unknown>> }
->;
-
+/** One grant or statement. A part that it doesn't have is empty. */
 interface Sentence {
   readonly isAllowing: boolean;
-  readonly text: string;
+  readonly who: string;
+  readonly what: string;
+  readonly where: string;
+  readonly when: string;
 }
 
-const allWords = new Map([
-  ...actionWords,
-  ['*', 'do everything'],
-  ['s3:*', 'do everything in S3'],
-  ['iam:*', 'manage all identities'],
-]);
+type Texts = string | readonly string[];
+type Principals = string | Readonly<Record<string, Texts>>;
+type Conditions = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+type Statement = { readonly Effect: string; readonly Condition?: Conditions } & Partial<
+  Record<'Action' | 'NotAction' | 'Resource' | 'NotResource', Texts> &
+    Record<'Principal' | 'NotPrincipal', Principals>
+>;
 
-/** Returns a sentence for each statement of a policy that the gateway has accepted. */
-export function sentencesOf(document: string): Sentence[] {
-  const { Statement } = JSON.parse(document) as { readonly Statement: Statement | Statement[] };
-  return [Statement].flat().map((statement) => {
-    const {
-      Effect,
-      Action,
-      NotAction,
-      Resource,
-      NotResource,
-      Principal,
-      NotPrincipal,
-      Condition = {},
-    } = statement;
-    const isAllowing = Effect === 'Allow';
-    const conditions = Object.entries(Condition).flatMap(([operator, tests]) =>
-      Object.entries(tests).map(([key, values]) => `${key} ${operator} ${JSON.stringify(values)}`),
-    );
-    const parts = [
-      Principal && who(Principal),
-      NotPrincipal && `everybody except ${who(NotPrincipal)}`,
-      isAllowing ? 'may' : 'may not',
-      Action && listed(Action, (action) => allWords.get(action) ?? `use ${action}`),
-      NotAction && `use any action except ${listed(NotAction, String)}`,
-      conditions.length > 0 && `if ${conditions.join(' and ')}`,
-    ];
-    const where = Resource
-      ? listed(Resource, place)
-      : NotResource && `anything except ${listed(NotResource, place)}`;
-    return {
-      isAllowing,
-      text: `${parts.filter(Boolean).join(' ')}.${where ? ` This applies to ${where}.` : ''}`,
-    };
-  });
+/** The gateway has accepted the document, so it is well formed. */
+export function sentencesOf({ policy = [], document }: Rights): Sentence[] {
+  if (document !== undefined)
+    return [(JSON.parse(document) as { Statement: Statement | Statement[] }).Statement]
+      .flat()
+      .map(sentenceOf);
+  return policy.map(({ bucket, actions }) =>
+    sentenceOf({
+      Effect: 'Allow',
+      // Grants cover only S3, even with this pattern.
+      Action: actions.map((action) => (action === '*' ? 's3:*' : action)),
+      Resource: `arn:aws:s3:::${bucket}`,
+    }),
+  );
 }
 
-function listed(values: Values, words: (value: string) => string): string {
-  return new Intl.ListFormat('en').format([values].flat().map(words));
+function sentenceOf(statement: Statement): Sentence {
+  const { Principal, NotPrincipal, Action, NotAction = [], Resource, NotResource } = statement;
+  return {
+    isAllowing: statement.Effect === 'Allow',
+    who: NotPrincipal === undefined ? whoOf(Principal) : `everybody except ${whoOf(NotPrincipal)}`,
+    what:
+      Action === undefined ? `do everything except ${listed(NotAction, wordsOf)}` : listed(Action, wordsOf),
+    where:
+      NotResource === undefined
+        ? listed(Resource ?? [], placeOf)
+        : `everywhere except ${listed(NotResource, placeOf)}`,
+    when: whenOf(statement.Condition),
+  };
 }
 
-function who(principals: Principals): string {
-  return listed(typeof principals === 'string' ? principals : Object.values(principals).flat(), (name) => {
-    if (name === '*') return 'everybody';
-    const account = /^(?:arn:aws:iam::)?([^:]+)(?::root)?$/.exec(name)?.[1];
-    return account === undefined
-      ? `the principal ${name}`
-      : `users of account ${account} whose own policies agree`;
-  });
+function listed(texts: Texts, words: (text: string) => string): string {
+  return [...new Set([texts].flat().map(words))].join(', ');
 }
 
-function place(resource: string): string {
-  if (resource === '*') return 'everything';
-  const [, bucket, key] = /^arn:aws:s3:::([^/]+)(?:\/(.*))?$/s.exec(resource) ?? [];
-  if (bucket === undefined) return resource;
-  if (key === undefined)
-    return bucket.includes('*') ? `the buckets ${bucket} with their objects` : `the bucket ${bucket}`;
-  return key === '*' ? `all objects in ${bucket}` : `the objects ${key} in ${bucket}`;
+function whoOf(principals: Principals = {}): string {
+  return Object.entries(typeof principals === 'string' ? { AWS: principals } : principals)
+    .map(([kind, names]) =>
+      listed(names, (name) => {
+        if (name === '*') return 'everybody';
+        const account = kind === 'AWS' ? /^(?:arn:aws:iam::)?([^:]+)(?::root)?$/.exec(name)?.[1] : undefined;
+        return account === undefined ? name : `users of account ${account} whose own policies agree`;
+      }),
+    )
+    .join(', ');
+}
+
+function placeOf(resource: string): string {
+  if (resource === '*') return 'everywhere';
+  const place = /^arn:aws:s3:::(.*)$/s.exec(resource)?.[1];
+  if (place === undefined || place.includes('/')) return place ?? resource;
+  if (!place.includes('*')) return `bucket ${place}`;
+  return `${place === '*' ? 'all buckets' : `buckets ${place}`} with their objects`;
+}
+
+function whenOf(conditions: Conditions = {}): string {
+  return Object.entries(conditions)
+    .flatMap(([operator, keys]) =>
+      Object.entries(keys).map(([key, values]) => {
+        // With a negated operator, the key must differ from all values.
+        const list = [values]
+          .flat()
+          .map(String)
+          .join(operator.includes('Not') ? ' and ' : ' or ');
+        const isFolder = operator === 'StringLike' && key === 's3:prefix';
+        return isFolder ? `the listed folder matches ${list}` : `${key} ${operator} ${list}`;
+      }),
+    )
+    .join(', and ');
 }

@@ -1,16 +1,21 @@
 import type { VNode } from 'preact';
-import { visibleText } from '../../base/visible_text.ts';
-import { Badge } from '../ui/parts.tsx';
-import { sentencesOf } from './sentences.ts';
+import { Badge, Name } from '../ui/parts.tsx';
+import { sentencesOf, type Rights } from './sentences.ts';
 
-/** Shows the statements of a stored policy in plain words. */
-export function PolicySummary({ document }: { readonly document: string }): VNode {
+/** Shows a stored policy, or grants, in plain words. */
+export function PolicySummary(rights: Rights): VNode {
   return (
-    <ul class="people-rows">
-      {sentencesOf(document).map(({ isAllowing, text }) => (
-        <li class="bar">
-          <Badge tone={isAllowing ? 'good' : 'bad'}>{isAllowing ? 'Allow' : 'Deny'}</Badge>
-          <p class="grow sentence">{visibleText(text)}</p>
+    <ul class="stack sentences">
+      {sentencesOf(rights).map(({ isAllowing, who, what, where, when }) => (
+        <li>
+          <Badge tone={isAllowing ? 'good' : 'bad'}>{isAllowing ? 'May' : 'May not'}</Badge>
+          <div class="grow">
+            <Name text={what} />
+            <br />
+            <small>
+              <Name text={[who && `for ${who}`, where, when && `if ${when}`].filter(Boolean).join(', ')} />
+            </small>
+          </div>
         </li>
       ))}
     </ul>

@@ -109,6 +109,8 @@ onEachBackend((visit) => {
     await closed;
     await page.keyboard.press('Enter');
     await live(page);
+    await page.getByRole('link', { name: 'Requests' }).click();
+    await expect.poll(() => status.inputValue()).toBe('');
 
     await visit.open('activity/requests?by=key');
     await expect

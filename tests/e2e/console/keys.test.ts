@@ -41,11 +41,8 @@ function tokenOf(page: Page): Promise<string> {
   return page.evaluate(`JSON.parse(localStorage.getItem('s3d.session')).csrf_token`);
 }
 
-async function download(page: Page, { link, into }: Record<'link' | 'into', string>): Promise<string> {
-  const [file] = await Promise.all([
-    page.waitForEvent('download'),
-    page.getByRole('link', { name: link }).click(),
-  ]);
+async function download(page: Page, { label, into }: Record<'label' | 'into', string>): Promise<string> {
+  const [file] = await Promise.all([page.waitForEvent('download'), button(page, label).click()]);
   const path = join(into, file.suggestedFilename());
   await file.saveAs(path);
   return path;
@@ -181,8 +178,8 @@ onEachBackend((visit) => {
         name: 'all',
         access: 'Read and write',
       });
-      await download(page, { link: 'Download the certificate', into: home });
-      const saved = await download(page, { link: 'Download the key', into: home });
+      await download(page, { label: 'Download the certificate', into: home });
+      const saved = await download(page, { label: 'Download the key', into: home });
       expect(JSON.parse(await readFile(saved, 'utf8'))).toMatchObject({
         secret_access_key: keys.secretAccessKey,
         prefix: oddFolder,
@@ -344,6 +341,26 @@ onEachBackend((visit) => {
     await button(page.getByRole('dialog'), 'Delete').click();
     await row(old).waitFor({ state: 'detached' });
     expect(await tryKey(old, object)).toEqual(thrice('InvalidAccessKeyId'));
+
+    const users = Array.from({ length: 30 }, (_, at) => ({
+      ...{ name: `many-${at}`, account_id: '7', policy: [] },
+      keys: [{ access_key_id: `many-${at}`, secret_access_key: 'an imported secret' }],
+    }));
+    const headers = { 'x-csrf-token': await tokenOf(page) };
+    await page.request.post(new URL('/users/import', visit.url).href, {
+      headers,
+      data: { version: 1, users },
+    });
+    await visit.open('people/keys');
+    await button(page, 'Next').click();
+    await page.getByText('Page 2 of 2').waitFor();
+    await page.getByLabel('Filter keys').fill('many');
+    await page.getByText('Page 1 of 2').waitFor();
+    await button(page, 'Next').click();
+    await button(page, 'Select all').click();
+    await button(page, 'Disable 5 keys').click();
+    await button(page, 'Disable').click();
+    await expect.poll(() => page.getByRole('table').getByText('Disabled').count()).toBe(5);
   });
 
   test('the routes need a session and its token, and some an administrator', async () => {

@@ -71,7 +71,7 @@ onEachBackend((visit) => {
     await page.keyboard.press('Enter');
     await page.getByText('Yes: allowed by the statement at line 4 of the draft.').waitFor();
     await submit('Create');
-    await page.getByText('may download objects. This applies to all objects in photos.').waitFor();
+    await card('In plain words').getByText('Maydownload objectsphotos/*').waitFor();
     await button(card('Attached to'), 'Attach').click();
     await choose('reader');
     await submit('Attach');
@@ -134,6 +134,10 @@ onEachBackend((visit) => {
       .getByText(/Could not add ann to staff: .* Done: create user ann\. Not tried: attach /)
       .waitFor();
     await iam().createGroup({ GroupName: 'staff' });
+    await dialog().getByLabel('Name').fill('anne');
+    await button(dialog(), 'Create').click();
+    await page.getByText(/These steps are done, .*: create user ann\./).waitFor();
+    await dialog().getByLabel('Name').fill('ann');
     await submit('Create');
     await page.getByText('The user can sign in with a password.').waitFor();
     await card('Attached policies').getByRole('link', { name: 'AmazonS3ReadOnlyAccess' }).waitFor();
@@ -175,7 +179,15 @@ onEachBackend((visit) => {
     await choose('staff');
     await submit('Add');
     expect((await iam().getGroup({ GroupName: 'staff' })).Users).toHaveLength(2);
+    for (const name of ['ann', 'bob']) await page.getByLabel(`Select ${name}`).check();
     await page.getByLabel('Filter').fill('gues');
+    await button(page, 'Attach policies').click();
+    // The filter hides both, so the dialog must name them.
+    await dialog().getByText('ann, bob').waitFor();
+    await choose('IAMReadOnlyAccess');
+    await submit('Attach');
+    const holders = await iam().listEntitiesForPolicy({ PolicyArn: builtIn('IAMReadOnlyAccess') });
+    expect(holders.PolicyUsers).toMatchObject([ann, { UserName: 'bob' }]);
     await page.getByRole('link', { name: 'guest' }).click();
     await page.getByText('This user is in another account.').waitFor();
     expect(await page.getByRole('alert').count()).toBe(0);
@@ -231,6 +243,18 @@ onEachBackend((visit) => {
     await dialog().getByLabel('Name').fill('backup');
     await page.getByLabel('Start from a template').selectOption({ index: 1 });
     await choose('AmazonS3FullAccess');
+    const isAttaching = (body: string | null) => body?.includes('AttachRolePolicy') === true;
+    await page.route('**/console/iam', (route) =>
+      isAttaching(route.request().postData()) ? route.abort() : route.continue(),
+    );
+    await button(dialog(), 'Create').click();
+    await page.getByText('Done: create role backup.').waitFor();
+    await page.unrouteAll();
+    // The role exists with the wider trust policy, so a narrower one must not seem to be saved.
+    await page.getByLabel('Start from a template').selectOption('One user');
+    await button(dialog(), 'Create').click();
+    await page.getByText(/These steps are done, .*: create role backup\./).waitFor();
+    await page.getByLabel('Start from a template').selectOption({ index: 1 });
     await submit('Create');
     await button(card('About'), 'Edit').click();
     await dialog().getByLabel('Description').fill(markup);

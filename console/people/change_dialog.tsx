@@ -1,6 +1,6 @@
 /** The dialog through which every change in this room goes. */
 import type { ComponentChildren, VNode } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { messageOf } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
 import { DestroyForm, Dialog, Form } from '../ui/dialog.tsx';
@@ -28,19 +28,8 @@ export type Ask = (change: Change) => void;
 /** Returns a function that opens the dialog for a change, and the dialog to render. */
 export function useChange(session: Session, onChanged: () => void): readonly [Ask, VNode | undefined] {
   const [change, setChange] = useState<Change>();
-  const origin = useRef<HTMLElement | null>(null);
-  // A change can remove the button that began it. The focus then goes to the part of the page that held the button.
-  useLayoutEffect(() => {
-    if (change !== undefined || origin.current === null || document.activeElement !== document.body) return;
-    focusOn(origin.current);
-    origin.current = null;
-  });
-  const ask: Ask = (next) => {
-    origin.current = document.activeElement?.closest('section, main') ?? null;
-    setChange(next);
-  };
   const onClose = (): void => setChange(undefined);
-  return [ask, change && <ChangeDialog {...{ session, change, onChanged, onClose }} />];
+  return [setChange, change && <ChangeDialog {...{ session, change, onChanged, onClose }} />];
 }
 
 /** Button that opens the dialog for a change. */
@@ -65,8 +54,8 @@ function ChangeDialog(props: {
   const { session, change, onChanged, onClose } = props;
   const [isOwn, setOwn] = useState(false);
   const [progress, setProgress] = useState<{ readonly value: number; readonly max: number }>();
-  /** Steps that have succeeded. A second attempt leaves them out. */
-  const [done] = useState(() => new Set<string>());
+  /** Words of the steps that have succeeded, by their ID. A second attempt leaves them out. */
+  const [done] = useState(() => new Map<string, string>());
   const [closed] = useState(() => new AbortController());
   useLayoutEffect(() => () => closed.abort(), []);
 
@@ -75,26 +64,33 @@ function ChangeDialog(props: {
       setOwn(true);
       throw new Error('This changes your own access, and may lock you out. Nothing was changed yet.');
     }
-    const steps = (await change.steps(field)).filter(({ words }) => !done.has(words));
-    for (const [at, { words, run }] of steps.entries()) {
+    const wanted = await change.steps(field);
+    const ids = new Set(wanted.map(idOf));
+    const outdated = [...done].flatMap(([id, words]) => (ids.has(id) ? [] : [words]));
+    if (outdated.length > 0) {
+      const report = listed('These steps are done, but the form now says otherwise', outdated);
+      throw new Error(`Nothing more was changed.${report} Restore those fields, or close the dialog.`);
+    }
+    const steps = wanted.filter((step) => !done.has(idOf(step)));
+    for (const [at, step] of steps.entries()) {
       if (closed.signal.aborted) break;
       setProgress({ value: at, max: steps.length });
       try {
-        await run();
+        await step.run();
       } catch (error) {
         setProgress(undefined);
         if (done.size === 0 && steps.length === 1) throw error;
         onChanged();
-        const left = steps.slice(at + 1).map((step) => step.words);
-        const report = `${listed('Done', [...done])}${listed('Not tried', left)}`;
-        throw new Error(`Could not ${words}: ${messageOf(error).replace(/\.$/, '')}.${report}`, {
+        const left = steps.slice(at + 1).map(({ words }) => words);
+        const report = `${listed('Done', [...done.values()])}${listed('Not tried', left)}`;
+        throw new Error(`Could not ${step.words}: ${messageOf(error).replace(/\.$/, '')}.${report}`, {
           cause: error,
         });
       }
-      done.add(words);
+      done.set(idOf(step), step.words);
     }
     if (change.next === undefined || closed.signal.aborted) onChanged();
-    else goTo(change.next(field));
+    else location.assign(change.next(field));
     if (!closed.signal.aborted) onClose();
   };
   const fields = (
@@ -128,14 +124,8 @@ function ChangeDialog(props: {
   );
 }
 
-function focusOn(part: HTMLElement | null): void {
-  part?.setAttribute('tabindex', '-1');
-  part?.focus({ preventScroll: true });
-}
-
-function goTo(address: string): void {
-  addEventListener('hashchange', () => focusOn(document.querySelector('main')), { once: true });
-  location.hash = address;
+function idOf({ words, input }: Step): string {
+  return JSON.stringify([words, input]);
 }
 
 function listed(label: string, steps: readonly string[]): string {

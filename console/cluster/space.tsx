@@ -1,17 +1,5 @@
 import type { VNode } from 'preact';
 import { readableBytes } from '../../base/byte_sizes.ts';
-import { visibleText } from '../../base/visible_text.ts';
-
-/** Shows a message of the server as a sentence. */
-export function Sentence({
-  text,
-  class: more = '',
-}: {
-  readonly text: string;
-  readonly class?: string;
-}): VNode {
-  return <p class={/^\p{L}/u.test(text) ? `sentence ${more}` : more}>{visibleText(text)}</p>;
-}
 
 /** Shows how full a file system is. */
 export function Space(props: { readonly free: number | null; readonly size: number | null }): VNode {

@@ -1,4 +1,4 @@
-/** Changes that several pages offer. */
+/** Deletes entities with all that they hold, and counts that first. */
 import type { VNode } from 'preact';
 import { textOf } from '../api/http.ts';
 import { iamList } from '../api/iam.ts';
@@ -6,16 +6,15 @@ import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
-import { Name } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
-import type { Change } from './change.tsx';
+import type { Change } from './change_dialog.tsx';
+import { Names, titleOf } from './common_changes.tsx';
 import {
   allUsers,
   callOn,
   fieldOf,
   inlineNames,
   isBuiltIn,
-  isExternal,
   isInOwnAccount,
   kinds,
   linkedTo,
@@ -28,70 +27,6 @@ import {
   type Relation,
   type Step,
 } from './entities.ts';
-import { picked, Picker } from './fields.tsx';
-
-function titleOf(entities: readonly Entity[]): string {
-  const [first, second] = entities;
-  if (first === undefined) return '';
-  return second === undefined
-    ? nameOf(first)
-    : `${entities.length} ${kinds[first.kind].plural.toLowerCase()}`;
-}
-
-/** Links each of the entities to all that the person picks. */
-export function linking(
-  session: Session,
-  request: {
-    readonly entities: readonly Entity[];
-    readonly among: readonly Kind[];
-    readonly except?: readonly Entity[];
-  },
-): Change {
-  const { entities, among, except = [] } = request;
-  const isAttaching = among.includes('policy') || entities[0]?.kind === 'policy';
-  const verb = isAttaching ? 'Attach' : 'Add';
-  const isReceiver = among.includes('policy') || entities[0]?.kind === 'group';
-  return {
-    title: isReceiver ? `${verb} to ${titleOf(entities)}` : `${verb} ${titleOf(entities)} to`,
-    verb,
-    body: among.map((kind) => <Picker {...{ session, kind, except }} />),
-    affects: (field) => (among.includes('user') ? picked(field, ...among) : entities),
-    steps: (field) => {
-      // IAM would take such a name for a user of the person's own account.
-      const foreign = entities.find((one) => !isInOwnAccount(session, one));
-      if (foreign !== undefined)
-        throw new Error(
-          `The user ${foreign.id} is in another account, which has its own groups and policies.`,
-        );
-      const others = picked(field, ...among);
-      if (others.length === 0) throw new Error('Choose at least one.');
-      return entities.flatMap((one) => others.map((other) => linkStep(session, [one, other], true)));
-    },
-  };
-}
-
-export function disabling(
-  session: Session,
-  entity: Entity,
-  options: { readonly isDisabled: boolean; readonly name?: string },
-): Change {
-  const { isDisabled, name = entity.id } = options;
-  const verb = isDisabled ? 'Enable' : isExternal(entity) ? 'Lock out' : 'Disable';
-  const path = `${userPath(session, entity)}/${isDisabled ? 'enable' : 'disable'}`;
-  return {
-    title: `${verb} ${name}`,
-    verb,
-    body: (
-      <p>
-        {isDisabled
-          ? 'Its keys and logins work again, and so do sessions that have not expired.'
-          : 'All its keys, sessions and logins stop working within five seconds. Nothing is deleted, and you can undo this.'}
-      </p>
-    ),
-    affects: () => [entity],
-    steps: () => [{ words: verb, run: () => session.send(path, { method: 'POST' }) }],
-  };
-}
 
 const consequences = {
   user: 'Programs that use these keys stop working, and a password is deleted too. Buckets and objects stay.',
@@ -130,11 +65,7 @@ function Losses(props: {
     <When loaded={useLoaded(props.load, [])}>
       {({ losses }) => (
         <>
-          {props.entities.length > 1 && (
-            <p class="names" tabIndex={0}>
-              <Name text={props.entities.map(nameOf).join(', ')} />
-            </p>
-          )}
+          <Names entities={props.entities} />
           <p>
             This can't be undone.{' '}
             {losses.size > 0 &&
