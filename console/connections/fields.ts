@@ -28,7 +28,7 @@ const name: Field = {
   label: 'Name',
   hint: 'Lower-case letters, digits and hyphens.',
   // The name becomes part of a path, from which the browser would drop `.` and `..`.
-  pattern: '[a-z\\d\\-]+',
+  pattern: '[\\w\\-]+',
   isRequired: true,
 };
 const label: Field = { key: 'label', label: 'Name on the login page' };
