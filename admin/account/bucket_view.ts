@@ -92,7 +92,7 @@ export class BucketView {
       created: new Date(bucket.createdMs).toISOString(),
       shared: bucket.owner.id !== this.#c.var.owner.id,
       places: access.places,
-      may_delete: access.mayDelete,
+      may_delete: access.mayDelete && !isServed,
       ...(access.seesSettings
         ? {
             versioning: versioning === 'Enabled' || versioning === 'Suspended' ? versioning : 'Off',

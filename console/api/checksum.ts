@@ -11,3 +11,9 @@ export function checksumHeaders(body: string): Record<string, string> {
   const bytes = [24, 16, 8, 0].map((shift) => (~crc >>> shift) & 0xff);
   return { 'x-amz-checksum-crc32': btoa(String.fromCharCode(...bytes)) };
 }
+
+/** Returns the value for the header `x-amz-checksum-sha256`. */
+export async function sha256Of(blob: Blob): Promise<string> {
+  const digest = await crypto.subtle.digest('SHA-256', await blob.arrayBuffer());
+  return btoa(String.fromCharCode(...new Uint8Array(digest)));
+}

@@ -85,10 +85,16 @@ export async function listPage(
   return { entries: [...folders, ...objects], next: textOf(xml, 'NextContinuationToken') || undefined };
 }
 
-/** Returns the value for the header `x-amz-checksum-sha256`. */
-export async function sha256Of(blob: Blob): Promise<string> {
-  const digest = await crypto.subtle.digest('SHA-256', await blob.arrayBuffer());
-  return btoa(String.fromCharCode(...new Uint8Array(digest)));
+/** Yields the current objects below a prefix, in one pass. */
+export async function* objectsBelow(
+  session: Session,
+  folder: Folder & { readonly signal: AbortSignal },
+): AsyncGenerator<Entry> {
+  for (let token: string | undefined = ''; token !== undefined;) {
+    const page: Page = await listPage(session, { ...folder, delimiter: '', token });
+    yield* page.entries;
+    token = page.next;
+  }
 }
 
 /** Decodes a name in a listing with `encoding-type=url`. */

@@ -1,5 +1,6 @@
-import { isDenial, textOf } from './http.ts';
-import { decoded, s3Xml, type Entry, type PageRequest } from './s3.ts';
+import { ApiError, isDenial, textOf } from './http.ts';
+import { headersOf } from './object.ts';
+import { decoded, s3Xml, type Entry, type ObjectName, type PageRequest } from './s3.ts';
 import type { Session } from './session.ts';
 import { readBucket } from '../buckets/summary.ts';
 
@@ -47,6 +48,42 @@ export async function readVersioning(session: Session, reading: Reading): Promis
     if (isDenial(error)) return 'Unknown';
     throw error;
   }
+}
+
+/** Throws unless versioning is still on. Work for which a dialog promised that nothing is lost begins with this. */
+export async function requireVersioning(session: Session, reading: Reading): Promise<void> {
+  if ((await readVersioning(session, reading)) !== 'Enabled')
+    throw new Error('Versioning is no longer on, so data could be lost. Close this dialog, and begin again.');
+}
+
+export function wouldReplaceVersion(): Error {
+  return new Error(
+    "Versioning is suspended, or you may not read whether it is. This would then destroy the file's version “null”. Turn versioning on first.",
+  );
+}
+
+/** Throws if writing or deleting a key would destroy a `null` version that isn't its current one. */
+export async function protectOldVersion(
+  session: Session,
+  { versioning, ...object }: ObjectName & Reading & { readonly versioning: Versioning },
+): Promise<void> {
+  if (versioning === 'Enabled' || versioning === 'Never') return;
+  const look = async (version: Pick<ObjectName, 'versionId'>) => {
+    try {
+      const { 'x-amz-version-id': id = nullVersion } = await headersOf(session, { ...object, ...version });
+      return id === nullVersion ? 'null' : 'other';
+    } catch (error) {
+      // A delete marker gives 405.
+      if (error instanceof ApiError && [404, 405].includes(error.status)) return 'absent';
+      if (isDenial(error)) return 'denied';
+      throw error;
+    }
+  };
+  const current = await look({});
+  if (current === 'null') return;
+  const old = await look({ versionId: nullVersion });
+  // Somebody who may not read versions can still write new keys.
+  if (old === 'null' || (old === 'denied' && current === 'other')) throw wouldReplaceVersion();
 }
 
 /** Returns the token of the page that begins after a version, or without `versionId` after all versions of the key. */

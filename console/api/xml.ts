@@ -1,5 +1,5 @@
 /**
- * XML documents of settings as immutable trees. Forms change single elements of a tree, so they keep all others. The
+ * XML documents as immutable trees. Forms change single elements of a tree, so they keep all others. The
  * browser's own parser can't be used: the Content-Security-Policy forbids DOMParser, and S3 writes references to control
  * characters, which XML 1.0 forbids. Attributes and comments mean nothing to the gateway, and are left out.
  */
@@ -69,6 +69,24 @@ export function formatXml({ name, text, children }: Xml, indent = ''): string {
       ? escapeXml(text)
       : `\n${children.map((child) => formatXml(child, `${indent}  `)).join('\n')}\n${indent}`;
   return content === '' ? `${indent}<${name}/>` : `${indent}<${name}>${content}</${name}>`;
+}
+
+interface Elements {
+  readonly [name: string]: string | undefined | Elements | Elements[];
+}
+
+/** Writes the body of a request. An array repeats its element, and undefined leaves it out. */
+export function xmlOf(root: string, elements: Elements): string {
+  const treeOf = (name: string, content: string | Elements): Xml =>
+    element(
+      name,
+      typeof content === 'string'
+        ? content
+        : Object.entries(content).flatMap(([child, values]) =>
+            [values ?? []].flat().map((value) => treeOf(child, value)),
+          ),
+    );
+  return formatXml(treeOf(root, elements));
 }
 
 /** Returns the first element at a path such as `Rule/DefaultRetention/Mode`. The empty path is the element itself. */

@@ -51,6 +51,12 @@ test('a lifecycle rule keeps the conditions of all three places', () => {
   expect(describeRule(rule)).toBe('Below a/, tagged k=v, smaller than 9 B: does nothing yet (turned off)');
 });
 
+test('a prefix without a slash is not described as a folder', () => {
+  expect(describeRule(parseXml('<Rule><Prefix>logs</Prefix></Rule>'))).toMatch(
+    /^All names that begin with logs:/,
+  );
+});
+
 describe('public rules', () => {
   const read = {
     Effect: 'Allow',

@@ -4,7 +4,8 @@ import { counted } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { hrefOf } from '../ui/route.ts';
-import { Checks, Choice, Each, Input, inside, Text, type At, type Options } from './fields.tsx';
+import { Checks, Choice, Each, inside, Text, type At } from './fields.tsx';
+import { Input, type Options } from './inputs.tsx';
 import { xmlSetting, type FormProps } from './setting.tsx';
 import { childrenOf, element, textAt, type Xml } from '../api/xml.ts';
 

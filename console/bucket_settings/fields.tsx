@@ -1,20 +1,15 @@
 /** Fields that each edit one part of an XML element, and leave the rest of it as it is. */
 import type { ComponentChildren, VNode } from 'preact';
-import { useId, useState } from 'preact/hooks';
-import { parseBytes } from '../../base/byte_sizes.ts';
-import { visibleText } from '../../base/visible_text.ts';
 import { Rows } from '../ui/rows.tsx';
 import { TagFields } from '../ui/tag_fields.tsx';
 import { childrenOf, element, find, textAt, withAt, withChildren, type Xml } from '../api/xml.ts';
+import { Checkbox, including, Input, Select, type InputProps, type Options } from './inputs.tsx';
 
 /** An element, and the way to replace it. */
 export interface At {
   readonly value: Xml;
   readonly onInput: (value: Xml) => void;
 }
-
-/** Values with their labels. */
-export type Options = readonly (readonly [value: string, label: string])[];
 
 /** Returns the element at a path. It is in the document only while it has children. */
 export function inside({ value, onInput }: At, path: string): At {
@@ -26,68 +21,6 @@ export function inside({ value, onInput }: At, path: string): At {
 
 function leaf(path: string, text: string): Xml {
   return element(path.slice(path.lastIndexOf('/') + 1), text);
-}
-
-interface InputProps {
-  readonly label: string;
-  readonly hint?: string;
-  readonly placeholder?: string;
-  readonly isRequired?: boolean;
-  /** `bytes` takes sizes such as `10 GiB`. */
-  readonly kind?: 'number' | 'bytes' | 'date';
-  readonly suggestions?: readonly string[] | undefined;
-}
-
-const patterns = { number: '\\d+', bytes: '\\d+(\\.\\d+)?\\s*([KMGT]i?B|B)?', date: undefined };
-
-/** Text field. Text that isn't a number or a size is passed on as it is, so that a mistake never counts as "no limit". */
-export function Input(
-  props: InputProps & { readonly value: string; readonly onInput: (value: string) => void },
-): VNode {
-  const { kind, value, hint, suggestions } = props;
-  const id = useId();
-  const [typed, setTyped] = useState('');
-  const valueOf = (text: string): string => (kind === 'bytes' ? String(parseBytes(text) ?? text) : text);
-  return (
-    <div class="setting-field">
-      <label>
-        {props.label}
-        <input
-          type={kind === 'date' ? 'date' : 'text'}
-          inputMode={kind === 'number' ? 'numeric' : undefined}
-          pattern={kind && patterns[kind]}
-          title={kind === 'bytes' ? 'A size such as 500 MiB or 2 GB' : undefined}
-          required={props.isRequired}
-          placeholder={props.placeholder}
-          autocapitalize="off"
-          list={suggestions && `${id}-list`}
-          aria-describedby={hint && id}
-          value={kind !== 'bytes' ? value : valueOf(typed) === value ? typed : exactSize(value)}
-          onInput={({ currentTarget }) => {
-            setTyped(currentTarget.value);
-            props.onInput(valueOf(currentTarget.value));
-          }}
-        />
-      </label>
-      {hint !== undefined && <small id={id}>{hint}</small>}
-      {suggestions !== undefined && (
-        <datalist id={`${id}-list`}>
-          {suggestions.map((text) => (
-            <option value={text} />
-          ))}
-        </datalist>
-      )}
-    </div>
-  );
-}
-
-/** Writes a number of bytes with the largest unit that needs no rounding. */
-function exactSize(text: string): string {
-  const bytes = Number(text);
-  const unit = ['TiB', 'TB', 'GiB', 'GB', 'MiB', 'MB', 'KiB'].find(
-    (name) => bytes % (parseBytes(`1${name}`) ?? 1) === 0,
-  );
-  return bytes > 0 && unit !== undefined ? `${bytes / (parseBytes(`1${unit}`) ?? 1)} ${unit}` : text;
 }
 
 /** Text of the element at a path. An empty field removes the element, unless it is required or `keepsEmpty`. */
@@ -102,37 +35,6 @@ export function Text(
     at.onInput(withAt(at.value, path, text === '' && !keepsEmpty ? undefined : leaf(path, written)));
   };
   return <Input {...props} value={kind === 'date' ? value.slice(0, 10) : value} onInput={put} />;
-}
-
-/** Choice of one value. A value that isn't among the options is offered too, so that it is seen and kept. */
-export function Select(props: {
-  readonly label: string;
-  readonly options: Options;
-  readonly value: string;
-  readonly onInput: (value: string) => void;
-}): VNode {
-  const id = useId();
-  return (
-    <div class="setting-field">
-      <label for={id}>{props.label}</label>
-      <select
-        id={id}
-        value={props.value}
-        onChange={({ currentTarget }) => props.onInput(currentTarget.value)}
-      >
-        {including(props.options, [props.value]).map(([value, label]) => (
-          <option key={value} value={value}>
-            {label}
-          </option>
-        ))}
-      </select>
-    </div>
-  );
-}
-
-function including(options: Options, values: readonly string[]): Options {
-  const others = values.filter((value) => !options.some(([known]) => known === value));
-  return [...options, ...others.map((value) => [value, visibleText(value) || 'Not set'] as const)];
 }
 
 /** Text of the element at a path, as a choice. The empty value removes the element. */
@@ -172,23 +74,6 @@ export function Either(props: {
         )
       }
     />
-  );
-}
-
-export function Checkbox(props: {
-  readonly isChecked: boolean;
-  readonly onInput: (isChecked: boolean) => void;
-  readonly children: ComponentChildren;
-}): VNode {
-  return (
-    <label>
-      <input
-        type="checkbox"
-        checked={props.isChecked}
-        onChange={({ currentTarget }) => props.onInput(currentTarget.checked)}
-      />
-      <span class="grow">{props.children}</span>
-    </label>
   );
 }
 
@@ -308,20 +193,5 @@ export function Tags({ at }: { readonly at: At }): VNode {
         at.onInput(withChildren(at.value, ['Tag'], tags));
       }}
     />
-  );
-}
-
-/** Fields that few people need. They are folded away unless one of them is in use. */
-export function More(props: {
-  readonly label: string;
-  readonly isUsed: boolean;
-  readonly children: ComponentChildren;
-}): VNode {
-  const [isOpen, setOpen] = useState(false);
-  return (
-    <details open={isOpen || props.isUsed} onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
-      <summary>{props.label}</summary>
-      <div class="setting-form">{props.children}</div>
-    </details>
   );
 }

@@ -1,7 +1,8 @@
 import type { VNode } from 'preact';
 import { counted } from '../ui/format.ts';
 import { Name } from '../ui/parts.tsx';
-import { Choice, Each, Either, Flag, inside, More, Tags, Text, type At } from './fields.tsx';
+import { Choice, Each, Either, Flag, inside, Tags, Text, type At } from './fields.tsx';
+import { More } from './inputs.tsx';
 import { LifecycleReview, RulePreview } from './lifecycle_preview.tsx';
 import { conditionsOf, describeRule, withConditions } from './lifecycle_rule.ts';
 import { xmlSetting, type Target } from './setting.tsx';

@@ -25,8 +25,11 @@ export function describeRule(rule: Xml): string {
     );
   const days = (text: string): string => counted(Number(text), 'day');
   const kept = find(rule, 'NoncurrentVersionExpiration/NewerNoncurrentVersions')?.text;
+  const prefix = textAt(conditions, 'Prefix');
   const scope = [
-    textAt(conditions, 'Prefix') === '' ? 'Whole bucket' : `Below ${textAt(conditions, 'Prefix')}`,
+    prefix === ''
+      ? 'Whole bucket'
+      : `${prefix.endsWith('/') ? 'Below' : 'All names that begin with'} ${prefix}`,
     ...childrenOf(conditions, 'Tag').map((tag) => `tagged ${textAt(tag, 'Key')}=${textAt(tag, 'Value')}`),
     ...phrases(conditions, {
       ObjectSizeGreaterThan: (text) => `larger than ${readableBytes(Number(text))}`,

@@ -64,6 +64,11 @@ function Destination({ at, source }: { readonly at: At; readonly source: Target 
         />
         <Text at={at} path="TargetPrefix" label="Below (prefix)" keepsEmpty />
       </div>
+      {reachable?.buckets.some((one) => one.name === place.bucket && one.public) === true && (
+        <p class="notice warn">
+          That bucket is public. Strangers may be able to read the log, with its names and addresses.
+        </p>
+      )}
       <p class="quiet">
         That bucket must let the log service write there. This button adds a statement to its policy at once.
       </p>

@@ -3,7 +3,8 @@ import { hasCode } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import { PolicyEditor } from '../policies/editor.tsx';
 import { counted } from '../ui/format.ts';
-import { Input, Select } from './fields.tsx';
+import { Name } from '../ui/parts.tsx';
+import { Input, Select } from './inputs.tsx';
 import {
   formatPolicy,
   parsePolicy,
@@ -88,6 +89,12 @@ export const publicRules: Setting = {
                   onInput={(prefix) => replace({ ...rule, prefix })}
                 />
               </div>
+              {/[^/]$/.test(rule.prefix) && (
+                <p class="notice warn">
+                  Without a slash at its end, this also covers <Name text={`${rule.prefix}-old/`} /> and all
+                  other names that begin with it.
+                </p>
+              )}
               {!['read', 'list'].includes(rule.access) ? (
                 <p class="notice warn">
                   Strangers can destroy data {rule.prefix === '' ? 'in the whole bucket' : 'here'}. A key for

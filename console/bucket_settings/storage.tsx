@@ -1,7 +1,8 @@
 /** Encryption, tags and the quota. */
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted } from '../ui/format.ts';
-import { Flag, Input, inside, Select, Tags, Text } from './fields.tsx';
+import { Flag, inside, Tags, Text } from './fields.tsx';
+import { Input, Select } from './inputs.tsx';
 import { xmlSetting, type Setting, type Target } from './setting.tsx';
 import { childrenOf, element, find, textAt, withAt } from '../api/xml.ts';
 

@@ -3,7 +3,8 @@ import type { VNode } from 'preact';
 import { DestroyForm, Dialog } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
 import { hrefOf } from '../ui/route.ts';
-import { Checkbox, Choice, Either, inside, Select, Text } from './fields.tsx';
+import { Choice, Either, inside, Text } from './fields.tsx';
+import { Checkbox, Select } from './inputs.tsx';
 import { xmlSetting, type Change, type FormProps } from './setting.tsx';
 import { element, find, parseXml, textAt, withAt, withChildren, type Xml } from '../api/xml.ts';
 

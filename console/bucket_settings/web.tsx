@@ -5,7 +5,8 @@ import { counted } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { hrefOf } from '../ui/route.ts';
-import { Checks, Choice, Each, Either, inside, More, Select, Text, Texts, type At } from './fields.tsx';
+import { Checks, Choice, Each, Either, inside, Text, Texts, type At } from './fields.tsx';
+import { More, Select } from './inputs.tsx';
 import { xmlSetting, type FormProps, type Target } from './setting.tsx';
 import { childrenOf, element, find, textAt, type Xml } from '../api/xml.ts';
 

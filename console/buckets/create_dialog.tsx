@@ -5,7 +5,7 @@ import { parseBytes } from '../../base/byte_sizes.ts';
 import { hasCode, isDenial, messageOf } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
-import { xmlOf } from '../objects/xml.ts';
+import { xmlOf } from '../api/xml.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { Alert } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';

@@ -125,9 +125,9 @@ export function Browser(props: BrowserProps): VNode {
       go(key);
       return;
     }
-    const { versionId, modified } = object;
-    const onAction = (verb: CopyMode | 'delete', sizeBytes = object.sizeBytes): void => {
-      const entries = [{ key, object: { sizeBytes, modified } }];
+    const { versionId } = object;
+    const onAction = (verb: CopyMode | 'delete', current = object): void => {
+      const entries = [{ key, object: current }];
       if (verb === 'delete') remove(entries);
       else copy(verb, entries);
     };

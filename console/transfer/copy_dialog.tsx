@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useId, useLayoutEffect, useState } from 'preact/hooks';
 import { listPage, type Entry, type Folder } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { PublicNotice } from '../buckets/marks.tsx';
@@ -7,9 +7,11 @@ import { reachableBuckets } from '../buckets/summary.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
-import { CopyJob } from './copy_job.ts';
-import { typedPrefix } from './copy_plan.ts';
-import { CopyProgress } from './copy_progress.tsx';
+import { JobReport, useJob } from '../ui/job.tsx';
+import { hrefOf } from '../ui/route.ts';
+import { Conflicts } from './conflicts.tsx';
+import { planCopy, runCopy, type CopyPlan } from './copy_job.ts';
+import { typedPrefix, type Step } from './copy_plan.ts';
 
 const words = {
   copy: { verb: 'Copy', done: 'copied' },
@@ -38,16 +40,19 @@ export function CopyDialog(props: CopyProps): VNode {
     bucket: typed.bucket,
     prefix: typed.prefix === from.prefix ? from.prefix : typedPrefix(typed.prefix),
   };
-  const [planned, setPlanned] = useState<{ readonly job: CopyJob; readonly to: Folder }>();
+  const [planned, setPlanned] = useState<{ readonly plan: CopyPlan; readonly to: Folder }>();
+  const [chosen, setChosen] = useState({ total: 0, totalBytes: 0 });
   const [isPlanning, setPlanning] = useState(false);
-  const latest = useRef<CopyJob>(null);
-  useLayoutEffect(() => () => latest.current?.stop(), []);
+  const [closing] = useState(() => new AbortController());
+  useLayoutEffect(() => () => closing.abort(), []);
+  const { progress, start } = useJob();
 
-  const run = async (job: CopyJob, replaces: boolean): Promise<void> => {
-    await job.run({ replaces });
-    props.onChanged();
-    if (mode === 'rename' && job.counts.skipped === 0 && job.counts.done === job.steps.length)
-      props.onClose();
+  const run = (plan: CopyPlan, steps: readonly Step[]): void => {
+    setChosen({ total: steps.length, totalBytes: steps.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) });
+    start(async (progress) => {
+      await runCopy(session, { ...plan, steps, isMove: mode !== 'copy', progress }).finally(props.onChanged);
+      if (mode === 'rename' && progress.done === plan.steps.length) props.onClose();
+    });
   };
   const submit = async (field: (name: string) => string): Promise<void> => {
     const roots = entries.map((entry) => {
@@ -58,20 +63,15 @@ export function CopyDialog(props: CopyProps): VNode {
       const key = to.prefix + (isFolder && !name.endsWith('/') ? `${name}/` : name);
       return { from: entry.key, to: key, isFolder, sizeBytes: entry.object?.sizeBytes ?? 0 };
     });
-    const job = new CopyJob(session, {
-      fromBucket: from.bucket,
-      toBucket: to.bucket,
-      roots,
-      isMove: mode !== 'copy',
-    });
-    latest.current = job;
+    const request = { fromBucket: from.bucket, toBucket: to.bucket, roots, signal: closing.signal };
     setPlanning(true);
-    await job.plan().finally(() => setPlanning(false));
-    setPlanned({ job, to });
-    if (job.stage !== 'asking') await run(job, false);
+    const plan = await planCopy(session, request).finally(() => setPlanning(false));
+    setPlanned({ plan, to });
+    if (plan.steps.every(({ existing }) => existing === undefined)) run(plan, plan.steps);
   };
 
   const { verb, done } = words[mode];
+  const skipped = (planned?.plan.steps.length ?? 0) - chosen.total;
   return (
     <Dialog
       title={`${verb} ${single === undefined ? counted(entries.length, 'item') : nameOf(single)}`}
@@ -103,13 +103,22 @@ export function CopyDialog(props: CopyProps): VNode {
           </small>
           {isPlanning && <p role="status">Looking at the source and the target…</p>}
         </Form>
+      ) : progress === undefined ? (
+        <Conflicts plan={planned.plan} onDecided={(steps) => run(planned.plan, steps)} />
       ) : (
-        <CopyProgress
-          {...planned}
-          done={done}
-          onDecided={(replaces) => run(planned.job, replaces)}
-          onClose={props.onClose}
-        />
+        <JobReport progress={progress} done={done} {...chosen} onClose={props.onClose}>
+          {skipped > 0 && (
+            <p>
+              {counted(skipped, 'object')} {skipped === 1 ? 'was' : 'were'} skipped.
+            </p>
+          )}
+          {(progress.signal.aborted || progress.error !== undefined) && (
+            <p class="notice warn">Objects that were under way may be in both places.</p>
+          )}
+          <a class="button" href={hrefOf('buckets', { ...planned.to })} onClick={props.onClose}>
+            Open the target
+          </a>
+        </JobReport>
       )}
     </Dialog>
   );
@@ -132,7 +141,9 @@ function TargetFields(props: {
     (signal) => listPage(session, { bucket, prefix, delimiter: '/', token: '', signal }),
     [bucket, prefix],
   );
-  const names = new Set([props.home, ...(buckets.value?.buckets ?? []).map(({ name }) => name)]);
+  const reachable = buckets.value?.buckets ?? [];
+  const names = new Set([props.home, ...reachable.map(({ name }) => name)]);
+  const publicNames = new Set(reachable.flatMap((one) => (one.public === true ? one.name : [])));
   return (
     <>
       <label>
@@ -142,7 +153,10 @@ function TargetFields(props: {
           onChange={(event) => props.onInput({ bucket: event.currentTarget.value, prefix: '' })}
         >
           {[...names].map((name) => (
-            <option key={name}>{name}</option>
+            <option key={name} value={name}>
+              {name}
+              {publicNames.has(name) && ' (public)'}
+            </option>
           ))}
         </select>
         {buckets.error !== undefined && <small>Other buckets can't be listed: {buckets.error}</small>}

@@ -1,186 +1,146 @@
-import { ApiError, hasCode, isDenial, messageOf, textOf } from '../api/http.ts';
+/**
+ * Copies or moves objects. Every write and deletion is conditional, so a job destroys only the targets that its plan found,
+ * and only those sources that it has copied.
+ */
+import { ApiError, hasCode, isDenial, messageOf } from '../api/http.ts';
+import { headersOf, ifUnchanged } from '../api/object.ts';
 import { inParallel } from '../api/parallel.ts';
-import { listPage, s3, s3Xml, type Entry, type Folder } from '../api/s3.ts';
+import { objectsBelow, s3, type Entry, type Folder } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
-import { copyObject, headersOf } from './copy.ts';
+import { protectOldVersion, readVersioning, requireVersioning, type Reading } from '../api/versions.ts';
+import type { Progress } from '../ui/progress.ts';
+import { copyObject } from './copy.ts';
 import { checkRoots, checkSteps, maxObjects, type Root, type Step } from './copy_plan.ts';
 
-const maxListedFailures = 200;
-
-interface JobOptions {
+export interface CopyPlan {
   readonly fromBucket: string;
   readonly toBucket: string;
-  readonly roots: readonly (Root & { readonly sizeBytes: number })[];
-  readonly isMove: boolean;
+  readonly steps: readonly Step[];
+  /** Whether the target bucket is known to keep replaced objects as versions. */
+  readonly keepsVersions: boolean;
 }
 
-/**
- * Copies or moves objects, and dispatches `change` as it goes. Every write and deletion is conditional, so the job
- * destroys only the targets that `plan` found, and only those sources that it has copied.
- */
-export class CopyJob extends EventTarget {
-  /** `asking`: some targets exist, and the person decides about them. */
-  stage: 'planning' | 'asking' | 'running' | 'ended' = 'planning';
-  steps: readonly Step[] = [];
-  /** Whether the target bucket is known to keep replaced objects as versions. */
-  keepsVersions = false;
-  readonly counts = { done: 0, skipped: 0, failed: 0, copiedBytes: 0 };
-  /** The first of the failures. */
-  readonly failures: { readonly key: string; readonly reason: string }[] = [];
-  readonly #session: Session;
-  readonly #options: JobOptions;
-  readonly #stop = new AbortController();
-  readonly #signal: AbortSignal;
-
-  constructor(session: Session, options: JobOptions) {
-    super();
-    this.#session = session;
-    this.#options = options;
-    this.#signal = AbortSignal.any([this.#stop.signal, session.ended]);
-  }
-
-  stop(): void {
-    this.#stop.abort(new Error('Stopped.'));
-  }
-
-  /** Finds the sources, and the targets that exist. It changes nothing. */
-  async plan(): Promise<void> {
-    const { fromBucket, toBucket, roots } = this.#options;
-    const place = { isSameBucket: fromBucket === toBucket };
-    checkRoots(roots, place);
-    const steps: Step[] = [];
-    const maybeTaken = new Set<string>();
-    for (const root of roots) {
-      if (root.isFolder) {
-        const first = steps.length;
-        for (const { key, object } of await this.#list({ bucket: fromBucket, prefix: root.from }))
-          steps.push({
-            from: key,
-            to: root.to + key.slice(root.from.length),
-            sizeBytes: object?.sizeBytes ?? 0,
-          });
-        if (steps.length > maxObjects) break;
-        const targets = steps.slice(first).map(({ to }) => to);
-        for (const key of await this.#maybeTaken(root.to, targets)) maybeTaken.add(key);
-      } else {
-        steps.push(root);
-        maybeTaken.add(root.to);
-      }
+/** Finds the sources, and the targets that exist. It changes nothing. */
+export async function planCopy(
+  session: Session,
+  request: Pick<CopyPlan, 'fromBucket' | 'toBucket'> & {
+    readonly roots: readonly (Root & { readonly sizeBytes: number })[];
+    readonly signal: AbortSignal;
+  },
+): Promise<CopyPlan> {
+  const { fromBucket, toBucket, roots, signal } = request;
+  const target = { bucket: toBucket, signal };
+  const place = { isSameBucket: fromBucket === toBucket };
+  checkRoots(roots, place);
+  const steps: Step[] = [];
+  const maybeTaken = new Set<string>();
+  for (const root of roots) {
+    if (root.isFolder) {
+      const first = steps.length;
+      for (const { key, object } of await list(session, { bucket: fromBucket, prefix: root.from, signal }))
+        steps.push({
+          from: key,
+          to: root.to + key.slice(root.from.length),
+          sizeBytes: object?.sizeBytes ?? 0,
+        });
+      if (steps.length > maxObjects) break;
+      const taken = await allKeys(session, { ...target, prefix: root.to });
+      for (const { to } of steps.slice(first)) if (taken?.has(to) !== false) maybeTaken.add(to);
+    } else {
+      steps.push(root);
+      maybeTaken.add(root.to);
     }
-    checkSteps(steps, place);
-    if (steps.length === 0) throw new Error('There are no objects in this folder.');
-    await inParallel([...steps.entries()], async ([at, step]) => {
-      if (maybeTaken.has(step.to)) steps[at] = await this.#withExisting(step);
-    });
-    this.steps = steps;
-    if (steps.every(({ existing }) => existing === undefined)) return;
-    this.keepsVersions = await this.#targetKeepsVersions();
-    this.stage = 'asking';
   }
+  checkSteps(steps, place);
+  if (steps.length === 0) throw new Error('There are no objects in this folder.');
+  await inParallel([...steps.entries()], async ([at, step]) => {
+    if (maybeTaken.has(step.to)) steps[at] = await withExisting(session, { ...target, step });
+  });
+  return {
+    fromBucket,
+    toBucket,
+    steps,
+    keepsVersions: (await readVersioning(session, target)) === 'Enabled',
+  };
+}
 
-  /** Carries out the plan. An object that fails is recorded, and the others go on. */
-  async run({ replaces }: { readonly replaces: boolean }): Promise<void> {
-    const { length } = this.steps;
-    if (!replaces) this.steps = this.steps.filter(({ existing }) => existing === undefined);
-    this.counts.skipped = length - this.steps.length;
-    this.stage = 'running';
-    this.#changed();
-    await inParallel(this.steps, async (step) => {
-      if (this.#signal.aborted) return;
-      try {
-        await this.#transfer(step);
-        this.counts.done += 1;
-      } catch (error) {
-        if (error === this.#signal.reason) return;
-        this.counts.failed += 1;
-        if (this.failures.length < maxListedFailures)
-          this.failures.push({ key: step.from, reason: reasonOf(error) });
-      }
-      this.#changed();
-    });
-    this.stage = 'ended';
-    this.#changed();
-  }
+/** Carries out a plan. An object that fails is recorded, and the others go on. */
+export async function runCopy(
+  session: Session,
+  job: CopyPlan & { readonly isMove: boolean; readonly progress: Progress },
+): Promise<void> {
+  const { steps, isMove, progress } = job;
+  const { signal } = progress;
+  const [source, target] = [
+    { bucket: job.fromBucket, signal },
+    { bucket: job.toBucket, signal },
+  ];
+  if (job.keepsVersions && steps.some(({ existing }) => existing !== undefined))
+    await requireVersioning(session, target);
+  const ofTarget = await readVersioning(session, target);
+  const ofSource = isMove ? await readVersioning(session, source) : undefined;
 
-  async #transfer({ from: key, to, existing }: Step): Promise<void> {
-    const { fromBucket, toBucket, isMove } = this.#options;
-    const from = { bucket: fromBucket, key };
-    const source = await copyObject(this.#session, {
+  const transfer = async ({ from: key, to, existing }: Step): Promise<void> => {
+    const from = { bucket: source.bucket, key };
+    if (ofSource !== undefined) await protectOldVersion(session, { ...source, key, versioning: ofSource });
+    await protectOldVersion(session, { ...target, key: to, versioning: ofTarget });
+    const copied = await copyObject(session, {
       from,
-      to: { bucket: toBucket, key: to },
+      to: { bucket: target.bucket, key: to },
       headers: existing === undefined ? { 'if-none-match': '*' } : { 'if-match': existing.etag },
-      signal: this.#signal,
-      onCopied: (bytes) => {
-        this.counts.copiedBytes += bytes;
-        this.#changed();
-      },
+      signal,
+      onCopied: (bytes) => progress.didBytes(bytes),
+    }).catch((error: unknown) => {
+      throw explained(error);
     });
     if (!isMove) return;
     // The time also tells apart an object that has the same content, but was stored again with other metadata.
-    const headers = {
-      'if-match': source['etag'] ?? '',
-      'x-amz-if-match-last-modified-time': source['last-modified'] ?? '',
-    };
+    const { etag = '', 'content-length': size, 'last-modified': modified = '' } = copied;
+    const headers = { 'if-match': etag, ...ifUnchanged({ sizeBytes: Number(size), modified }) };
     // A stop doesn't interrupt this request, so that the report is true.
-    await s3(this.#session, { ...from, method: 'DELETE', headers }).catch((error: unknown) => {
+    await s3(session, { ...from, method: 'DELETE', headers }).catch((error: unknown) => {
       if (hasCode(error, 'NoSuchKey')) return;
       const reason = hasCode(error, 'PreconditionFailed') ? 'It has changed since.' : messageOf(error);
       throw new Error(`It was copied, but not removed here. ${reason}`);
     });
-  }
+  };
+  await inParallel(steps, (step) => progress.attempt(step.from, () => transfer(step)));
+}
 
-  /** Returns the objects under a prefix, and stops once they are more than `maxObjects`. */
-  async #list(folder: Folder): Promise<Entry[]> {
-    const entries: Entry[] = [];
-    for (let token: string | undefined = ''; token !== undefined && entries.length <= maxObjects;) {
-      const page = await listPage(this.#session, { ...folder, delimiter: '', token, signal: this.#signal });
-      entries.push(...page.entries);
-      token = page.next;
-    }
-    return entries;
-  }
+/** Returns the objects below a prefix, and stops once they are more than `maxObjects`. */
+async function list(session: Session, folder: Folder & Reading): Promise<Entry[]> {
+  const entries: Entry[] = [];
+  for await (const entry of objectsBelow(session, folder)) if (entries.push(entry) > maxObjects) break;
+  return entries;
+}
 
-  /** Returns those of the keys under a prefix that a listing doesn't show to be free. */
-  async #maybeTaken(prefix: string, keys: readonly string[]): Promise<readonly string[]> {
-    try {
-      const entries = await this.#list({ bucket: this.#options.toBucket, prefix });
-      const listed = new Set(entries.map(({ key }) => key));
-      return entries.length > maxObjects ? keys : keys.filter((key) => listed.has(key));
-    } catch (error) {
-      if (isDenial(error)) return keys;
-      throw error;
-    }
-  }
-
-  async #withExisting(step: Step): Promise<Step> {
-    try {
-      const object = { bucket: this.#options.toBucket, key: step.to, signal: this.#signal };
-      const { etag = '', 'content-length': size } = await headersOf(this.#session, object);
-      return { ...step, existing: { etag, sizeBytes: Number(size) } };
-    } catch (error) {
-      // A target that can't be read counts as free. If it isn't, the condition of the copy protects it.
-      if (error instanceof ApiError && [400, 403, 404].includes(error.status)) return step;
-      throw error;
-    }
-  }
-
-  async #targetKeepsVersions(): Promise<boolean> {
-    try {
-      const request = { bucket: this.#options.toBucket, query: { versioning: '' }, signal: this.#signal };
-      return textOf(await s3Xml(this.#session, request), 'Status') === 'Enabled';
-    } catch (error) {
-      if (isDenial(error) || hasCode(error, 'NotImplemented')) return false;
-      throw error;
-    }
-  }
-
-  #changed(): void {
-    this.dispatchEvent(new Event('change'));
+/** Returns the keys below a prefix, or undefined if they are too many or may not be listed. */
+async function allKeys(session: Session, folder: Folder & Reading): Promise<Set<string> | undefined> {
+  try {
+    const entries = await list(session, folder);
+    return entries.length > maxObjects ? undefined : new Set(entries.map(({ key }) => key));
+  } catch (error) {
+    if (isDenial(error)) return undefined;
+    throw error;
   }
 }
 
-function reasonOf(error: unknown): string {
+async function withExisting(
+  session: Session,
+  { step, ...target }: Reading & { readonly step: Step },
+): Promise<Step> {
+  try {
+    const { etag = '', 'content-length': size } = await headersOf(session, { ...target, key: step.to });
+    return { ...step, existing: { etag, sizeBytes: Number(size) } };
+  } catch (error) {
+    // A target that can't be read counts as free. If it isn't, the condition of the copy protects it.
+    if (error instanceof ApiError && [400, 403, 404].includes(error.status)) return step;
+    throw error;
+  }
+}
+
+function explained(error: unknown): unknown {
   if (hasCode(error, 'PreconditionFailed', 'ConditionalRequestConflict'))
-    return 'The source has changed, or another object is at the target. Nothing was replaced.';
-  return hasCode(error, 'AccessDenied') ? `You may not copy it there. ${messageOf(error)}` : messageOf(error);
+    return new Error('The source has changed, or another object is at the target. Nothing was replaced.');
+  return hasCode(error, 'AccessDenied') ? new Error(`You may not copy it there. ${messageOf(error)}`) : error;
 }

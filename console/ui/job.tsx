@@ -1,5 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { readableBytes } from '../../base/byte_sizes.ts';
 import { messageOf } from '../api/http.ts';
 import { counted } from './format.ts';
 import { Alert, Name } from './parts.tsx';
@@ -49,22 +50,27 @@ export function JobReport(props: {
   /** Past participle, such as `deleted`. */
   readonly done: string;
   readonly total?: number | undefined;
+  readonly totalBytes?: number;
   readonly onClose: () => void;
   /** Ways to go on after the end. */
   readonly children?: ComponentChildren;
 }): VNode {
-  const { progress, total } = props;
-  const { isRunning, failed, failures } = progress;
+  const { progress, total, totalBytes = 0 } = props;
+  const { isRunning, failed, failures, doneBytes } = progress;
   const isStopped = progress.signal.aborted;
   return (
     <Step step={isRunning}>
       {isRunning && (
-        <progress aria-label="Progress" {...(total ? { max: total, value: progress.done + failed } : {})} />
+        <progress
+          aria-label="Progress"
+          {...(total ? { max: total + totalBytes, value: progress.done + failed + doneBytes } : {})}
+        />
       )}
       <p role="status">
         {isStopped && (isRunning ? 'Stopping… ' : 'Stopped. ')}
         {counted(progress.done, 'item')} {props.done}
         {failed > 0 && `, ${failed.toLocaleString('en')} could not be ${props.done}`}.
+        {isRunning && totalBytes > 0 && ` ${readableBytes(doneBytes)} of ${readableBytes(totalBytes)}.`}
       </p>
       {failed > 0 && (
         <ul class="names" tabIndex={0} aria-label="Failures">

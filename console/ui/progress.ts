@@ -1,4 +1,4 @@
-import { ApiError } from '../api/http.ts';
+import { ApiError, messageOf } from '../api/http.ts';
 
 const maxListedFailures = 100;
 
@@ -6,6 +6,7 @@ const maxListedFailures = 100;
 export class Progress {
   done = 0;
   failed = 0;
+  doneBytes = 0;
   /** The first failures. */
   readonly failures: { readonly key: string; readonly reason: string }[] = [];
   /** Whether object lock caused a failure. */
@@ -28,6 +29,11 @@ export class Progress {
     this.#onChange();
   }
 
+  didBytes(count: number): void {
+    this.doneBytes += count;
+    this.#onChange();
+  }
+
   fail(key: string, message: string): void {
     // S3 has no error code of its own for object lock.
     const isLocked = message.includes('protected by object lock');
@@ -45,8 +51,9 @@ export class Progress {
       await work();
       this.did();
     } catch (error) {
-      if (!(error instanceof ApiError) || [0, 401].includes(error.status)) throw error;
-      this.fail(key, error.message);
+      const isCutOff = error instanceof ApiError && [0, 401].includes(error.status);
+      if (isCutOff || error === this.signal.reason) throw error;
+      this.fail(key, messageOf(error));
     }
   }
 

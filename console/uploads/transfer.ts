@@ -1,7 +1,10 @@
+import { sha256Of } from '../api/checksum.ts';
 import { hasCode, textOf } from '../api/http.ts';
+import { confirmedWrite, createUpload } from '../api/object.ts';
 import { inParallel, type Slots } from '../api/parallel.ts';
-import { s3, s3Xml, sha256Of, type S3Request } from '../api/s3.ts';
+import { s3, s3Xml, type S3Request } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
+import { xmlOf } from '../api/xml.ts';
 import type { UploadRecord } from './journal.ts';
 
 /** Largest file sent in one request. The gateway closes the connection when it refuses more, and the reason may be lost. */
@@ -85,14 +88,16 @@ export class Transfer {
       slots.run(() => this.#sendPart(upload, { number, stored: stored?.get(number) })),
     );
     const headers = { ...this.#condition(), 'x-amz-mp-object-size': String(this.file.size) };
-    const answer = await s3(session, { ...upload, method: 'POST', headers, body: completion(this.#parts) });
-    // This answer and that of `#create` repeat the key, and aren't valid XML if it has control characters.
-    if (!answer.responseText.includes('</CompleteMultipartUploadResult>')) {
-      throw new Error('The gateway did not confirm the upload.');
-    }
+    const body = completion(this.#parts);
+    await confirmedWrite(session, {
+      ...upload,
+      method: 'POST',
+      headers,
+      body,
+      result: 'CompleteMultipartUploadResult',
+    });
   }
 
-  /** Creates the multipart upload. A pause doesn't interrupt this, because the ID would be lost. */
   async #create(): Promise<string> {
     const { session, record, save } = this.#options;
     const { type } = this.file;
@@ -100,15 +105,7 @@ export class Transfer {
       'x-amz-checksum-algorithm': 'SHA256',
       ...(type === '' ? {} : { 'content-type': type }),
     };
-    const answer = await s3(session, {
-      bucket: record.bucket,
-      key: record.key,
-      method: 'POST',
-      query: { uploads: '' },
-      headers,
-    });
-    const uploadId = /<UploadId>([^<]+)</.exec(answer.responseText)?.[1];
-    if (uploadId === undefined) throw new Error('The gateway did not begin the upload.');
+    const uploadId = await createUpload(session, { ...record, headers });
     record.uploadId = uploadId;
     await save();
     return uploadId;
@@ -172,11 +169,12 @@ async function listParts(session: Session, upload: S3Request): Promise<Map<numbe
 }
 
 function completion(parts: ReadonlyMap<number, Part>): string {
-  const elements = [...parts]
+  const Part = [...parts]
     .sort(([a], [b]) => a - b)
-    .map(
-      ([number, { etag, sha256 }]) =>
-        `<Part><PartNumber>${number}</PartNumber><ETag>${etag}</ETag><ChecksumSHA256>${sha256}</ChecksumSHA256></Part>`,
-    );
-  return `<CompleteMultipartUpload>${elements.join('')}</CompleteMultipartUpload>`;
+    .map(([number, { etag, sha256 }]) => ({
+      PartNumber: String(number),
+      ETag: etag,
+      ChecksumSHA256: sha256,
+    }));
+  return xmlOf('CompleteMultipartUpload', { Part });
 }

@@ -6,9 +6,9 @@ import { counted } from '../../ui/format.ts';
 import { useLoaded } from '../../ui/hooks.ts';
 import { Loading } from '../../ui/loaded.tsx';
 import { confirmationOf, EntryNames } from '../list/entry_names.tsx';
-import { RemovalDialog, type Plan } from './removal_dialog.tsx';
-import { newestLast, objectsIn, replacedByMarkers, unlessDenied, type Walk } from './targets.ts';
-import { readVersioning, versionsIn, type Versioning } from '../../api/versions.ts';
+import { RemovalDialog } from './removal_dialog.tsx';
+import { newestLast, objectsIn, replacedByMarkers, unlessDenied, type Plan, type Walk } from './targets.ts';
+import { readVersioning, requireVersioning, versionsIn, type Versioning } from '../../api/versions.ts';
 
 const explanations: Readonly<Record<Versioning, string>> = {
   Never: "This bucket keeps no versions, so this can't be undone.",
@@ -81,7 +81,15 @@ function planOf(
     return { targets, lost: targets };
   }
   const targets: Walk = (walking) => objectsIn(session, { ...walking, entries });
-  if (versioning === 'Enabled') return { targets };
+  if (versioning === 'Enabled') {
+    return {
+      async *targets(walking) {
+        await requireVersioning(session, walking);
+        // A delete marker destroys nothing, so it may also hide newer content.
+        for await (const target of targets(walking)) yield { ...target, modified: undefined };
+      },
+    };
+  }
   if (versioning !== 'Suspended') return { targets, lost: targets, isWorstCase: versioning === 'Unknown' };
   const lost: Walk = (walking) =>
     unlessDenied(replacedByMarkers(versionsIn(session, { ...walking, entries })), () =>

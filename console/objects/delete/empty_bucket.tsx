@@ -1,8 +1,7 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { hasCode } from '../../api/http.ts';
-import { s3 } from '../../api/s3.ts';
 import type { Session } from '../../api/session.ts';
+import { useBucket } from '../../buckets/summary.ts';
 import { RemovalDialog } from './removal_dialog.tsx';
 import { everythingIn, type Walk } from './targets.ts';
 
@@ -22,16 +21,7 @@ export function EmptyBucketDialog(props: {
     const targets: Walk = (walking) => everythingIn(session, walking);
     return { targets, lost: targets };
   }, [bucket]);
-  const deleteBucket = async (): Promise<void> => {
-    try {
-      await s3(session, { bucket, method: 'DELETE' });
-    } catch (error) {
-      if (!hasCode(error, 'BucketNotEmpty')) throw error;
-      const message =
-        'The bucket is still not empty. A program writes to it, or it holds something that you may not list.';
-      throw new Error(message, { cause: error });
-    }
-  };
+  const isServed = useBucket(session, bucket).value?.serves_directory === true;
   return (
     <RemovalDialog
       {...props}
@@ -39,7 +29,6 @@ export function EmptyBucketDialog(props: {
       verb={alsoDelete ? 'Delete bucket' : 'Empty bucket'}
       name={bucket}
       plan={plan}
-      finish={alsoDelete ? deleteBucket : undefined}
       onDone={() => {
         props.onDone();
         props.onClose();
@@ -50,6 +39,11 @@ export function EmptyBucketDialog(props: {
           ? 'This deletes the bucket with its settings and everything in it, also old versions and unfinished uploads.'
           : 'This deletes everything in the bucket, also old versions and unfinished uploads. Its settings stay.'}
       </p>
+      {isServed && (
+        <p class="notice warn">
+          This bucket serves a directory. Its files are deleted there, also for other programs.
+        </p>
+      )}
     </RemovalDialog>
   );
 }

@@ -1,27 +1,15 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { useState } from 'preact/hooks';
 import type { Session } from '../../api/session.ts';
 import { DestroyForm, Dialog, Form } from '../../ui/dialog.tsx';
-import { counted } from '../../ui/format.ts';
-import { useLoaded } from '../../ui/hooks.ts';
-import { Alert } from '../../ui/parts.tsx';
 import { JobReport, Step, useJob } from '../../ui/job.tsx';
-import { remove } from './removal.ts';
-import type { Target, Walk } from './targets.ts';
+import type { Progress } from '../../ui/progress.ts';
+import { remove, removeBucket } from './removal.ts';
+import { Gaps, Loss, useTally } from './tally.tsx';
+import type { Plan } from './targets.ts';
 
-const kinds: readonly Target['kind'][] = ['object', 'old version', 'delete marker', 'unfinished upload'];
-
-/** Description of a deletion. It is counted again when another object is passed. */
-export interface Plan {
-  readonly targets: Walk;
-  /** Data that is lost for good. Undefined if the deletion only adds or removes delete markers. */
-  readonly lost?: Walk;
-  /** Whether the lost data is only an upper bound. */
-  readonly isWorstCase?: boolean;
-  /** Whether the name is needed only if the count finds something. */
-  readonly mayBeHarmless?: boolean;
-}
+const notEmpty =
+  'The bucket is still not empty. A program writes to it, or it holds something that you may not list.';
 
 interface RemovalProps {
   readonly session: Session;
@@ -32,8 +20,8 @@ interface RemovalProps {
   readonly name: string;
   /** Undefined while it is being worked out; the children then stand alone. */
   readonly plan: Plan | undefined;
-  /** Last step, which runs if nothing has failed. */
-  readonly finish?: (() => Promise<void>) | undefined;
+  /** Whether the bucket is deleted too, if nothing has failed. */
+  readonly alsoDelete?: boolean;
   /** Called after each attempt, even if only a part was deleted. */
   readonly onChanged?: () => void;
   /** Called when everything is gone. It closes the dialog. */
@@ -44,27 +32,30 @@ interface RemovalProps {
 
 /** Says how much a deletion destroys, asks for consent, and shows its progress and its failures. */
 export function RemovalDialog(props: RemovalProps): VNode {
-  const { session, bucket, plan, verb, finish } = props;
+  const { session, bucket, plan, verb, alsoDelete = false } = props;
   const tally = useTally(bucket, plan);
   const { progress, start } = useJob();
   const [gaps] = useState(new Set<string>());
+  /** Returns whether everything is gone. */
+  const removeAll = async (progress: Progress, bypassesGovernance: boolean): Promise<boolean> => {
+    // A bucket that can't be deleted is refused here, while it still has its objects.
+    if (alsoDelete && (await removeBucket(session, bucket))) return true;
+    const targets = plan?.targets({ bucket, signal: progress.signal, gaps }) ?? [];
+    await remove(session, { bucket, targets, counted: tally.identities, progress, bypassesGovernance });
+    progress.signal.throwIfAborted();
+    if (progress.failed > 0) return false;
+    if (alsoDelete && !(await removeBucket(session, bucket))) throw new Error(notEmpty);
+    return alsoDelete || gaps.size === 0;
+  };
   const run = (bypassesGovernance: boolean): void =>
     start(async (progress) => {
-      const { signal } = progress;
-      try {
-        const targets = plan?.targets({ bucket, signal, gaps }) ?? [];
-        await remove(session, { bucket, targets, progress, bypassesGovernance });
-        signal.throwIfAborted();
-        if (progress.failed > 0 || (gaps.size > 0 && finish === undefined)) return;
-        await finish?.();
-      } finally {
-        props.onChanged?.();
-      }
-      if (!signal.aborted) props.onDone();
+      const isDone = await removeAll(progress, bypassesGovernance).finally(props.onChanged);
+      if (isDone && !progress.signal.aborted) props.onDone();
     });
   const submit = async (): Promise<void> => run(false);
   const isHarmless =
-    plan?.lost === undefined || (plan.mayBeHarmless === true && tally.isComplete && tally.total === 0);
+    plan?.lost === undefined ||
+    (plan.mayBeHarmless === true && tally.identities !== undefined && tally.total === 0);
   return (
     <Dialog title={props.title} onClose={props.onClose}>
       {progress !== undefined ? (
@@ -107,68 +98,5 @@ export function RemovalDialog(props: RemovalProps): VNode {
         </Step>
       )}
     </Dialog>
-  );
-}
-
-interface Tally {
-  readonly counts: ReadonlyMap<Target['kind'], number>;
-  readonly total: number;
-  readonly sizeBytes: number;
-  readonly gaps: ReadonlySet<string>;
-  readonly isComplete: boolean;
-  readonly error: string | undefined;
-}
-
-function useTally(bucket: string, plan: Plan | undefined): Tally {
-  const [, render] = useState({});
-  const sum = useMemo(
-    () => ({ counts: new Map<Target['kind'], number>(), total: 0, sizeBytes: 0, gaps: new Set<string>() }),
-    [plan],
-  );
-  const { isLoaded, error } = useLoaded(
-    async (signal) => {
-      for await (const { kind, sizeBytes } of plan?.lost?.({ bucket, signal, gaps: sum.gaps }) ?? []) {
-        sum.counts.set(kind, (sum.counts.get(kind) ?? 0) + 1);
-        sum.sizeBytes += sizeBytes;
-        sum.total += 1;
-      }
-    },
-    [sum],
-  );
-  const isCounting = !isLoaded && error === undefined;
-  useLayoutEffect(() => {
-    const timer = isCounting ? setInterval(() => render({}), 200) : undefined;
-    return () => clearInterval(timer);
-  }, [isCounting]);
-  return { ...sum, isComplete: isLoaded, error };
-}
-
-function Loss({ tally, isWorstCase }: { readonly tally: Tally; readonly isWorstCase: boolean }): VNode {
-  const { counts, total, isComplete, error } = tally;
-  const parts = kinds.filter((kind) => counts.has(kind)).map((kind) => counted(counts.get(kind) ?? 0, kind));
-  const amount = `${parts.join(', ') || '0 objects'} (${readableBytes(tally.sizeBytes)})`;
-  if (error !== undefined) return <Alert message={`It can't be counted how much is lost: ${error}`} />;
-  return (
-    <>
-      <div class={isComplete && total === 0 ? 'notice' : 'notice warn'} role="status" aria-busy={!isComplete}>
-        {!isComplete
-          ? `Counting… So far ${amount}.`
-          : total === 0
-            ? 'No data was found that would be lost.'
-            : `${amount} ${isWorstCase ? 'may' : 'will'} be lost for good.`}
-        {!isComplete && <progress aria-label="Counting" />}
-      </div>
-      <Gaps gaps={tally.gaps} />
-    </>
-  );
-}
-
-function Gaps({ gaps }: { readonly gaps: ReadonlySet<string> }): VNode {
-  return (
-    <>
-      {[...gaps].map((gap) => (
-        <small>{gap}</small>
-      ))}
-    </>
   );
 }

@@ -1,6 +1,6 @@
 /** Finds what a deletion removes. Each walk is a single pass, so it ends even if nothing can be deleted. */
 import { isDenial, textOf } from '../../api/http.ts';
-import { decoded, listPage, s3Xml, type Entry, type Page } from '../../api/s3.ts';
+import { decoded, objectsBelow, s3Xml, type Entry } from '../../api/s3.ts';
 import type { Session } from '../../api/session.ts';
 import { nullVersion, readVersioning, versionsIn, type Reading, type Version } from '../../api/versions.ts';
 
@@ -10,6 +10,8 @@ export interface Target {
   readonly versionId?: string;
   readonly uploadId?: string;
   readonly sizeBytes: number;
+  /** Time of the content that was listed. Without it, whatever the key holds is deleted. */
+  readonly modified?: string | undefined;
 }
 
 export interface Walking extends Reading {
@@ -19,13 +21,30 @@ export interface Walking extends Reading {
 
 export type Walk = (walking: Walking) => AsyncIterable<Target> | Iterable<Target>;
 
-export function targetOf({ key, versionId, sizeBytes, isMarker, isLatest }: Version): Target {
+/** Description of a deletion. It is counted again when another object is passed. */
+export interface Plan {
+  readonly targets: Walk;
+  /** Data that is lost for good. Undefined if the deletion only adds or removes delete markers. */
+  readonly lost?: Walk;
+  /** Whether the lost data is only an upper bound. */
+  readonly isWorstCase?: boolean;
+  /** Whether the name is needed only if the count finds something. */
+  readonly mayBeHarmless?: boolean;
+}
+
+export function targetOf({ key, versionId, sizeBytes, modified, isMarker, isLatest }: Version): Target {
   return {
     kind: isMarker ? 'delete marker' : isLatest ? 'object' : 'old version',
     key,
     versionId,
     sizeBytes,
+    modified,
   };
+}
+
+/** Returns a text that is the same in two walks, unless the target was written in between. */
+export function identityOf({ key, versionId, uploadId, sizeBytes, modified }: Target): string {
+  return JSON.stringify([key, versionId, uploadId, sizeBytes, modified]);
 }
 
 /** Yields the current objects among the entries and in their folders. */
@@ -37,15 +56,12 @@ export async function* objectsIn(
     kind: 'object',
     key,
     sizeBytes: object?.sizeBytes ?? 0,
+    modified: object?.modified,
   });
   for (const entry of entries.filter(({ isDeleted }) => isDeleted !== true)) {
     if (entry.object !== undefined) yield found(entry);
     else
-      for (let token: string | undefined = ''; token !== undefined;) {
-        const page: Page = await listPage(session, { ...reading, prefix: entry.key, delimiter: '', token });
-        yield* page.entries.map(found);
-        token = page.next;
-      }
+      for await (const inner of objectsBelow(session, { ...reading, prefix: entry.key })) yield found(inner);
   }
 }
 

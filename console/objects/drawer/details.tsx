@@ -2,17 +2,17 @@ import { Fragment, type VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { ApiError } from '../../api/http.ts';
-import type { ObjectName } from '../../api/s3.ts';
+import { headersOf, type Head } from '../../api/object.ts';
+import type { Entry, ObjectName } from '../../api/s3.ts';
 import type { Session } from '../../api/session.ts';
 import { useBucket } from '../../buckets/summary.ts';
-import { headersOf } from '../../transfer/copy.ts';
 import { Dialog } from '../../ui/dialog.tsx';
 import { readableTime } from '../../ui/format.ts';
 import { useLoaded } from '../../ui/hooks.ts';
 import { Icon } from '../../ui/icon.tsx';
 import { When } from '../../ui/loaded.tsx';
 import { Facts } from '../../ui/parts.tsx';
-import { Headers, type Head } from './headers.tsx';
+import { Headers } from './headers.tsx';
 import { InspectDialog } from './inspect_dialog.tsx';
 import { Lock } from './lock.tsx';
 import { CopyPath, Menu } from '../../ui/menu.tsx';
@@ -31,8 +31,8 @@ export function Details(props: {
   readonly session: Session;
   readonly object: ObjectName;
   readonly onChanged: () => void;
-  /** Gets the size of the current version, which may have changed in the drawer. */
-  readonly onAction: (action: CopyMode | 'delete', sizeBytes?: number) => void;
+  /** Gets the current version, which may be newer than the row that was opened. */
+  readonly onAction: (action: CopyMode | 'delete', current: Entry['object']) => void;
   readonly onClose: () => void;
 }): VNode {
   const { session } = props;
@@ -72,7 +72,13 @@ export function Details(props: {
   };
   const drawer: DrawerProps = { session, object, show, onChanged };
   const act = (action: CopyMode | 'delete'): void =>
-    props.onAction(action, head.value && Number(head.value['content-length']));
+    props.onAction(
+      action,
+      head.value && {
+        sizeBytes: Number(head.value['content-length']),
+        modified: head.value['last-modified'] ?? '',
+      },
+    );
   const goal = versionId === undefined ? {} : { versionId };
   const restore = (
     <button

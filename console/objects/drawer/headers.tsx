@@ -1,18 +1,16 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { ApiError, hasCode, isDenial, textOf } from '../../api/http.ts';
-import { s3, s3Xml, type ObjectName } from '../../api/s3.ts';
+import { hasCode, isDenial, textOf } from '../../api/http.ts';
+import { headersOf, type Head } from '../../api/object.ts';
+import { s3Xml, type ObjectName } from '../../api/s3.ts';
 import type { Session } from '../../api/session.ts';
 import { TagFields, type Pair } from '../../ui/tag_fields.tsx';
-import { copyObject, headersOf } from '../../transfer/copy.ts';
+import { copyObject } from '../../transfer/copy.ts';
 import { Dialog, Form } from '../../ui/dialog.tsx';
 import { Facts } from '../../ui/parts.tsx';
 import { decodeHeader, encodeHeader, metadataPrefix } from './header_text.ts';
-import { wouldReplaceVersion } from '../restore/restore.ts';
 import { EditButton, type DrawerProps } from './section.tsx';
-import { nullVersion, readVersioning } from '../../api/versions.ts';
-
-export type Head = Readonly<Record<string, string>>;
+import { protectOldVersion, readVersioning } from '../../api/versions.ts';
 
 const editable = [
   'Content-Type',
@@ -112,7 +110,12 @@ async function replaceHeaders(
   if ('x-amz-missing-meta' in head) {
     throw new Error("The object has metadata whose names can't be sent in headers, so a copy would lose it.");
   }
-  await refuseReplacingVersion(session, { ...object, versionId: head['x-amz-version-id'] ?? nullVersion });
+  const reading = { bucket: object.bucket, signal: session.ended };
+  await protectOldVersion(session, {
+    ...object,
+    ...reading,
+    versioning: await readVersioning(session, reading),
+  });
   const grants = await grantsOf(session, object);
   // The conditions below miss a newer upload with the same content.
   const now = await headersOf(session, { ...object, signal: session.ended });
@@ -140,21 +143,6 @@ async function replaceHeaders(
   } catch (error) {
     throw hasCode(error, 'PreconditionFailed') ? new Error(changedMeanwhile, { cause: error }) : error;
   }
-}
-
-/** Throws if a copy of the current version would replace an older one. */
-async function refuseReplacingVersion(session: Session, current: ObjectName): Promise<void> {
-  if (current.versionId === nullVersion) return;
-  if ((await readVersioning(session, { bucket: current.bucket, signal: session.ended })) === 'Enabled')
-    return;
-  try {
-    await s3(session, { ...current, versionId: nullVersion, method: 'HEAD' });
-  } catch (error) {
-    // There is no such version, or it is a delete marker.
-    if (error instanceof ApiError && [404, 405].includes(error.status)) return;
-    if (!isDenial(error)) throw error;
-  }
-  throw wouldReplaceVersion();
 }
 
 /** Returns the headers that give a copy the object's ACL. A copy is otherwise private. */

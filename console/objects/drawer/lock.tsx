@@ -9,7 +9,7 @@ import { Alert } from '../../ui/parts.tsx';
 import { bypassHeader } from '../delete/removal.ts';
 import { EditButton, Section, type DrawerProps } from './section.tsx';
 import { exactTime, localTime } from '../times.ts';
-import { xmlOf } from '../xml.ts';
+import { xmlOf } from '../../api/xml.ts';
 
 const dayMs = 86_400_000;
 

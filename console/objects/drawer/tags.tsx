@@ -1,25 +1,21 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { textOf } from '../../api/http.ts';
-import { s3, s3Xml } from '../../api/s3.ts';
+import { tagsOf } from '../../api/object.ts';
+import { s3 } from '../../api/s3.ts';
 import { TagFields, type Pair } from '../../ui/tag_fields.tsx';
 import { Dialog, Form } from '../../ui/dialog.tsx';
 import { useLoaded } from '../../ui/hooks.ts';
 import { Facts } from '../../ui/parts.tsx';
 import { EditButton, Section, type DrawerProps } from './section.tsx';
-import { xmlOf } from '../xml.ts';
+import { xmlOf } from '../../api/xml.ts';
 
 const maxTags = 10;
 
 export function Tags({ session, object, show }: DrawerProps): VNode {
-  const request = { ...object, query: { tagging: '' } };
-  const tags = useLoaded(async (signal) => {
-    const xml = await s3Xml(session, { ...request, signal });
-    return Array.from(xml.querySelectorAll('Tag'), (tag): Pair => [textOf(tag, 'Key'), textOf(tag, 'Value')]);
-  }, []);
+  const tags = useLoaded((signal) => tagsOf(session, { ...object, signal }), []);
   const save = async (pairs: readonly Pair[]): Promise<void> => {
     const body = xmlOf('Tagging', { TagSet: { Tag: pairs.map(([Key, Value]) => ({ Key, Value })) } });
-    await s3(session, { ...request, method: 'PUT', body });
+    await s3(session, { ...object, query: { tagging: '' }, method: 'PUT', body });
     tags.reload();
     show(undefined);
   };

@@ -8,10 +8,10 @@ import { useLoaded } from '../../ui/hooks.ts';
 import { Icon, IconButton } from '../../ui/icon.tsx';
 import { Badge } from '../../ui/parts.tsx';
 import { confirmationOf } from '../list/entry_names.tsx';
-import { RemovalDialog, type Plan } from '../delete/removal_dialog.tsx';
+import { RemovalDialog } from '../delete/removal_dialog.tsx';
 import { RestoreDialog } from '../restore/restore_dialog.tsx';
 import { contentLink, entryOf, Section, type DrawerProps } from './section.tsx';
-import { targetOf, type Walk } from '../delete/targets.ts';
+import { targetOf, type Plan, type Walk } from '../delete/targets.ts';
 import { exactTime } from '../times.ts';
 import { listVersionsOf, versionsIn, type Version } from '../../api/versions.ts';
 

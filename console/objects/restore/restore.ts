@@ -1,10 +1,17 @@
-import { ApiError, isDenial } from '../../api/http.ts';
+import { isDenial } from '../../api/http.ts';
+import { ifUnchanged } from '../../api/object.ts';
 import { inParallel } from '../../api/parallel.ts';
 import { s3, type Entry } from '../../api/s3.ts';
 import type { Session } from '../../api/session.ts';
 import { copyObject } from '../../transfer/copy.ts';
 import type { Progress } from '../../ui/progress.ts';
-import { nullVersion, readVersioning, versionsIn, type Version } from '../../api/versions.ts';
+import {
+  nullVersion,
+  readVersioning,
+  versionsIn,
+  wouldReplaceVersion,
+  type Version,
+} from '../../api/versions.ts';
 
 const batchSize = 100;
 /** A key with more delete markers on top is restored by a copy. */
@@ -23,13 +30,6 @@ interface Restoration {
   markers: Version[] | undefined;
   /** Whether another version has the ID `null`. */
   hasNullVersion: boolean;
-}
-
-/** Returns the error for a copy that would replace a version. */
-export function wouldReplaceVersion(): ApiError {
-  const message =
-    "Versioning is suspended, or you may not read whether it is. This would then destroy the file's version “null”. Turn versioning on first.";
-  return new ApiError(message, { status: 409, code: 'WouldReplaceVersion' });
 }
 
 /** Yields the keys whose current state differs from the goal. Keys that didn't exist then are left alone. */
@@ -81,8 +81,15 @@ export async function restore(
     const { latest, wanted, markers, hasNullVersion } = found;
     const { key } = wanted;
     try {
-      for (const { versionId } of markers ?? [])
-        await s3(session, { bucket, key, versionId, method: 'DELETE' });
+      // An upload may have taken the place of a marker with the ID `null`.
+      for (const marker of markers ?? [])
+        await s3(session, {
+          bucket,
+          key,
+          versionId: marker.versionId,
+          method: 'DELETE',
+          headers: ifUnchanged(marker),
+        });
       if (markers !== undefined) return;
     } catch (error) {
       // Somebody who may not remove markers may still copy.

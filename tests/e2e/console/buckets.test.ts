@@ -1,4 +1,5 @@
-import { writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
   CreateBucketCommand,
@@ -6,10 +7,11 @@ import {
   GetObjectCommand,
   GetObjectLockConfigurationCommand,
   HeadBucketCommand,
+  ListObjectsV2Command,
   PutBucketPolicyCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
-import { expect, test } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 import { testKeys } from '../../harness/test_config.ts';
 import { button, drop } from './browser.ts';
 import { inspect, onEachBackend } from './visit.ts';
@@ -25,6 +27,15 @@ const folder = (prefix: string) => [
   allow('s3:*', `team/${prefix}*`),
   { ...allow('s3:ListBucket', 'team'), Condition: { StringLike: { 's3:prefix': `${prefix}*` } } },
 ];
+
+const served = await mkdtemp(join(tmpdir(), 's3d-served-'));
+afterAll(() => rm(served, { recursive: true }));
+const config = {
+  filesystem: `[[buckets]]
+name = "served"
+pathname = "${served}"
+public = true`,
+};
 
 onEachBackend((visit) => {
   const card = (name: string) =>
@@ -71,11 +82,48 @@ onEachBackend((visit) => {
 
     await button(page, 'Delete photos').press('Enter');
     await page.getByLabel('to confirm').pressSequentially(Bucket);
+    const denial = { ...allow('s3:DeleteBucket', Bucket), Effect: 'Deny', Principal: '*' };
+    await s3.send(new PutBucketPolicyCommand({ Bucket, Policy: document(denial) }));
     await page.keyboard.press('Enter');
+    await page.getByRole('dialog').getByRole('alert').waitFor();
+    expect(await s3.send(new ListObjectsV2Command({ Bucket }))).toMatchObject({ KeyCount: 1 });
+    await s3.send(new PutBucketPolicyCommand({ Bucket, Policy }));
+    await button(page, 'Delete the rest').press('Enter');
     await page.locator(':focus').getByText('The bucket photos was deleted.').waitFor();
     await card(Bucket).waitFor({ state: 'detached' });
     await expect(s3.send(new HeadBucketCommand({ Bucket }))).rejects.toMatchObject({ name: 'NotFound' });
   });
+
+  test.runIf(visit.backend === 'filesystem')(
+    'a served directory is marked, and its files are edited, renamed and deleted',
+    async () => {
+      const { page } = visit;
+      await writeFile(join(served, 'a +%41.txt'), 'text');
+      await visit.open('buckets');
+      expect(await card('served').innerText()).toMatch(/serves a directory.*Public/s);
+      expect(await button(page, 'Delete served').count()).toBe(0);
+      await visit.open('buckets?bucket=served');
+      await page.getByText('a +%41.txt').click();
+      await button(page, 'Edit headers and metadata').click();
+      await page.getByLabel('Content-Language').fill('de');
+      await page.keyboard.press('Enter');
+      await page.getByText('de', { exact: true }).waitFor();
+      await button(page.getByRole('dialog'), 'More').click();
+      await button(page, 'Rename').click();
+      await page.getByLabel('New name').fill('b.txt');
+      await page.keyboard.press('Enter');
+      await page.getByRole('row').getByText('b.txt').waitFor();
+      expect(await readFile(join(served, 'b.txt'), 'utf8')).toBe('text');
+      await button(page, 'More').click();
+      await button(page, 'Empty this bucket…').click();
+      await page.getByText('1 object (4 B) will be lost').waitFor();
+      await page.getByText('Its files are deleted there').waitFor();
+      await page.getByLabel('to confirm').fill('served');
+      await page.keyboard.press('Enter');
+      await page.getByText('Nothing here yet').waitFor();
+      await expect(readFile(join(served, 'b.txt'))).rejects.toMatchObject({ code: 'ENOENT' });
+    },
+  );
 
   test('a new bucket gets a default retention, and a step that fails is named', async () => {
     const { page, s3 } = visit;
@@ -172,4 +220,4 @@ onEachBackend((visit) => {
     await page.getByText('You have no access to a bucket yet').waitFor();
     await inspect(visit, 'bucket-none');
   });
-});
+}, config);

@@ -266,6 +266,43 @@ onEachBackend((visit) => {
     await see('1 object (3 B) may be lost for good.');
   });
 
+  test('a deletion spares what is written after it was counted or listed', async () => {
+    const { page } = visit;
+    const { s3, Bucket, put, read, setVersioning, versionCount } = await bucketOf('late', 'plain');
+    for (const key of ['dir/counted', 'dir/replaced', 'file']) await put(key, 'old');
+    await visit.open('buckets?bucket=late');
+    await row('file').waitFor();
+    await press('Control+a');
+    await see('2 selected');
+    await press('Delete');
+    await see('3 objects (9 B) will be lost for good.');
+    const late = ['dir/added', 'dir/replaced', 'file'];
+    for (const key of late) await put(key, 'newer');
+    await confirm('late');
+    await expect.poll(versionCount, patience).toBeLessThan(4);
+    expect(await Promise.all(late.map(read))).toEqual(late.map(() => 'newer'));
+    await see('1 item deleted, 3 could not be deleted.');
+
+    await setVersioning('Enabled');
+    await visit.open('buckets?bucket=late');
+    await row('file').getByLabel('Select').check();
+    await button(page, 'Delete 1').click();
+    await see('so you can restore what you delete');
+    await setVersioning('Suspended');
+    await press('Enter');
+    await see('Versioning is no longer on');
+    expect(await read('file')).toBe('newer');
+
+    await s3.deleteObject({ Bucket, Key: 'file' });
+    await visit.open('buckets?bucket=late&deleted=1');
+    await row('file').click();
+    await page.getByRole('button', { name: /^Delete the version/ }).click();
+    await put('file', 'in place of the marker');
+    await button(dialog('Delete 1 delete marker?'), 'Delete').click();
+    await see('It has changed since');
+    expect(await read('file')).toBe('in place of the marker');
+  });
+
   test('listings of many pages lose no row, a restore falls back to a copy, and an edit keeps the ACL', async () => {
     const { page } = visit;
     const { s3, Bucket, put, read, list, versionCount } = await bucketOf('paged', 'versioned');

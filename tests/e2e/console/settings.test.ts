@@ -204,6 +204,8 @@ onEachBackend((visit) => {
     expect(await statements()).toEqual([deny]);
     await button(rules, 'Use theirs').click();
     await button(rules, 'Add public rule').click();
+    await field('Below (prefix)').fill('a*');
+    await rules.getByText('also covers a*-old/').waitFor();
     await field('Below (prefix)').fill('a*/');
     await save(rules);
     await inspect(visit, 'settings-public');
@@ -240,6 +242,8 @@ onEachBackend((visit) => {
     const { page, s3 } = visit;
     const Bucket = 'site';
     for (const name of [Bucket, 'logs']) await s3.send(new aws.CreateBucketCommand({ Bucket: name }));
+    const Policy = document({ ...allow('s3:GetObject', 'logs/*'), Principal: '*' });
+    await s3.send(new aws.PutBucketPolicyCommand({ Bucket: 'logs', Policy }));
     await open(Bucket, 'cors');
     await button(page, 'Add rule').click();
     await page.getByRole('textbox', { name: 'site', exact: true }).fill(`https://${markup}`);
@@ -277,6 +281,7 @@ onEachBackend((visit) => {
     await section('Access log');
     await field('State').selectOption('On');
     await field('Bucket for the log').fill('logs');
+    await page.getByText('That bucket is public').waitFor();
     await button(page, 'Save').click();
     await page.getByText('You must let logging.s3.amazonaws.com').waitFor();
     await button(page, 'Let the log service write there').click();

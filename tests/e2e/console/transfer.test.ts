@@ -100,7 +100,8 @@ onEachBackend((visit) => {
     await see('already has 1 object (8 B)');
     await inspect(visit, 'transfer-conflict');
     await page.keyboard.press('Enter');
-    await see(/1 of 2 objects moved.*1 object skipped/);
+    await see('1 item moved.');
+    await see('1 object was skipped.');
     await page.keyboard.press('Enter');
     expect(await contents()).toEqual({
       [`docs/${markup}`]: 'new',
@@ -115,7 +116,7 @@ onEachBackend((visit) => {
     await type('wrong');
     await see('Type moves to confirm.');
     await type('moves');
-    await see('1 of 1 object moved');
+    await see('1 item moved.');
     expect(await contents()).toEqual({ 'to/docs/../ü': 'dots', [`to/docs/${markup}`]: 'new' });
     const moved = { Bucket: 'moves', Key: `to/docs/${markup}` };
     expect(await s3.headObject(moved)).toMatchObject(described);
@@ -152,7 +153,7 @@ onEachBackend((visit) => {
     await page.getByLabel('to confirm').fill('races');
     await page.keyboard.press('Enter');
     await button(page, 'Done').waitFor();
-    for (const text of ['5 objects could not be renamed', 'A disk failed.', 'copied, but not removed here'])
+    for (const text of ['5 could not be renamed', 'A disk failed.', 'copied, but not removed here'])
       await see(text);
     await inspect(visit, 'transfer-failures');
     expect(await contents()).toEqual({
@@ -167,7 +168,28 @@ onEachBackend((visit) => {
     });
   });
 
-  test('a large object goes in parts into a public bucket, and a stopped copy leaves no parts', async () => {
+  test('while versioning is suspended, a move destroys no older version at either end', async () => {
+    const { s3, put } = await bucketOf('paused');
+    const Bucket = 'paused';
+    const setVersioning = (Status: 'Enabled' | 'Suspended') =>
+      s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status } });
+    const keys = ['from/a', 'to/b'];
+    for (const key of keys) await put(key, 'oldest');
+    await setVersioning('Enabled');
+    for (const key of ['from/a', 'from/b', 'from/c']) await put(key, 'current');
+    await s3.deleteObject({ Bucket, Key: 'to/b' });
+    await setVersioning('Suspended');
+    await visit.open('buckets?bucket=paused');
+    await begin('from', 'Move to…');
+    await visit.page.getByLabel('Name').fill('to');
+    await visit.page.keyboard.press('Enter');
+    await button(visit.page, 'Done').waitFor();
+    for (const Key of keys)
+      expect(await s3.headObject({ Bucket, Key, VersionId: 'null' })).toMatchObject({ ContentLength: 6 });
+    await see('1 item moved, 2 could not be moved.');
+  });
+
+  test('a large object goes in parts into a public bucket and gets new headers, and a stopped copy leaves no parts', async () => {
     const { page } = visit;
     const { s3, put } = await bucketOf('large');
     const target = await bucketOf('open');
@@ -186,17 +208,24 @@ onEachBackend((visit) => {
       () => button(page, 'Stop').click(),
     );
     await move();
-    await see('Stopped with 1 object left');
+    await see('Stopped. 0 items moved.');
     expect((await s3.listMultipartUploads({ Bucket: 'open' })).Uploads).toBeUndefined();
     expect(await target.contents()).toEqual({});
 
     await page.unrouteAll();
     await move();
-    await see('1 of 1 object moved');
+    await see('1 item moved.');
+    await page.getByRole('link', { name: 'Open the target' }).click();
+    await page.locator('h1', { hasText: 'open' }).waitFor();
+    await row('film').click();
+    await button(page, 'Edit headers and metadata').click();
+    await page.getByLabel('Content-Disposition').fill('inline');
+    await page.keyboard.press('Enter');
+    await page.getByText('inline', { exact: true }).waitFor();
     const moved = { Bucket: 'open', Key: 'film' };
     const head = await s3.headObject(moved);
     expect(head).toMatchObject({ ...described, ETag: expect.stringMatching(/-2"$/) as string });
-    expect(head.CacheControl).toBeUndefined();
+    expect([head.ContentDisposition, head.CacheControl]).toEqual(['inline', undefined]);
     expect((await s3.getObjectTagging(moved)).TagSet).toEqual([{ Key: 'a b', Value: 'ü+' }]);
     expect(await sha256OfObject(s3, moved)).toBe(createHash('sha256').update(content).digest('hex'));
     expect((await s3.listObjectsV2({ Bucket: 'large' })).KeyCount).toBe(0);
@@ -236,7 +265,7 @@ onEachBackend((visit) => {
     await visit.open('buckets?bucket=zips');
     await begin('odd', 'Rename');
     await type('mine');
-    await see('6 objects could not be renamed');
+    await see('6 could not be renamed');
     expect(await contents()).toEqual(stored);
   });
 

@@ -38,8 +38,11 @@ export interface Visit {
   signInAs(keys: typeof testKeys): Promise<void>;
 }
 
-/** Defines tests that run once for each backend. `extra` is TOML for the end of the config. */
-export function onEachBackend(define: (visit: Visit) => void, extra = ''): void {
+/** Defines tests that run once for each backend. `extra` is TOML for the end of the config, for all backends or by backend. */
+export function onEachBackend(
+  define: (visit: Visit) => void,
+  extra: string | Partial<Record<Backend, string>> = '',
+): void {
   describe.each(backends)('%s', (backend) => {
     let problems: string[];
     let user: typeof testKeys | undefined;
@@ -60,7 +63,8 @@ export function onEachBackend(define: (visit: Visit) => void, extra = ''): void 
     } as Visit;
 
     beforeAll(async () => {
-      const config = await writeTestConfig({ ...stores[backend], extra });
+      const toml = typeof extra === 'string' ? extra : (extra[backend] ?? '');
+      const config = await writeTestConfig({ ...stores[backend], extra: toml });
       cleanUps.unshift(() => config.remove());
       const server = await ServerProcess.start({
         name: backend,
