@@ -1,47 +1,34 @@
 import type { VNode } from 'preact';
-import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
-import type { Entry, Folder, ObjectName } from '../api/s3.ts';
+import { useLayoutEffect, useState } from 'preact/hooks';
+import type { Entry, Folder } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
+import { readVersioning } from '../api/versions.ts';
 import { bucketChanged } from '../buckets/summary.ts';
 import { ZipLink } from '../transfer/zip_link.tsx';
-import { counted } from '../ui/format.ts';
 import { useAction, useLoaded } from '../ui/hooks.ts';
 import { Icon, IconButton } from '../ui/icon.tsx';
 import { lazy } from '../ui/lazy.tsx';
+import { CopyPath, Menu } from '../ui/menu.tsx';
 import { Alert } from '../ui/parts.tsx';
 import { hrefOf, useRoute } from '../ui/route.ts';
 import { DropZone } from '../uploads/drop_zone.tsx';
 import type { UploadQueue } from '../uploads/queue.ts';
 import { chooseFiles, droppedFiles, type Source } from '../uploads/sources.ts';
+import { actionsIn, type Notice } from './actions.tsx';
+import { copyVerbs } from './drawer/details.tsx';
 import { Breadcrumbs } from './list/breadcrumbs.tsx';
-import { DeleteDialog } from './delete/delete_dialog.tsx';
-import { copyVerbs, Details, type CopyMode } from './drawer/details.tsx';
-import { EmptyBucketDialog } from './delete/empty_bucket.tsx';
 import { EmptyFolder } from './list/empty_folder.tsx';
 import { NewFolder, TimeDialog } from './list/folder_dialogs.tsx';
-import { Listing } from './list/listing.ts';
-import { CopyPath, Menu } from '../ui/menu.tsx';
 import { ObjectList } from './list/object_list.tsx';
-import { RestoreDialog } from './restore/restore_dialog.tsx';
+import { useListing } from './list/use_listing.ts';
+import { viewOf, type View } from './list/views.ts';
 import { exactTime } from './times.ts';
-import { readVersioning, type Versioning } from '../api/versions.ts';
-import { readerOf, viewOf, type View } from './list/views.ts';
 
-const CopyDialog = lazy(() => import('../transfer/copy_dialog.tsx').then(({ CopyDialog }) => CopyDialog));
 const KeyDialog = lazy(() => import('../keys/key_dialog.tsx').then(({ KeyDialog }) => KeyDialog));
-
-/** Shortest time between two refreshes while uploads finish. */
-const refreshMs = 700;
 
 interface BrowserProps extends Folder {
   readonly session: Session;
   readonly queue: UploadQueue;
-}
-
-/** Outcome of the last action, which stays above the list. */
-interface Notice {
-  readonly text: string;
-  readonly offersDeleted?: boolean;
 }
 
 /** Shows one folder of a bucket, with everything that can be done in it. */
@@ -93,47 +80,15 @@ export function Browser(props: BrowserProps): VNode {
     setChanges((count) => count + 1);
     bucketChanged();
   };
-  const common = { session, bucket, onChanged, onClose: close };
-  const remove = (entries: readonly Entry[]): void => {
-    const onDone = (state: Versioning | undefined): void => {
-      close();
-      setNotice(noticeOfDeletion(state));
-    };
-    setDialog(<DeleteDialog {...common} entries={entries} onDone={onDone} />);
-  };
-  const restore = (entries: readonly Entry[]): void => {
-    const onRestored = (count: number): void => {
-      onChanged();
-      if (count > 0) setNotice({ text: `${counted(count, 'file')} restored.` });
-    };
-    setDialog(
-      <RestoreDialog
-        {...common}
-        entries={entries}
-        goal={at === undefined ? {} : { at }}
-        onChanged={onRestored}
-      />,
-    );
-  };
-  const copy = (mode: CopyMode, entries: readonly Entry[]): void =>
-    setDialog(<CopyDialog {...common} from={folder} entries={entries} mode={mode} />);
-  const empty = (): void => setDialog(<EmptyBucketDialog {...common} onDone={close} />);
+  const { remove, restore, copy, empty, showDetails } = actionsIn(session, {
+    folder,
+    at,
+    show: setDialog,
+    onChanged,
+    onNotice: setNotice,
+  });
   const askForTime = (): void =>
     setDialog(<TimeDialog at={at} onTime={(time) => setView({ at: time })} onClose={close} />);
-  const open = ({ key, object }: Entry): void => {
-    if (object === undefined) {
-      go(key);
-      return;
-    }
-    const { versionId } = object;
-    const onAction = (verb: CopyMode | 'delete', current = object): void => {
-      const entries = [{ key, object: current }];
-      if (verb === 'delete') remove(entries);
-      else copy(verb, entries);
-    };
-    const name = { bucket, key, ...(versionId !== undefined && { versionId }) };
-    setDialog(<Details {...common} object={name} onAction={onAction} />);
-  };
 
   const areCurrent = at === undefined && chosen.every(({ isDeleted }) => isDeleted !== true);
   // A folder that isn't deleted may still hold deleted files.
@@ -262,7 +217,7 @@ export function Browser(props: BrowserProps): VNode {
         onToggle={toggle}
         onToggleAll={toggleAll}
         onClear={clear}
-        onOpen={open}
+        onOpen={({ key, object }) => (object === undefined ? go(key) : showDetails(key, object))}
         onDelete={(entry) => {
           // The rows of an earlier time aren't what a deletion would remove.
           if (at === undefined) remove(chosen.length > 0 ? chosen : [entry]);
@@ -285,35 +240,4 @@ export function Browser(props: BrowserProps): VNode {
       {dialog}
     </>
   );
-}
-
-function noticeOfDeletion(versioning: Versioning | undefined): Notice | undefined {
-  if (versioning === undefined || versioning === 'Never') return undefined;
-  const files = versioning === 'Enabled' ? 'the files' : 'files of which a version is left';
-  return {
-    text: `Deleted. To get ${files} back, choose “Show deleted” and then “Restore”.`,
-    offersDeleted: true,
-  };
-}
-
-/** Returns the listing of a prefix, and refreshes it when uploads into it finish. */
-function useListing({ session, queue, bucket, prefix }: BrowserProps, view: View): Listing {
-  const stop = useMemo(() => new AbortController(), [bucket, prefix, JSON.stringify(view)]);
-  const { signal } = stop;
-  const listing = useMemo(() => new Listing(readerOf(session, { bucket, prefix, view, signal })), [stop]);
-  useLayoutEffect(() => {
-    let timer: number | undefined;
-    const onStored = (event: Event): void => {
-      const stored = (event as CustomEvent<ObjectName>).detail;
-      if (stored.bucket !== bucket || !stored.key.startsWith(prefix)) return;
-      timer ??= window.setTimeout(() => {
-        timer = undefined;
-        void listing.refresh();
-        bucketChanged();
-      }, refreshMs);
-    };
-    queue.addEventListener('stored', onStored, { signal });
-    return () => stop.abort();
-  }, [stop]);
-  return listing;
 }
