@@ -2,10 +2,11 @@ import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { DirectoryView } from '../../admin/cluster/cluster_view.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
+import { scanPages } from '../../backend/state_rows.ts';
 import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
 import { diskOf } from '../../base/files/free_space.ts';
 import { reusedFor } from '../../base/reused_for.ts';
-import { abortable, withTimeout } from '../../base/waiting.ts';
+import { abortable } from '../../base/waiting.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import type { ProcessContext } from '../process/context.ts';
@@ -85,25 +86,15 @@ function placeOf({ role, id, host, path }: DataDirectory): DirectoryView {
   return { role, id, host, path: resolve(path) };
 }
 
+/** It has no time limit, because each further try would hold another thread if the disk hangs. */
 async function measure(path: string): Promise<Pick<DirectoryView, 'device' | 'sizeBytes'>> {
-  const [{ dev }, { sizeBytes }] = await withTimeout(Promise.all([stat(path), diskOf(path)]), {
-    ms: retryMs,
-    late: () => {
-      throw new Error(`${path} does not answer`);
-    },
-  });
-  return { device: dev, sizeBytes };
+  return { device: (await stat(path)).dev, sizeBytes: (await diskOf(path)).sizeBytes };
 }
 
 async function readDirectories(state: GlobalState): Promise<DirectoryView[]> {
   const request = { table: 'state', prefix: Buffer.from(prefix), limit: pageRows } as const;
-  const found: DirectoryView[] = [];
-  for (let after = {}; ;) {
-    const { items, next } = await state.scan({ ...request, ...after }, { deadlineMs: readMs });
-    found.push(...items.map(({ value }) => decode(value)));
-    if (next === undefined) return found;
-    after = { startAfter: next };
-  }
+  const pages = await Array.fromAsync(scanPages(state, request, { deadlineMs: readMs }));
+  return pages.flatMap(({ items }) => items.map(({ value }) => decode(value)));
 }
 
 function decode(value: Uint8Array): DirectoryView {

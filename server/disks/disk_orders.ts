@@ -7,7 +7,7 @@ import { decodeRecord, encodeRecord, type RecordFields } from '../../base/cbor_r
 import { sleep, systemClock, type Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
-import { essential } from '../../s3db/database.ts';
+import { essential, type Batch } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import { nameOf } from './directories.ts';
 import { isSame, readFailedDisks } from './failed_disk_rows.ts';
@@ -50,8 +50,8 @@ export class DiskOrders {
     this.#loop = new WorkLoop({
       name: 'the orders for disks',
       clock,
-      turn: async (signal) => {
-        for (const disk of disks.failed) await this.#follow(disk, signal);
+      turn: async () => {
+        for (const disk of disks.failed) await this.#follow(disk);
         return disks.failed.length === 0 ? idleMs : 2 * pollMs;
       },
       failed: (error) => {
@@ -110,7 +110,7 @@ export class DiskOrders {
       'disk_busy',
       `the disk of ${nameOf(order)} is being replaced already`,
     );
-    const earlier = await this.#read(order, signal);
+    const earlier = await this.#read(order);
     if (earlier !== undefined && !this.#hasExpired(earlier.fields)) throw busy;
     const token = randomUUID();
     const expiresMs = Math.ceil(this.#options.state.timeMs() ?? 0) + orderMs;
@@ -118,7 +118,7 @@ export class DiskOrders {
     if (!(await this.#swap(order, { from: earlier?.value, to }))) throw busy;
     for (const endMs = this.#clock.monotonicMs() + orderMs; ;) {
       await sleep(pollMs, { clock: this.#clock, signal });
-      const row = await this.#read(order, signal);
+      const row = await this.#read(order);
       if (row?.fields.text('token') !== token) return undefined;
       const isOver = row.fields.has('code') || row.fields.has('path') || this.#clock.monotonicMs() > endMs;
       if (isOver && (await this.#swap(order, { from: row.value, to: undefined }))) return row.fields;
@@ -126,8 +126,8 @@ export class DiskOrders {
     }
   }
 
-  async #follow({ role, id }: User, signal: AbortSignal): Promise<void> {
-    const row = await this.#read({ role, id }, signal);
+  async #follow({ role, id }: User): Promise<void> {
+    const row = await this.#read({ role, id });
     if (row === undefined || row.fields.has('isTaken') || this.#hasExpired(row.fields)) return;
     const { fields } = row;
     const owner = fields.text('owner');
@@ -157,10 +157,8 @@ export class DiskOrders {
     return (this.#options.state.timeMs() ?? Infinity) > fields.integer('expiresMs');
   }
 
-  async #read(
-    user: User,
-    signal: AbortSignal,
-  ): Promise<{ value: Uint8Array; fields: RecordFields } | undefined> {
+  async #read(user: User): Promise<{ value: Uint8Array; fields: RecordFields } | undefined> {
+    const { signal } = this.#loop;
     const value = await this.#options.state.get('state', keyOf(user), { deadlineMs: readMs, signal });
     return value && { value, fields: decodeRecord(value, { kind: 'disk order', newest: version }) };
   }
@@ -168,11 +166,12 @@ export class DiskOrders {
   /** Changes the row if it is still `from`, and returns whether it was. Undefined stands for no row. */
   async #swap(user: User, { from, to }: Record<'from' | 'to', Uint8Array | undefined>): Promise<boolean> {
     const row = { table: 'state', key: keyOf(user) };
+    const batch: Batch = {
+      conditions: [essential, from === undefined ? { ...row, exists: false } : { ...row, equals: from }],
+      operations: [to === undefined ? { type: 'delete', ...row } : { type: 'put', ...row, value: to }],
+    };
     try {
-      await this.#options.state.batch({
-        conditions: [essential, from === undefined ? { ...row, exists: false } : { ...row, equals: from }],
-        operations: [to === undefined ? { type: 'delete', ...row } : { type: 'put', ...row, value: to }],
-      });
+      await this.#options.state.batch(batch, { signal: this.#loop.signal });
       return true;
     } catch (error) {
       if (error instanceof ConditionFailedError) return false;

@@ -19,6 +19,8 @@ interface MarkOptions {
   /** Directories of this host that are on the disk. */
   readonly directories: readonly DataDirectory[];
   readonly allowsSystemDisk: boolean;
+  /** Aborts when the checks are too old, because another disk may have been mounted since. */
+  readonly signal?: AbortSignal;
 }
 
 interface MarkedDisk {
@@ -48,6 +50,7 @@ export async function markDisk(disk: string, options: MarkOptions): Promise<Mark
     const node = config.nodes.find((one) => role === 'node' && one.id === id);
     const db = config.db.find((one) => role === 'db' && one.id === id);
     await asOwnerOf(config.cluster.secret_file, path, async () => {
+      options.signal?.throwIfAborted();
       if (node !== undefined) await markNode(node, { config, clusterId });
       if (db !== undefined) await markReplica(db, { mayFound: false });
     });

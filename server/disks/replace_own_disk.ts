@@ -31,7 +31,8 @@ export function ownDiskReplacer(
         'disk_in_service',
         `the disk of ${nameOf(order)} works; nothing was changed`,
       );
-    const all = disks.directories.map((one) => ({ ...one, path: resolve(one.path) }));
+    // This is the path that `health` names. A wider one would hide from the checks that a disk isn't mounted.
+    const all = disks.failed.map((one) => ({ ...one, path: resolve(one.path) }));
     const disk = replacedPath({ host: failed.host, path: resolve(failed.path) }, all);
     const hanging = new ControlRefusedError(
       'disk_busy',
@@ -39,16 +40,21 @@ export function ownDiskReplacer(
     );
     if (failed.state === 'hanging' || busy.has(disk)) throw hanging;
     busy.add(disk);
+    const givenUp = new AbortController();
     const marking = markDisk(disk, {
       config,
       clusterId: identity.clusterId,
       directories: disks.directories.filter((one) => isOn(disk, one)),
       allowsSystemDisk: order.allowsSystemDisk,
+      signal: givenUp.signal,
     }).finally(() => busy.delete(disk));
-    const done = await withTimeout(marking, { ms: hangMs, late: () => undefined }).catch((error: unknown) => {
+    const late = (): never => {
+      givenUp.abort();
+      throw hanging;
+    };
+    const done = await withTimeout(marking, { ms: hangMs, late }).catch((error: unknown) => {
       throw refusalOf(error, disk);
     });
-    if (done === undefined) throw hanging;
     const marked = done.marked.map(({ path }) => path);
     if (marked.length > 0) logger.info({ marked }, 'a new disk was marked for an administrator');
     return { path: disk, marked, unchanged: done.kept.map(({ path }) => path), warnings: done.warnings };
