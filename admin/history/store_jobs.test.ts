@@ -61,3 +61,8 @@ test("an event target has the deliverer's queue and the counts of all gateways",
     { ...target, queued: 3, delivered: 4, failed: 2 },
   ]);
 });
+
+test('a report from a clock that was far ahead does not stand for a running gateway', () => {
+  const reports = [report('a', 5, running), report('ahead', -86_400, running)];
+  expect(gatherJobs(reports, { own: [], nowMs }).jobs).toMatchObject([{ gateway: 'a' }]);
+});

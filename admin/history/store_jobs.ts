@@ -8,7 +8,9 @@ type StoreJob = StoreJobs['jobs'][number];
 const silentAfterMs = trafficIntervalMs + 60_000;
 
 export function ageOf({ atMs }: GatewayReport, nowMs: number): Pick<StoreJob, 'age_s' | 'silent'> {
-  return { age_s: Math.max(0, Math.floor((nowMs - atMs) / 1000)), silent: nowMs - atMs > silentAfterMs };
+  const ageMs = nowMs - atMs;
+  // A report from a clock that was far ahead would otherwise stay current until that time has come.
+  return { age_s: Math.max(0, Math.floor(ageMs / 1000)), silent: Math.abs(ageMs) > silentAfterMs };
 }
 
 /**

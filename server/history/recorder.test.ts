@@ -2,22 +2,35 @@ import { Registry } from 'prom-client';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { dayMs, startOf, trafficIntervalMs } from '../../admin/history/source.ts';
 import { summarizeTraffic } from '../../admin/history/traffic.ts';
+import type { DescribedJob } from '../../admin/jobs/api.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
+import type { Clock } from '../../base/clock.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { s3Metrics } from '../metrics/requests.ts';
 import { readTotals } from './figures.ts';
 import { HistoryRecorder, type RecorderOptions } from './recorder.ts';
-import { timeKey, trafficPrefix } from './rows.ts';
+import { encodeReport, timeKey, trafficPrefix } from './rows.ts';
 
 const tickMs = 10_020;
+const withNode = { work: async () => ({ jobs: [{ scope: 'node' } as DescribedJob], eventTargets: [] }) };
+
+/** Returns a clock whose wall time is wrong by `errorMs`. */
+function wrongClock(clock: Clock, errorMs: () => number): Clock {
+  return {
+    nowMs: () => clock.nowMs() + errorMs(),
+    monotonicMs: () => clock.monotonicMs(),
+    after: (...args) => clock.after(...args),
+  };
+}
 
 /** Returns a store whose clock is at the start of an interval, and a function that starts a gateway. */
 async function setUp() {
   const clock = new ManualClock();
   await clock.advance(trafficIntervalMs - (clock.nowMs() % trafficIntervalMs));
   const state = new MemoryState();
+  state.timeMs = () => clock.nowMs();
   function start(name: string, options: Partial<RecorderOptions> = {}) {
     const registry = new Registry();
     const metrics = s3Metrics(registry);
@@ -120,7 +133,7 @@ test.each(['away', 'full', 'without room'])(
 test('deletes the old rows of a gateway that is gone, and keeps the capacity for longer', async () => {
   const { pass, clock, state, start } = await setUp();
   const visit = async (name: string) => {
-    const { recorder, serve, read } = start(name);
+    const { recorder, serve, read } = start(name, withNode);
     serve(1);
     await pass(tickMs);
     await recorder.close();
@@ -149,4 +162,76 @@ test('reads only the intervals that are asked for, and skips a row of a later ve
     trafficIntervalMs,
     0,
   ]);
+});
+
+test('a full disk gets no deletions either, because LevelDB refuses all keys after a failed write', async () => {
+  const { pass, state, start } = await setUp();
+  const { recorder } = start('a');
+  await pass(tickMs);
+  await recorder.close();
+  await pass(2 * dayMs);
+  const batches = vi.spyOn(state, 'batch');
+  start('a', { hasRoom: async () => false });
+  await pass(tickMs);
+  expect(batches).not.toHaveBeenCalled();
+});
+
+test.each([2030, 1970])('a gateway whose clock says %i deletes nothing', async (year) => {
+  const { pass, clock, state, start } = await setUp();
+  start('a');
+  await pass(tickMs);
+  const before = [...state.rows.keys()];
+  start('b', { clock: wrongClock(clock, () => Date.UTC(year, 0) - clock.startMs) });
+  await pass(tickMs);
+  expect([...state.rows.keys()]).toEqual(expect.arrayContaining(before));
+});
+
+test('a clock that is set back overwrites no requests', async () => {
+  const { pass, clock, start } = await setUp();
+  let errorMs = 0;
+  const { serve, read } = start('a', { clock: wrongClock(clock, () => errorMs) });
+  serve(5);
+  await pass(trafficIntervalMs + tickMs);
+  errorMs = -60_000;
+  await pass(tickMs);
+  serve(1);
+  await pass(60_000);
+  expect((await read()).total.requests).toBe(6);
+});
+
+test.each(['work', 'capacity'])('stops while it waits for the figures of %s', async (source) => {
+  const { pass, start } = await setUp();
+  const reading = Promise.withResolvers<never>();
+  const { recorder } = start('a', { [source]: () => reading.promise });
+  await pass(tickMs);
+  const closed = vi.fn();
+  void recorder.close().then(closed);
+  await pass(0);
+  reading.reject(new UnavailableError('no leader'));
+  expect(closed).toHaveBeenCalled();
+});
+
+test('a gateway that stops leaves the list, unless the jobs of its shard nodes are missed', async () => {
+  const { pass, start } = await setUp();
+  const stopping = [start('pod'), start('node', withNode)];
+  await pass(tickMs);
+  for (const { recorder } of stopping) await recorder.close();
+  expect(await start('a').recorder.reports()).toMatchObject([{ name: 'a' }, { name: 'node' }]);
+});
+
+test('killed gateways hide no running one, and are listed for a day even if their rows stay', async () => {
+  const { pass, clock, state, start } = await setUp();
+  for (let pod = 0; pod < 1000; pod++) {
+    const report = { name: `pod-${pod}`, adminUrl: '', servesS3: true, jobs: [], eventTargets: [] };
+    const { key, value } = encodeReport({ ...report, atMs: clock.nowMs() });
+    await state.set('state', key, value);
+  }
+  const last = start('z', withNode).recorder;
+  await pass(tickMs);
+  await last.close();
+  const { recorder } = start('a');
+  await recorder.close();
+  expect((await recorder.reports()).at(-1)?.name).toBe('z');
+  await pass(2 * dayMs);
+  expect(await recorder.reports()).toHaveLength(1);
 });

@@ -16,11 +16,12 @@ import type { GlobalState } from '../../backend/global_state.ts';
 import type { Row } from '../../backend/state_rows.ts';
 import { systemClock, type Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
+import { abortable } from '../../base/waiting.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
-import type { WriteOptions } from '../../s3db/database.ts';
+import type { Operation, WriteOptions } from '../../s3db/database.ts';
 import * as rows from './rows.ts';
-import { deadlineMs, deleteOld, keepTrafficMs, readRange, readReports } from './stored_history.ts';
+import { deadlineMs, findOld, keepTrafficMs, readRange, readReports } from './stored_history.ts';
 
 /** Time between two looks at the counters. It divides the interval of the rows. */
 const tickMs = 10_000;
@@ -43,16 +44,22 @@ export interface RecorderOptions {
   readonly clock?: Clock;
 }
 
+interface Interval {
+  readonly row: TrafficRow;
+  /** Random part of the row's key. So neither a restart nor a clock that is set back overwrites an earlier row. */
+  readonly id: string;
+  storedRequests?: number;
+}
+
 /** Writes this gateway's figures to the metadata when they have changed, and reads those of all gateways. */
 export class HistoryRecorder implements HistorySource {
   readonly #options: RecorderOptions;
   readonly #clock: Clock;
   readonly #loop: WorkLoop;
-  readonly #run = randomBytes(6).toString('hex');
-  /** The current interval, and earlier ones that couldn't be written yet, with the number of requests that is stored. */
-  readonly #intervals = new Map<number, { readonly row: TrafficRow; storedRequests?: number }>();
+  /** The current interval, and earlier ones that couldn't be written yet. */
+  readonly #intervals = new Map<number, Interval>();
   #last: { readonly atMs: number; readonly totals: Traffic };
-  #storedReport = '';
+  #storedReport: GatewayReport | undefined;
   #nextUpkeepMs = 0;
   #isFailing = false;
 
@@ -81,15 +88,18 @@ export class HistoryRecorder implements HistorySource {
     this.#loop.start();
   }
 
-  /** Stops, and tries once to write the requests since the last write. */
+  /** Stops, and tries once to write the requests since the last write and to withdraw the report. */
   async close(): Promise<void> {
     await this.#loop.close();
     await this.#sample();
     const unsaved = [...this.#intervals.values()].filter(
       ({ row, storedRequests = 0 }) => row.traffic.requests > storedRequests,
     );
-    const encoded = unsaved.map(({ row }) => rows.encodeTraffic(row, this.#run));
-    await this.#write(encoded, { deadlineMs: lastWriteMs }).catch((error: unknown) =>
+    const operations = unsaved.map(rows.encodeTraffic).map(put);
+    // The name of a container may never return. Only the jobs of shard nodes are missed without their gateway.
+    if (this.#storedReport?.jobs.every(({ scope }) => scope !== 'node') === true)
+      operations.push(remove(rows.reportKey(this.#storedReport)));
+    await this.#write(operations, { deadlineMs: lastWriteMs }).catch((error: unknown) =>
       this.#logFailure(error),
     );
   }
@@ -101,12 +111,13 @@ export class HistoryRecorder implements HistorySource {
   async traffic(fromMs: number): ReturnType<HistorySource['traffic']> {
     await this.#sample();
     // They are taken first, because a row that is written and forgotten during the read may be missing from it.
-    const own = [...this.#intervals.values()].map(({ row }) => row).filter((row) => row.startMs >= fromMs);
-    const ownKeys = new Set(own.map((row) => String(rows.encodeTraffic(row, this.#run).key)));
+    const own = [...this.#intervals.values()].filter(({ row }) => row.startMs >= fromMs);
+    const ownKeys = new Set(own.map((interval) => String(rows.encodeTraffic(interval).key)));
     const range = { prefix: rows.trafficPrefix, fromMs, toMs: this.nowMs() };
     const stored = await readRange(this.#options.state, range);
     const others = stored.rows.filter(({ key }) => !ownKeys.has(Buffer.from(key).toString()));
-    return { ...stored, rows: [...own, ...others.flatMap((row) => rows.decodeTraffic(row) ?? [])] };
+    const decoded = others.flatMap((row) => rows.decodeTraffic(row) ?? []);
+    return { ...stored, rows: [...own.map(({ row }) => row), ...decoded] };
   }
 
   async capacity(fromMs: number): Promise<readonly Capacity[]> {
@@ -120,22 +131,23 @@ export class HistoryRecorder implements HistorySource {
   }
 
   async reports(): ReturnType<HistorySource['reports']> {
-    const stored = (await readReports(this.#options.state)).flatMap((row) => rows.decodeReport(row) ?? []);
+    const stored = await readReports(this.#options.state);
     const own = await this.#report();
-    return [own, ...stored.filter(({ name }) => name !== own.name)];
+    return [own, ...stored.filter(({ name, atMs }) => name !== own.name && atMs >= own.atMs - keepTrafficMs)];
   }
 
   async #record(signal: AbortSignal): Promise<void> {
     await this.#sample();
-    const report = await this.#report();
-    const digest = digestOf(report);
+    // The jobs read their pauses from the database, and the end of the process must not wait for that.
+    const report = await abortable(signal, () => this.#report());
     const changed = [...this.#intervals.values()]
       .filter(({ row, storedRequests }) => row.traffic.requests !== storedRequests)
       .map((interval) => ({ interval, requests: interval.row.traffic.requests }));
-    const encoded = changed.map(({ interval }) => rows.encodeTraffic(interval.row, this.#run));
-    if (digest !== this.#storedReport) encoded.push(rows.encodeReport(report));
-    if (await this.#write(encoded, { deadlineMs, signal })) {
-      this.#storedReport = digest;
+    const encoded = changed.map(({ interval }) => rows.encodeTraffic(interval));
+    if (this.#storedReport === undefined || digestOf(report) !== digestOf(this.#storedReport))
+      encoded.push(rows.encodeReport(report));
+    if (await this.#write(encoded.map(put), { deadlineMs, signal })) {
+      this.#storedReport = report;
       for (const { interval, requests } of changed) interval.storedRequests = requests;
     }
     if (this.#clock.monotonicMs() >= this.#nextUpkeepMs) await this.#upkeep(signal);
@@ -161,6 +173,7 @@ export class HistoryRecorder implements HistorySource {
     const startMs = startOf(timeMs, trafficIntervalMs);
     const interval = this.#intervals.get(startMs) ?? {
       row: { startMs, gateway: this.#options.gateway.name, traffic: noTraffic() },
+      id: randomBytes(6).toString('hex'),
     };
     this.#intervals.set(startMs, interval);
     return interval.row;
@@ -176,21 +189,20 @@ export class HistoryRecorder implements HistorySource {
     const nowMs = this.nowMs();
     // After a failure, it waits for an interval and not for a tick, because it reads much more than a tick does.
     this.#nextUpkeepMs = this.#clock.monotonicMs() + trafficIntervalMs;
-    const hasMore = await deleteOld(state, { nowMs, signal });
+    const old = await findOld(state, { nowMs, signal });
+    const hasMore = (await this.#write(old.keys.map(remove), { deadlineMs, signal })) && old.hasMore;
     const value = await state.get('state', rows.capacityKey(nowMs), { deadlineMs, signal });
-    if (value === undefined || rows.decodeCapacity({ value })?.usedBytes === null)
-      await this.#write([rows.encodeCapacity({ ...(await capacity()), atMs: nowMs })], {
-        deadlineMs,
-        signal,
-      });
+    if (value === undefined || rows.decodeCapacity({ value })?.usedBytes === null) {
+      const sample = rows.encodeCapacity({ ...(await abortable(signal, capacity)), atMs: nowMs });
+      await this.#write([put(sample)], { deadlineMs, signal });
+    }
     const untilSampleMs = capacityIntervalMs - (nowMs % capacityIntervalMs);
     this.#nextUpkeepMs = this.#clock.monotonicMs() + (hasMore ? 0 : Math.min(upkeepMs, untilSampleMs));
   }
 
-  /** Returns whether the rows were written. The batch isn't essential, so it takes nothing from a disk's reserve. */
-  async #write(written: readonly Row[], options: WriteOptions): Promise<boolean> {
-    if (written.length === 0 || !(await this.#options.hasRoom())) return false;
-    const operations = written.map((row) => ({ type: 'put', table: 'state', ...row }) as const);
+  /** Returns whether the batch was written. It isn't essential, so it takes nothing from a disk's reserve. */
+  async #write(operations: readonly Operation[], options: WriteOptions): Promise<boolean> {
+    if (operations.length === 0 || !(await this.#options.hasRoom())) return false;
     await this.#options.state.batch({ conditions: [], operations }, options);
     return true;
   }
@@ -209,6 +221,14 @@ export class HistoryRecorder implements HistorySource {
     );
     this.#isFailing = true;
   }
+}
+
+function put(row: Row): Operation {
+  return { type: 'put', table: 'state', ...row };
+}
+
+function remove(key: Uint8Array): Operation {
+  return { type: 'delete', table: 'state', key };
 }
 
 /** Returns a text that changes when a report is worth writing. Rounds of a job that found no work don't change it. */

@@ -22,14 +22,16 @@ const targetList = z.array(eventTarget);
 
 /** Returns the text with which the keys of this time begin. Those of earlier times sort after it. */
 export function timeKey(prefix: string, timeMs: number): Buffer {
-  return Buffer.from(prefix + String(lastSecond - Math.floor(timeMs / 1000)).padStart(11, '0'));
+  // A time before 1970, as an unset clock computes it, would have twelve digits and sort before all others.
+  const second = Math.max(0, Math.floor(timeMs / 1000));
+  return Buffer.from(prefix + String(lastSecond - second).padStart(11, '0'));
 }
 
-/** @param run differs for each start of a process, so that a restart doesn't overwrite the row of its interval */
-export function encodeTraffic({ startMs, gateway, traffic }: TrafficRow, run: string): Row {
+export function encodeTraffic({ row, id }: { readonly row: TrafficRow; readonly id: string }): Row {
+  const { startMs, gateway, traffic } = row;
   const latencyMs = Object.entries(traffic.latencyMs).map(([bound, count]) => [Number(bound), count]);
   return {
-    key: Buffer.concat([timeKey(trafficPrefix, startMs), Buffer.from(`/${run}`)]),
+    key: Buffer.concat([timeKey(trafficPrefix, startMs), Buffer.from(`/${id}`)]),
     value: encodeRecord(version, { startMs, gateway, ...traffic, latencyMs }),
   };
 }
@@ -71,8 +73,12 @@ export function decodeCapacity({ value }: Pick<Row, 'value'>): Capacity | undefi
   });
 }
 
+export function reportKey({ name }: GatewayReport): Buffer {
+  return Buffer.from(reportPrefix + name);
+}
+
 export function encodeReport(report: GatewayReport): Row {
-  return { key: Buffer.from(reportPrefix + report.name), value: encodeRecord(version, { ...report }) };
+  return { key: reportKey(report), value: encodeRecord(version, { ...report }) };
 }
 
 export function decodeReport({ value }: Row): GatewayReport | undefined {

@@ -1,7 +1,7 @@
-import { dayMs, trafficIntervalMs } from '../../admin/history/source.ts';
+import { dayMs, trafficIntervalMs, type GatewayReport } from '../../admin/history/source.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
-import type { Row } from '../../backend/state_rows.ts';
-import { capacityPrefix, decodeReport, reportPrefix, timeKey, trafficPrefix } from './rows.ts';
+import { scanPages, type Row } from '../../backend/state_rows.ts';
+import { capacityPrefix, decodeReport, reportKey, reportPrefix, timeKey, trafficPrefix } from './rows.ts';
 
 /** How long traffic and the reports of gateways are kept. */
 export const keepTrafficMs = dayMs + 2 * trafficIntervalMs;
@@ -10,6 +10,8 @@ export const deadlineMs = 5000;
 const rowsPerPage = 1000;
 /** A day of 200 gateways. */
 const maxPages = 60;
+/** Gateways that were killed count too, and their names may differ at each start. */
+const maxReportPages = 5;
 
 /** Returns the rows with times from `fromMs` to `toMs`, newest first. */
 export async function readRange(
@@ -30,31 +32,36 @@ export async function readRange(
   return { rows, isTruncated: true };
 }
 
-export async function readReports(state: GlobalState, signal?: AbortSignal): Promise<readonly Row[]> {
+export async function readReports(state: GlobalState, signal?: AbortSignal): Promise<GatewayReport[]> {
   const request = { table: 'state', prefix: Buffer.from(reportPrefix), limit: rowsPerPage } as const;
-  return (await state.scan(request, { deadlineMs, ...(signal && { signal }) })).items;
+  const pages: GatewayReport[][] = [];
+  for await (const { items } of scanPages(state, request, { deadlineMs, ...(signal && { signal }) })) {
+    pages.push(items.flatMap((row) => decodeReport(row) ?? []));
+    if (pages.length === maxReportPages) break;
+  }
+  return pages.flat();
 }
 
 /**
- * Deletes a page of each kind of old rows, whichever gateway wrote them. If a gateway returns just as its report is
- * deleted, it is missing until its next one.
- * @returns whether more may be left
+ * Finds rows of any gateway that are old by both the wall clock and the store's time. If a gateway returns just as its
+ * report is deleted, it is missing until its next one.
  */
-export async function deleteOld(
+export async function findOld(
   state: GlobalState,
-  { nowMs, signal }: { readonly nowMs: number; readonly signal: AbortSignal },
-): Promise<boolean> {
-  const before = async (prefix: string, timeMs: number): Promise<readonly Row[]> => {
+  { nowMs: wallMs, signal }: { readonly nowMs: number; readonly signal: AbortSignal },
+): Promise<{ readonly keys: readonly Uint8Array[]; readonly hasMore: boolean }> {
+  const reports = await readReports(state, signal);
+  // The store's time is known after a read.
+  const nowMs = Math.min(wallMs, state.timeMs() ?? 0);
+  const before = async (prefix: string, timeMs: number): Promise<Uint8Array[]> => {
     const request = { prefix: Buffer.from(prefix), startAfter: timeKey(prefix, timeMs), limit: rowsPerPage };
-    return (await state.scan({ table: 'state', ...request }, { deadlineMs, signal })).items;
+    const { items } = await state.scan({ table: 'state', ...request }, { deadlineMs, signal });
+    return items.map(({ key }) => key);
   };
-  const isOld = (row: Row): boolean => (decodeReport(row)?.atMs ?? nowMs) < nowMs - keepTrafficMs;
-  const old = [
+  const keys = [
     ...(await before(trafficPrefix, nowMs - keepTrafficMs)),
     ...(await before(capacityPrefix, nowMs - keepCapacityMs)),
-    ...(await readReports(state, signal)).filter(isOld),
+    ...reports.filter(({ atMs }) => atMs < nowMs - keepTrafficMs).map(reportKey),
   ];
-  const operations = old.map(({ key }) => ({ type: 'delete', table: 'state', key }) as const);
-  if (old.length > 0) await state.batch({ conditions: [], operations }, { deadlineMs, signal });
-  return old.length >= rowsPerPage;
+  return { keys, hasMore: keys.length >= rowsPerPage };
 }
