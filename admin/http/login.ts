@@ -129,6 +129,8 @@ export function loggedPath({ req: { path } }: Context<AdminEnv>): string {
 
 function isAction(c: Context<AdminEnv>): boolean {
   const { method, path } = c.req;
+  // These routes change nothing, and the console's policy editor calls one while a person types.
+  if (path.startsWith('/account/')) return false;
   return (
     (method !== 'GET' && method !== 'HEAD') || path.startsWith('/objects/') || c.get('subject') !== undefined
   );

@@ -51,6 +51,18 @@ test.each([
   });
 });
 
+test('changes of a bucket are in the audit log at every level, unlike refusals and changes of objects', async () => {
+  const { send, log } = await openHarness({ requestLog: () => ({ level: 'off', rules: [], bodyBytes: 0 }) });
+  for (const line of ['PUT /mine', 'PUT /mine/k', 'DELETE /mine', 'GET /mine', 'DELETE /mine?cors']) {
+    const [method, target] = line.split(' ') as [string, string];
+    await (await send({ method, target })).arrayBuffer();
+  }
+  expect(log.flatMap(({ fields }) => (fields['audit'] === 'bucket' ? [fields] : []))).toMatchObject([
+    { operation: 'CreateBucket', bucket: 'mine', accessKeyId: expect.any(String) as string },
+    { operation: 'DeleteBucketCors' },
+  ]);
+});
+
 test('signatures, keys and encrypted content never reach the log', async () => {
   const lineOf = await logging({});
   const key = Buffer.from(`${'HIDDEN'.padEnd(43, 'A')}=`, 'base64');

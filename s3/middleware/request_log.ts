@@ -32,8 +32,16 @@ export function sampledReply({ answerSample: sample }: Exchange, reply: Reply): 
   return reply;
 }
 
-/** Writes the line about a finished request. */
+/** Writes the line about a finished request, and that of the audit log if it has changed a bucket. */
 export function logRequest(exchange: Exchange, services: Services): void {
+  const { resource, method, status } = exchange;
+  if (
+    resource?.level === 'bucket' &&
+    (method === 'PUT' || method === 'DELETE') &&
+    status >= 200 &&
+    status < 300
+  )
+    services.logger.info({ audit: 'bucket', ...summaryOf(exchange) }, 'bucket changed');
   const level = levelOf(exchange, services.requestLog());
   if (level === 'off' || (level === 'errors' && exchange.status < 400 && !exchange.broken)) return;
   const line = summaryOf(exchange);
