@@ -11,6 +11,7 @@ export class Settings {
   readonly fromFile: Config;
   readonly #listeners: ((config: Config) => void)[] = [];
   #current: Config;
+  #ignored: ReadonlyMap<string, string> = new Map();
 
   constructor(fromFile: Config) {
     this.fromFile = fromFile;
@@ -21,12 +22,18 @@ export class Settings {
     return this.#current;
   }
 
+  /** Reasons why stored values aren't in effect in this process, by their keys. */
+  get ignored(): ReadonlyMap<string, string> {
+    return this.#ignored;
+  }
+
   /** Registers a function that is called after each change. */
   onChange(listener: (config: Config) => void): void {
     this.#listeners.push(listener);
   }
 
-  use(config: Config): void {
+  use(config: Config, ignored = this.#ignored): void {
+    this.#ignored = ignored;
     this.#current = config;
     for (const listener of this.#listeners) listener(config);
   }

@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/logger.ts';
 import { randomBytes } from 'node:crypto';
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { EngineOptions } from '../../backend/engine/engine.ts';
+import type { EngineOptions, EnginePorts } from '../../backend/engine/engine.ts';
 import { DeliveryWorker } from '../../backend/notifications/delivery_worker.ts';
 import type { Destination } from '../../backend/notifications/destination.ts';
 import type { QueueObservation } from '../../backend/notifications/destination_queue.ts';
@@ -42,11 +42,7 @@ export function notificationParts(
         eventObserver({
           region: config.region,
           source: config.events.source,
-          // A bucket can name a new destination before this gateway has heard of it, and its events must not be lost.
-          hasDestination: async (name) =>
-            settings.current.notifications.some((one) => one.name === name) ||
-            connectionKey({ kind: 'notifications', name }) in
-              decodeValues(await state.get(valuesRow.table, valuesRow.key)),
+          hasDestination: (name) => hasDestination(name, { settings, state }),
           randomBytes,
           logger: options.logger,
         }),
@@ -68,6 +64,17 @@ export function notificationParts(
         }),
     ],
   };
+}
+
+/** A bucket can name a new destination before this gateway has heard of it, and its events must not be lost. */
+async function hasDestination(
+  name: string,
+  { settings, state }: { readonly settings: Settings; readonly state: EnginePorts['state'] },
+): Promise<boolean> {
+  if (settings.current.notifications.some((one) => one.name === name)) return true;
+  const key = connectionKey({ kind: 'notifications', name });
+  // Nothing would deliver or limit the queue of a destination that can't be used.
+  return !settings.ignored.has(key) && key in decodeValues(await state.get(valuesRow.table, valuesRow.key));
 }
 
 /**

@@ -143,4 +143,6 @@ test("a gateway that hasn't heard of a new destination yet queues its events", a
   expect(other.settings.current.notifications).toEqual([inFile]);
   expect(await queued('hook')).toHaveLength(1);
   expect(await queued('gone')).toEqual([]);
+  other.settings.use(config, new Map([['notifications.hook', 'it is damaged']]));
+  expect(await queued('hook')).toEqual([]);
 });

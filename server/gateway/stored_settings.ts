@@ -32,8 +32,6 @@ export class StoredSettings implements ConfigControl {
   readonly #logger: Logger;
   readonly #sealer: SecretSealer;
   #values: ConfigValues = {};
-  /** Reasons why stored values aren't in effect here, by their keys. */
-  #ignored: ReadonlyMap<string, string> = new Map();
   /** Numbers of the last read that began and of the last one that was applied, so that a slow read undoes nothing. */
   readonly #reads = { begun: 0, applied: 0 };
 
@@ -69,7 +67,7 @@ export class StoredSettings implements ConfigControl {
         key,
         {
           value: valueOf(this.#settings.current),
-          source: key in this.#values && !this.#ignored.has(key) ? 'runtime' : 'file',
+          source: key in this.#values && !this.#settings.ignored.has(key) ? 'runtime' : 'file',
         },
       ]),
     );
@@ -87,7 +85,7 @@ export class StoredSettings implements ConfigControl {
   /** Reads the stored values again, and returns the reason for each one that this process ignores. */
   async ignored(): Promise<ReadonlyMap<string, string>> {
     await this.#refresh();
-    return this.#ignored;
+    return this.#settings.ignored;
   }
 
   /** Replaces the stored values by the result of `change`, which may be called repeatedly. Null removes a value. */
@@ -134,7 +132,6 @@ export class StoredSettings implements ConfigControl {
   #apply(values: ConfigValues): void {
     this.#values = values;
     const { config, ignored } = withValues(this.#settings.fromFile, values, this.#sealer);
-    this.#ignored = ignored;
     for (const [key, reason] of ignored) {
       this.#logger.warn({ key, reason }, 'this process ignores a value of the runtime config');
     }
@@ -145,7 +142,7 @@ export class StoredSettings implements ConfigControl {
     if (config.gc.delay !== this.#settings.current.gc.delay) {
       for (const warning of windowWarnings(config)) this.#logger.warn({}, warning);
     }
-    this.#settings.use(config);
+    this.#settings.use(config, ignored);
   }
 }
 
