@@ -157,11 +157,11 @@ const elsewhere = document(
 
 test.each<[string, Partial<Credential>, string[]]>([
   ['nobody', {}, []],
-  ['ann', { policies: rightsOf(homeFolders) }, ['homes/home/ann/ list read write']],
+  ['ann', { policies: rightsOf(homeFolders) }, ['homes/home/ann/ list read write delete']],
   ['named', {}, ['team/inbox/ write', 'team/plans/ list']],
   ['dropper', { policy: [{ bucket: 'homes', actions: ['s3:PutObject'] }] }, ['homes/ write']],
   ['narrow', { policy: allOfHomes, limits: [{ kind: 'key', policies: narrowed }] }, ['homes/a?/ list read']],
-  ['denied', { policy: allOfHomes, policies: rightsOf(exceptOwn) }, ['homes/own/ list read write']],
+  ['denied', { policy: allOfHomes, policies: rightsOf(exceptOwn) }, ['homes/own/ list read write delete']],
   ['remote', { policies: rightsOf(elsewhere) }, []],
 ])('%s sees only its own places, and no usage', async (name, fields, places) => {
   const { buckets } = await list(user(name, fields));

@@ -6,6 +6,7 @@ const place = named('BucketPlace', {
   list: z.boolean(),
   read: z.boolean(),
   write: z.boolean(),
+  delete: z.boolean().describe('Whether objects or their versions may be deleted.'),
 });
 
 const bucket = named('AccountBucket', {

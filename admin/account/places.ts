@@ -12,6 +12,7 @@ import { bucketPolicies, type CallerRights } from './caller_rights.ts';
 
 /** Prefixes that are tried in one bucket. */
 const maxCandidates = 100;
+const placeRights = ['list', 'read', 'write', 'delete'] as const;
 const maxKeyLength = 1024;
 /** Stands for any name below a prefix, so no policy should name it. */
 const anyName = '~any~';
@@ -42,11 +43,13 @@ export class PlaceFinder {
     const places: BucketPlace[] = [];
     for (const prefix of this.#prefixes(bucket)) {
       const above = places.filter((place) => prefix.startsWith(place.prefix));
-      if (above.some(({ list, read, write }) => list && read && write)) continue;
+      if (above.some((other) => placeRights.every((right) => other[right]))) continue;
       const place = placeAt(prefix, { bucket, rights });
-      const isNew = (right: 'list' | 'read' | 'write'): boolean =>
+      const isNew = (right: (typeof placeRights)[number]): boolean =>
         place[right] && !above.some((other) => other[right]);
-      if (isNew('list') || isNew('read') || isNew('write')) places.push(place);
+      // The right to delete alone opens no place, because nothing in it could be seen.
+      if (placeRights.some((right) => isNew(right) && (right !== 'delete' || above.length > 0)))
+        places.push(place);
     }
     return places;
   }
@@ -74,6 +77,9 @@ export function placeAt(
     list: rights.mayListFolder(bucket, prefix) && rights.mayListFolder(bucket, `${key}/`),
     read: rights.allows('s3:GetObject', bucket, { key }),
     write: rights.allows('s3:PutObject', bucket, { key, isNew: true }),
+    delete: ['s3:DeleteObject', 's3:DeleteObjectVersion'].some((action) =>
+      rights.allows(action, bucket, { key }),
+    ),
   };
 }
 

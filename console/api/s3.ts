@@ -45,10 +45,11 @@ export function s3(session: Session, request: S3Request): Promise<XMLHttpRequest
   const query = { ...request.query, ...(versionId !== undefined && { versionId }) };
   const path = (key === undefined ? [bucket] : [bucket, key]).map(encodeURIComponent).join('/');
   const parameters = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
-  return session.send(
-    `/console/s3?target=${encodeURIComponent(`/${path}?${parameters.join('&')}`)}`,
-    request,
-  );
+  // Browsers add their own Cache-Control to a conditional request that has none, and the object would keep it.
+  const isWrite = key !== undefined && (request.method === 'PUT' || request.method === 'POST');
+  const headers = { ...(isWrite && { 'cache-control': '' }), ...request.headers };
+  const target = encodeURIComponent(`/${path}?${parameters.join('&')}`);
+  return session.send(`/console/s3?target=${target}`, { ...request, headers });
 }
 
 /** Sends a request to the S3 API, and returns the document that it answers with. */
@@ -95,6 +96,12 @@ export async function* objectsBelow(
     yield* page.entries;
     token = page.next;
   }
+}
+
+/** Returns a prefix for the folder that a person typed. A slash alone means the top of the bucket. */
+export function typedPrefix(text: string): string {
+  if (text === '' || text === '/') return '';
+  return text.endsWith('/') ? text : `${text}/`;
 }
 
 /** Decodes a name in a listing with `encoding-type=url`. */

@@ -3,6 +3,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import { parseBytes } from '../../base/byte_sizes.ts';
 import { visibleText } from '../../base/visible_text.ts';
+import { typedPrefix } from '../api/s3.ts';
 
 /** Values with their labels. */
 export type Options = readonly (readonly [value: string, label: string])[];
@@ -12,12 +13,17 @@ export interface InputProps {
   readonly hint?: string;
   readonly placeholder?: string;
   readonly isRequired?: boolean;
-  /** `bytes` takes sizes such as `10 GiB`. */
-  readonly kind?: 'number' | 'bytes' | 'date';
+  /** `bytes` takes sizes such as `10 GiB`. `folder` adds the final slash to what is typed. */
+  readonly kind?: 'number' | 'bytes' | 'date' | 'folder';
   readonly suggestions?: readonly string[] | undefined;
 }
 
-const patterns = { number: '\\d+', bytes: '\\d+(\\.\\d+)?\\s*([KMGT]i?B|B)?', date: undefined };
+const patterns = {
+  number: '\\d+',
+  bytes: '\\d+(\\.\\d+)?\\s*([KMGT]i?B|B)?',
+  date: undefined,
+  folder: undefined,
+};
 
 /** Text field. Text that isn't a number or a size is passed on as it is, so that a mistake never counts as "no limit". */
 export function Input(
@@ -26,7 +32,8 @@ export function Input(
   const { kind, value, hint, suggestions } = props;
   const id = useId();
   const [typed, setTyped] = useState('');
-  const valueOf = (text: string): string => (kind === 'bytes' ? String(parseBytes(text) ?? text) : text);
+  const valueOf = (text: string): string =>
+    kind === 'bytes' ? String(parseBytes(text) ?? text) : kind === 'folder' ? typedPrefix(text) : text;
   return (
     <div class="setting-field">
       <label>
@@ -41,7 +48,7 @@ export function Input(
           autocapitalize="off"
           list={suggestions && `${id}-list`}
           aria-describedby={hint && id}
-          value={kind !== 'bytes' ? value : valueOf(typed) === value ? typed : exactSize(value)}
+          value={valueOf(typed) === value ? typed : kind === 'bytes' ? exactSize(value) : value}
           onInput={({ currentTarget }) => {
             setTyped(currentTarget.value);
             props.onInput(valueOf(currentTarget.value));

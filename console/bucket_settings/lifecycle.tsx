@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { counted } from '../ui/format.ts';
 import { Name } from '../ui/parts.tsx';
+import { Coverage } from './coverage.tsx';
 import { Choice, Each, Either, Flag, inside, Tags, Text, type At } from './fields.tsx';
 import { More } from './inputs.tsx';
 import { LifecycleReview, RulePreview } from './lifecycle_preview.tsx';
@@ -71,6 +72,7 @@ function RuleFields({ at, target }: { readonly at: At; readonly target: Target }
         label="Only names that begin with (prefix)"
         placeholder="Empty for the whole bucket"
       />
+      <Coverage prefix={textAt(conditions.value, 'Prefix')} />
       <More
         label="Only certain sizes or tags"
         isUsed={conditions.value.children.some(({ name }) => name !== 'Prefix')}

@@ -3,7 +3,7 @@ import { hasCode } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import { PolicyEditor } from '../policies/editor.tsx';
 import { counted } from '../ui/format.ts';
-import { Name } from '../ui/parts.tsx';
+import { Coverage } from './coverage.tsx';
 import { Input, Select } from './inputs.tsx';
 import {
   formatPolicy,
@@ -83,18 +83,14 @@ export const publicRules: Setting = {
                   onInput={(access) => replace({ ...rule, access: access as Access })}
                 />
                 <Input
-                  label="Below (prefix)"
+                  label="Folder (prefix)"
+                  kind="folder"
                   placeholder="The whole bucket"
                   value={rule.prefix}
                   onInput={(prefix) => replace({ ...rule, prefix })}
                 />
               </div>
-              {/[^/]$/.test(rule.prefix) && (
-                <p class="notice warn">
-                  Without a slash at its end, this also covers <Name text={`${rule.prefix}-old/`} /> and all
-                  other names that begin with it.
-                </p>
-              )}
+              <Coverage prefix={rule.prefix} />
               {!['read', 'list'].includes(rule.access) ? (
                 <p class="notice warn">
                   Strangers can destroy data {rule.prefix === '' ? 'in the whole bucket' : 'here'}. A key for

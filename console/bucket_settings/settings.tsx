@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { useLayoutEffect, useRef } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { textOf } from '../api/http.ts';
 import { s3Xml } from '../api/s3.ts';
 import { BucketHeader } from '../buckets/frame.tsx';
@@ -106,11 +106,7 @@ export function BucketSettings({ session, route: { parameters } }: PageProps): V
       <BucketHeader session={session} bucket={bucket} page="settings" />
       <div ref={page} class="stack" key={`${bucket}/${section?.id ?? ''}`}>
         {section === undefined ? (
-          <ul class="sections" aria-label="Settings of the bucket">
-            {offered.map((one) => (
-              <Tile section={one} target={{ session, bucket }} />
-            ))}
-          </ul>
+          <Overview sections={offered} target={{ session, bucket }} />
         ) : (
           <>
             <div>
@@ -126,9 +122,43 @@ export function BucketSettings({ session, route: { parameters } }: PageProps): V
   );
 }
 
-function Tile({ section, target }: { readonly section: Section; readonly target: Target }): VNode {
+/** Shows a tile for each section that the person may see, and names the others. */
+function Overview(props: { readonly sections: readonly Section[]; readonly target: Target }): VNode {
+  const [denied, setDenied] = useState<readonly Section[]>([]);
+  const hidden = props.sections.filter((section) => denied.includes(section));
+  return (
+    <>
+      <ul class="sections" aria-label="Settings of the bucket">
+        {props.sections.map((section) => (
+          <Tile
+            section={section}
+            target={props.target}
+            onDenied={() => setDenied((all) => [...all, section])}
+          />
+        ))}
+      </ul>
+      {hidden.length > 0 && (
+        <p class="notice quiet">
+          You may not see these settings: {hidden.map(({ title }) => title).join(', ')}. Ask an administrator
+          if you need them.
+        </p>
+      )}
+    </>
+  );
+}
+
+function Tile(props: {
+  readonly section: Section;
+  readonly target: Target;
+  readonly onDenied: () => void;
+}): VNode | null {
+  const { section, target } = props;
   const { value, error, isDenied } = useLoaded(() => section.state(target), []);
-  const line = isDenied ? 'You may not see this' : (value ?? error);
+  useLayoutEffect(() => {
+    if (isDenied) props.onDenied();
+  }, [isDenied]);
+  if (isDenied) return null;
+  const line = value ?? error;
   return (
     <li>
       <a
@@ -139,7 +169,7 @@ function Tile({ section, target }: { readonly section: Section; readonly target:
         <Icon name={section.icon} />
         <div class="grow">
           <h2>{section.title}</h2>
-          <p class={line === undefined ? 'loading quiet' : error === undefined || isDenied ? 'quiet' : 'bad'}>
+          <p class={line === undefined ? 'loading quiet' : error === undefined ? 'quiet' : 'bad'}>
             <Name text={line ?? 'Loading…'} />
           </p>
         </div>

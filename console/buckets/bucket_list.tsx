@@ -30,8 +30,13 @@ export function Buckets({ session, route }: PageProps): VNode {
   useLayoutEffect(() => goToOnlyHome(reachable), [reachable]);
 
   const close = (): void => setDialog(undefined);
-  const askToCreate = (): void =>
-    setDialog(<CreateDialog session={session} names={names} onCreated={reload} onClose={close} />);
+  const askToCreate = (next: (bucket: string) => void): void => {
+    const onCreated = (bucket: string, isComplete: boolean): void => {
+      reload();
+      if (isComplete) next(bucket);
+    };
+    setDialog(<CreateDialog session={session} names={names} onCreated={onCreated} onClose={close} />);
+  };
   const askToDelete = (bucket: string): void => {
     setDeleted(undefined);
     setDialog(
@@ -53,7 +58,7 @@ export function Buckets({ session, route }: PageProps): VNode {
         <div class="bar actions">
           <button onClick={() => setDialog(<OpenDialog onClose={close} />)}>Open by name</button>
           {reachable?.mayCreate !== false && (
-            <button class="primary" onClick={askToCreate}>
+            <button class="primary" onClick={() => askToCreate(openBucket)}>
               <Icon name="plus" />
               New bucket
             </button>
@@ -67,7 +72,8 @@ export function Buckets({ session, route }: PageProps): VNode {
             <FirstRun
               session={session}
               buckets={buckets.filter(({ shared }) => !shared).map(({ name }) => name)}
-              onNewBucket={askToCreate}
+              // The list stays, because it shows the next step.
+              onNewBucket={() => askToCreate(close)}
             />
             {!isComplete && (
               <p class="notice warn">
@@ -91,6 +97,10 @@ export function Buckets({ session, route }: PageProps): VNode {
       {dialog}
     </>
   );
+}
+
+function openBucket(bucket: string): void {
+  location.assign(hrefOf('buckets', { bucket }));
 }
 
 /** Takes a limited person who has just arrived to their only place. The link to the list still leads to the list. */
@@ -123,10 +133,7 @@ function Deleted({ bucket }: { readonly bucket: string }): VNode {
 function OpenDialog({ onClose }: { readonly onClose: () => void }): VNode {
   return (
     <Dialog title="Open a bucket" onClose={onClose}>
-      <Form
-        verb="Open"
-        onSubmit={async (field) => location.assign(hrefOf('buckets', { bucket: field('name').trim() }))}
-      >
+      <Form verb="Open" onSubmit={async (field) => openBucket(field('name').trim())}>
         <label>
           Name
           <input name="name" required autofocus autocomplete="off" autocapitalize="off" />

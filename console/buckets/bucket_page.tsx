@@ -13,7 +13,7 @@ import { hrefOf } from '../ui/route.ts';
 import type { UploadQueue } from '../uploads/queue.ts';
 import { ClosedFolder } from './closed_folder.tsx';
 import { LoadedHeader } from './frame.tsx';
-import { bucketChanged, homesOf, useBucket } from './summary.ts';
+import { bucketChanged, homesOf, offersIn, useBucket } from './summary.ts';
 
 /** Shortest time between two refreshes of the header while uploads finish. */
 const refreshMs = 2000;
@@ -76,7 +76,13 @@ function FolderView(props: PageProps & Folder & { readonly places: readonly Buck
           part.
         </p>
       )}
-      <Browser session={session} queue={queue} bucket={bucket} prefix={prefix} />
+      <Browser
+        session={session}
+        queue={queue}
+        bucket={bucket}
+        prefix={prefix}
+        offers={offersIn(prefix, places)}
+      />
     </>
   );
 }

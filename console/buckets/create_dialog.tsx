@@ -17,11 +17,12 @@ type Step = readonly [name: string, run: () => Promise<unknown>];
 
 const taken = 'A bucket with this name exists already. Choose another.';
 
-/** Creates a bucket with its most important settings, and opens it. */
+/** Creates a bucket with its most important settings. */
 export function CreateDialog(props: {
   readonly session: Session;
   readonly names: readonly string[];
-  readonly onCreated: () => void;
+  /** Called once the bucket exists. Unless it has all its settings, the dialog stays and says what is missing. */
+  readonly onCreated: (bucket: string, isComplete: boolean) => void;
   readonly onClose: () => void;
 }): VNode {
   const { session } = props;
@@ -42,12 +43,8 @@ export function CreateDialog(props: {
     for (const [step, run] of steps) {
       await run().catch((error: unknown) => reasons.push(`${step} is not set: ${messageOf(error)}`));
     }
-    if (reasons.length === 0) {
-      location.assign(hrefOf('buckets', { bucket }));
-      return;
-    }
-    props.onCreated();
-    setUndone({ bucket, reasons });
+    props.onCreated(bucket, reasons.length === 0);
+    if (reasons.length > 0) setUndone({ bucket, reasons });
   };
 
   if (undone !== undefined) {

@@ -50,3 +50,17 @@ export function homesOf({ places }: Pick<AccountBucket, 'places'>): BucketPlace[
     places.some((other) => other !== place && other.list && place.prefix.startsWith(other.prefix));
   return places.filter((place) => (place.list || place.write) && !isBelowListed(place));
 }
+
+export type Offers = Pick<BucketPlace, 'write' | 'delete'>;
+
+/** Returns the changes to offer in a folder. The places don't cover every policy, so a folder outside them has all. */
+export function offersIn(prefix: string, places: readonly BucketPlace[]): Offers {
+  const above = places.filter((place) => prefix.startsWith(place.prefix));
+  if (!above.some(({ list }) => list)) return { write: true, delete: true };
+  // A selected row may be a place of its own.
+  const below = places.filter((place) => place.prefix.startsWith(prefix));
+  return {
+    write: above.some(({ write }) => write),
+    delete: [...above, ...below].some((place) => place.delete),
+  };
+}

@@ -32,6 +32,7 @@ export function actionsIn(
     readonly folder: Folder;
     /** Time at which the folder is shown, if it isn't the present. */
     readonly at: string | undefined;
+    readonly mayDelete: boolean;
     readonly show: (dialog: VNode | undefined) => void;
     readonly onChanged: () => void;
     readonly onNotice: (notice: Notice | undefined) => void;
@@ -73,7 +74,7 @@ export function actionsIn(
       else copy(verb, entries);
     };
     const name = { bucket, key, ...(versionId !== undefined && { versionId }) };
-    show(<Details {...common} object={name} onAction={onAction} />);
+    show(<Details {...common} object={name} mayDelete={page.mayDelete} onAction={onAction} />);
   };
   return { remove, restore, copy, empty, showDetails };
 }

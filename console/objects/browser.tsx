@@ -3,7 +3,7 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Entry, Folder } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { readVersioning } from '../api/versions.ts';
-import { bucketChanged } from '../buckets/summary.ts';
+import { bucketChanged, type Offers } from '../buckets/summary.ts';
 import { ZipLink } from '../transfer/zip_link.tsx';
 import { useAction, useLoaded } from '../ui/hooks.ts';
 import { Icon, IconButton } from '../ui/icon.tsx';
@@ -29,11 +29,12 @@ const KeyDialog = lazy(() => import('../keys/key_dialog.tsx').then(({ KeyDialog 
 interface BrowserProps extends Folder {
   readonly session: Session;
   readonly queue: UploadQueue;
+  readonly offers: Offers;
 }
 
 /** Shows one folder of a bucket, with everything that can be done in it. */
 export function Browser(props: BrowserProps): VNode {
-  const { session, queue, bucket, prefix } = props;
+  const { session, queue, bucket, prefix, offers } = props;
   const folder = { bucket, prefix };
   const view = viewOf(useRoute().parameters);
   const { at } = view;
@@ -83,6 +84,7 @@ export function Browser(props: BrowserProps): VNode {
   const { remove, restore, copy, empty, showDetails } = actionsIn(session, {
     folder,
     at,
+    mayDelete: offers.delete,
     show: setDialog,
     onChanged,
     onNotice: setNotice,
@@ -100,11 +102,11 @@ export function Browser(props: BrowserProps): VNode {
         <>
           <ZipLink session={session} folder={folder} entries={chosen} />
           <Menu label="Copy or move">
-            {chosen.length === 1 && (
+            {offers.delete && chosen.length === 1 && (
               <button onClick={() => copy('rename', chosen)}>{copyVerbs.rename}</button>
             )}
             <button onClick={() => copy('copy', chosen)}>{copyVerbs.copy}</button>
-            <button onClick={() => copy('move', chosen)}>{copyVerbs.move}</button>
+            {offers.delete && <button onClick={() => copy('move', chosen)}>{copyVerbs.move}</button>}
           </Menu>
         </>
       )}
@@ -114,7 +116,7 @@ export function Browser(props: BrowserProps): VNode {
           Restore {chosen.length}
         </button>
       )}
-      {at === undefined && (
+      {at === undefined && offers.delete && (
         <button class="danger" onClick={() => remove(chosen)}>
           <Icon name="trash" />
           Delete {chosen.length}
@@ -122,7 +124,7 @@ export function Browser(props: BrowserProps): VNode {
       )}
     </>
   );
-  const addActions = (
+  const addActions = offers.write && (
     <>
       <button onClick={() => setDialog(<NewFolder onName={(name) => go(prefix + name)} onClose={close} />)}>
         <Icon name="plus" />
@@ -181,7 +183,7 @@ export function Browser(props: BrowserProps): VNode {
           <button onClick={() => setDialog(<KeyDialog session={session} {...folder} onClose={close} />)}>
             Key for this {prefix === '' ? 'bucket' : 'folder'}…
           </button>
-          {prefix === '' && <button onClick={empty}>Empty this bucket…</button>}
+          {prefix === '' && offers.delete && <button onClick={empty}>Empty this bucket…</button>}
         </Menu>
         {/* The key keeps a focused button from turning into another one. */}
         <div key={`${chosen.length > 0} ${at === undefined}`} class="bar actions">
@@ -220,7 +222,7 @@ export function Browser(props: BrowserProps): VNode {
         onOpen={({ key, object }) => (object === undefined ? go(key) : showDetails(key, object))}
         onDelete={(entry) => {
           // The rows of an earlier time aren't what a deletion would remove.
-          if (at === undefined) remove(chosen.length > 0 ? chosen : [entry]);
+          if (at === undefined && offers.delete) remove(chosen.length > 0 ? chosen : [entry]);
         }}
         onUp={() => go(prefix.slice(0, prefix.slice(0, -1).lastIndexOf('/') + 1))}
       >

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useId, useLayoutEffect, useState } from 'preact/hooks';
-import { listPage, type Entry, type Folder } from '../api/s3.ts';
+import { listPage, typedPrefix, type Entry, type Folder } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { PublicNotice } from '../buckets/marks.tsx';
 import { reachableBuckets } from '../buckets/summary.ts';
@@ -11,7 +11,7 @@ import { JobReport, useJob } from '../ui/job.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { Conflicts } from './conflicts.tsx';
 import { planCopy, runCopy, type CopyPlan } from './copy_job.ts';
-import { typedPrefix, type Step } from './copy_plan.ts';
+import type { Step } from './copy_plan.ts';
 
 const words = {
   copy: { verb: 'Copy', done: 'copied' },
@@ -99,7 +99,8 @@ export function CopyDialog(props: CopyProps): VNode {
           <small>
             Headers, metadata, tags and encryption are kept. Old versions, retention, legal holds and ACLs
             stay behind.
-            {mode !== 'copy' && ' Each object is copied first and then deleted, so links to it stop working.'}
+            {mode !== 'copy' &&
+              " Each object is copied first and then deleted. Links, keys, policies and lifecycle rules that name the old path don't follow."}
           </small>
           {isPlanning && <p role="status">Looking at the source and the target…</p>}
         </Form>

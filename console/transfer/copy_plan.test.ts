@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { checkRoots, checkSteps, maxObjects, typedPrefix } from './copy_plan.ts';
+import { typedPrefix } from '../api/s3.ts';
+import { checkRoots, checkSteps, maxObjects } from './copy_plan.ts';
 
 const same = { isSameBucket: true };
 const other = { isSameBucket: false };

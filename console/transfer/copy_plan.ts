@@ -19,12 +19,6 @@ export interface Step {
   readonly existing?: { readonly etag: string; readonly sizeBytes: number };
 }
 
-/** Returns a prefix for the folder that a person typed. A slash alone means the top of the bucket. */
-export function typedPrefix(text: string): string {
-  if (text === '' || text === '/') return '';
-  return text.endsWith('/') ? text : `${text}/`;
-}
-
 /** Throws if the target of a root has no name, is its source, or lies inside its source. */
 export function checkRoots(
   roots: readonly Root[],

@@ -15,6 +15,7 @@ const labels: Readonly<Record<Upload['state'], string>> = {
   paused: 'Paused',
   needsFile: 'Choose or drop the file again to continue',
   exists: 'An object with this name exists',
+  denied: 'You may not upload this here. Ask an administrator for the right (s3:PutObject).',
   failed: 'Failed',
 };
 
@@ -108,7 +109,7 @@ function Row({ queue, upload }: { readonly queue: UploadQueue; readonly upload: 
           <Name text={`${record.bucket}/${record.key}`} />
         </p>
         <progress aria-label="Progress" max={record.sizeBytes || 1} value={transfer?.sentBytes ?? 0} />
-        <small class={error !== undefined || state === 'exists' ? 'warn' : ''}>
+        <small class={error !== undefined || state === 'exists' || state === 'denied' ? 'warn' : ''}>
           {readableBytes(record.sizeBytes)} · <Name text={error ?? labels[state]} />
         </small>
       </div>
@@ -122,7 +123,7 @@ function Row({ queue, upload }: { readonly queue: UploadQueue; readonly upload: 
       ) : isActive(upload) ? (
         <IconButton icon="pause" label="Pause" onClick={() => void queue.pause([upload])} />
       ) : (
-        <IconButton icon="play" label="Resume" onClick={resume} />
+        state !== 'denied' && <IconButton icon="play" label="Resume" onClick={resume} />
       )}
       <IconButton icon="close" label="Cancel" onClick={() => void queue.cancel([upload])} />
     </li>

@@ -12,7 +12,7 @@ const notifyMs = 250;
 
 export interface Upload {
   record: UploadRecord;
-  state: 'queued' | 'sending' | 'paused' | 'needsFile' | 'exists' | 'failed';
+  state: 'queued' | 'sending' | 'paused' | 'needsFile' | 'exists' | 'denied' | 'failed';
   /** Absent while the page has no access to the file. */
   transfer?: Transfer;
   error?: string | undefined;
@@ -231,6 +231,7 @@ function recordOf(name: ObjectName, { file, ...location }: Source): UploadRecord
 
 function failureOf(error: unknown): Pick<Upload, 'state' | 'error'> {
   if (hasCode(error, 'PreconditionFailed')) return { state: 'exists' };
+  if (hasCode(error, 'AccessDenied')) return { state: 'denied', error: undefined };
   if (error instanceof DOMException)
     return { state: 'needsFile', error: 'The file was changed or cannot be read.' };
   return { state: 'failed', error: messageOf(error) };

@@ -30,6 +30,7 @@ export const copyVerbs = { rename: 'Rename', copy: 'Copy toâ€¦', move: 'Move toâ
 export function Details(props: {
   readonly session: Session;
   readonly object: ObjectName;
+  readonly mayDelete: boolean;
   readonly onChanged: () => void;
   /** Gets the current version, which may be newer than the row that was opened. */
   readonly onAction: (action: CopyMode | 'delete', current: Entry['object']) => void;
@@ -79,6 +80,7 @@ export function Details(props: {
         modified: head.value['last-modified'] ?? '',
       },
     );
+  const modes: readonly CopyMode[] = props.mayDelete ? ['rename', 'copy', 'move'] : ['copy'];
   const goal = versionId === undefined ? {} : { versionId };
   const restore = (
     <button
@@ -119,19 +121,17 @@ export function Details(props: {
               <Icon name="share" />
               Share
             </button>
-            {versionId !== undefined ? (
-              restore
-            ) : (
-              <button onClick={() => act('delete')}>
-                <Icon name="trash" />
-                Delete
-              </button>
-            )}
+            {versionId !== undefined
+              ? restore
+              : props.mayDelete && (
+                  <button onClick={() => act('delete')}>
+                    <Icon name="trash" />
+                    Delete
+                  </button>
+                )}
             <Menu label="More">
               {versionId === undefined &&
-                (['rename', 'copy', 'move'] as const).map((mode) => (
-                  <button onClick={() => act(mode)}>{copyVerbs[mode]}</button>
-                ))}
+                modes.map((mode) => <button onClick={() => act(mode)}>{copyVerbs[mode]}</button>)}
               <CopyPath path={`${bucket}/${key}`} show={show} />
               {session.person.admin && (
                 <button

@@ -60,8 +60,7 @@ function metadataOf(head: Head): Pair[] {
 function HeaderDialog({ session, object, head, show, onChanged }: HeaderProps): VNode {
   const [pairs, setPairs] = useState(metadataOf(head));
   const save = async (field: (name: string) => string): Promise<void> => {
-    // Some browsers add their own Cache-Control to a conditional request that has none.
-    const headers: Record<string, string> = { 'cache-control': '' };
+    const headers: Record<string, string> = {};
     for (const name of editable) {
       if (field(name) !== '') headers[name.toLowerCase()] = encodeHeader(name, field(name));
     }

@@ -142,6 +142,8 @@ BucketPlace = TypedDict("BucketPlace", {
     "list": bool,
     "read": bool,
     "write": bool,
+    # Whether objects or their versions may be deleted.
+    "delete": bool,
 })
 
 BucketUsage = TypedDict("BucketUsage", {

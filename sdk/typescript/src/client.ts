@@ -143,6 +143,8 @@ export interface BucketPlace {
   list: boolean;
   read: boolean;
   write: boolean;
+  /** Whether objects or their versions may be deleted. */
+  delete: boolean;
 }
 
 export interface BucketUsage {

@@ -205,8 +205,10 @@ onEachBackend((visit) => {
     await writeFile(file, 'hello');
     await drop(page, [file]);
     await page.getByText('1 of 1 file').waitFor();
-    const { Body } = await s3.send(new GetObjectCommand({ Bucket: 'team', Key: 'inbox/letter.txt' }));
-    expect(await Body?.transformToString()).toBe('hello');
+    const { Body, CacheControl } = await s3.send(
+      new GetObjectCommand({ Bucket: 'team', Key: 'inbox/letter.txt' }),
+    );
+    expect([await Body?.transformToString(), CacheControl]).toEqual(['hello', undefined]);
     await visit.open('buckets');
     await card('team').getByText('Limited access').waitFor();
     expect(await page.getByRole('button', { name: /^(?:Delete|New bucket)/ }).count()).toBe(0);
@@ -215,6 +217,21 @@ onEachBackend((visit) => {
     await visit.signInAs(await addUser('logger', ...folder('log-')));
     await page.getByText('You have access to the names that begin with log-').waitFor();
     await page.getByText('monday.txt').waitFor();
+
+    await visit.signInAs(
+      await addUser('reader', allow('s3:ListBucket', 'team'), allow('s3:GetObject', 'team/*')),
+    );
+    const row = page.getByRole('row').filter({ hasText: 'log-monday.txt' });
+    await row.waitFor();
+    const changing = page.getByRole('button', { name: /^(?:Upload|New folder|Delete)/ });
+    expect(await changing.count()).toBe(0);
+    await drop(page, [file]);
+    await page.getByText('You may not upload').waitFor();
+    expect(await button(page, 'Resume').count()).toBe(0);
+    await button(page, 'Cancel').click();
+    await row.getByLabel('Select').check();
+    await button(page, 'Copy or move').waitFor();
+    expect(await changing.count()).toBe(0);
 
     await visit.signInAs(eve);
     await page.getByText('You have no access to a bucket yet').waitFor();

@@ -104,9 +104,6 @@ onEachBackend((visit) => {
     await tabTo(page, button(page, 'Create the first bucket'));
     await page.locator('dialog input:focus').waitFor();
     await page.keyboard.type('first\n');
-    await page.waitForURL(/bucket=first/);
-
-    await visit.open('');
     await tabTo(page, button(page, 'Make a key'));
     const type = async (label: string, text: string): Promise<void> => {
       await page.getByLabel(label).and(page.locator(':focus')).waitFor();

@@ -352,7 +352,7 @@ onEachBackend((visit) => {
     const { page } = visit;
     const { s3, Bucket, put, read } = await bucketOf('guarded', 'versioned');
     await put('report', 'text');
-    const Action = ['s3:ListBucket', 's3:GetObject'];
+    const Action = ['s3:ListBucket', 's3:GetObject', 's3:DeleteObject'];
     const Statement = [
       {
         Effect: 'Allow',
@@ -360,6 +360,7 @@ onEachBackend((visit) => {
         Action,
         Resource: ['arn:aws:s3:::guarded', 'arn:aws:s3:::guarded/*'],
       },
+      { Effect: 'Deny', Principal: '*', Action: 's3:DeleteObject', Resource: 'arn:aws:s3:::guarded/report' },
     ];
     await s3.deletePublicAccessBlock({ Bucket });
     await s3.putBucketPolicy({ Bucket, Policy: JSON.stringify({ Version: '2012-10-17', Statement }) });

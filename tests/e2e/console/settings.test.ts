@@ -194,7 +194,8 @@ onEachBackend((visit) => {
         }
       ).Statement;
     await s3.send(new aws.CreateBucketCommand({ Bucket }));
-    for (const Key of ['a*/x', 'ab/x']) await s3.send(new aws.PutObjectCommand({ Bucket, Key, Body: 'x' }));
+    for (const Key of ['a*/x', 'ab/x', 'a*-old'])
+      await s3.send(new aws.PutObjectCommand({ Bucket, Key, Body: 'x' }));
     await open(Bucket, 'public');
     const rules = card('Access without a key');
     await button(rules, 'Add public rule').click();
@@ -204,15 +205,13 @@ onEachBackend((visit) => {
     expect(await statements()).toEqual([deny]);
     await button(rules, 'Use theirs').click();
     await button(rules, 'Add public rule').click();
-    await field('Below (prefix)').fill('a*');
-    await rules.getByText('also covers a*-old/').waitFor();
-    await field('Below (prefix)').fill('a*/');
+    await field('Folder (prefix)').fill('a*');
     await save(rules);
     await inspect(visit, 'settings-public');
     expect(await statements()).toMatchObject([deny, { Effect: 'Allow' }]);
     const read = async (key: string) =>
       (await page.request.get(`${visit.endpoint.url}/shared/${key}`)).status();
-    expect([await read('a*/x'), await read('ab/x')]).toEqual([200, 403]);
+    expect([await read('a*/x'), await read('ab/x'), await read('a*-old')]).toEqual([200, 403, 403]);
 
     await page.getByLabel('Keep strangers out').check();
     await save(card('Block Public Access'));
@@ -333,7 +332,8 @@ onEachBackend((visit) => {
     await visit.signInAs(keys);
     await open(Bucket);
     await page.getByRole('link', { name: 'Tags None' }).waitFor();
-    await page.getByRole('link', { name: 'Versioning You may not see this' }).click();
+    await page.getByText(/You may not see these settings: Versioning, Object lock/).waitFor();
+    await open(Bucket, 'versioning');
     await page.getByText('Ask an administrator for s3:GetBucketVersioning').waitFor();
     await section('Tags');
     await button(page, 'Add tag').click();

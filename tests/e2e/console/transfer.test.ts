@@ -87,6 +87,7 @@ onEachBackend((visit) => {
     await put(`to/docs/${markup}`, 'precious');
     await visit.open('buckets?bucket=moves');
     await begin('old', 'Rename');
+    await see("that name the old path don't follow");
     await type('old');
     await see('same as the source');
     await type('old/inner');
@@ -244,7 +245,12 @@ onEachBackend((visit) => {
     };
     for (const key of Object.keys(paths)) await put(`odd/${key}`, key);
     await put('secret', 'secret');
-    await allow({ AWS: '222222222222' }, ['s3:ListBucket', ''], ['s3:GetObject', '/odd/*']);
+    await allow(
+      { AWS: '222222222222' },
+      ['s3:ListBucket', ''],
+      ['s3:GetObject', '/odd/*'],
+      ['s3:DeleteObject', '/odd/*'],
+    );
     await visit.signInAs(otherKeys);
     await visit.open('buckets?bucket=zips');
     const link = page.getByRole('link', { name: 'Download zip' });
