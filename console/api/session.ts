@@ -59,9 +59,13 @@ export class Session {
     return JSON.parse((await this.send(url, options)).responseText) as T;
   }
 
-  /** Posts JSON to a route that answers with JSON. */
-  post<T>(url: string, body: object = {}, signal?: AbortSignal): Promise<T> {
-    return this.json(url, { method: 'POST', body: JSON.stringify(body), ...(signal && { signal }) });
+  /** Posts JSON to a route that answers with JSON. Routes that take no body refuse even an empty object. */
+  post<T>(url: string, body?: object, signal?: AbortSignal): Promise<T> {
+    return this.json(url, {
+      method: 'POST',
+      ...(body && { body: JSON.stringify(body) }),
+      ...(signal && { signal }),
+    });
   }
 
   /** Opens an answer that has no end, as text. XMLHttpRequest would keep all of it in memory. */
