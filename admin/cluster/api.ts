@@ -174,7 +174,11 @@ const findingList = named('FindingList', {
   whole: z
     .boolean()
     .describe('Whether all disks, nodes and replicas serve, and all shards are verified to exist.'),
-  may_fail: z.array(text).describe('Failures that are tolerated now, one line each.'),
+  may_fail: z
+    .array(text)
+    .describe(
+      'Failures that are tolerated now, one line each. The first counts disks, that is file systems, if all are known.',
+    ),
 });
 export type FindingList = Json<typeof findingList>;
 
@@ -351,7 +355,12 @@ const readiness = named('Readiness', {
 });
 export type Readiness = Json<typeof readiness>;
 
-export const disk = named('Disk', { name: text, free_bytes: z.int().nullable(), full: z.boolean() });
+export const disk = named('Disk', {
+  name: text,
+  free_bytes: z.int().nullable(),
+  full: z.boolean(),
+  size_bytes: z.int().optional().describe('Size of its file system, if that is known.'),
+});
 export type Disk = Json<typeof disk>;
 
 const replicaLag = named('ReplicaLag', {

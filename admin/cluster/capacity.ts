@@ -1,4 +1,4 @@
-import type { Capacity, DiskList } from './api.ts';
+import type { Capacity, DataDirectory, DiskList } from './api.ts';
 import type { ClusterView, DirectoryView, NodeView } from './cluster_view.ts';
 
 interface Layout {
@@ -13,26 +13,30 @@ interface FileSystem {
   readonly freeBytes: number;
 }
 
+/** Returns the name that a directory's disk has in `ClusterView.disks`. */
+export function diskNameOf({ role, id, bucket }: Pick<DataDirectory, 'role' | 'id' | 'bucket'>): string {
+  const which = id ?? bucket;
+  return which === undefined ? role : `${role} ${which}`;
+}
+
 /** Returns the answer to `GET /disks`. */
 export async function describeDisks(view: ClusterView, code: Layout['code']): Promise<DiskList> {
   const [nodes, disks, recorded = []] = await Promise.all([view.nodes(), view.disks(), view.directories?.()]);
   const free = new Map(disks.map(({ name, freeBytes }) => [name, freeBytes]));
   // The record of a directory outlives its node or replica.
-  const directories = recorded.filter(({ role, id }) => id === undefined || free.has(`${role} ${id}`));
+  const directories = recorded.filter((one) => free.has(diskNameOf(one)));
   return {
-    directories: directories.map(
-      ({ role, id, bucket, host, path, sizeBytes, freeBytes, version, startedMs }) => ({
-        role,
-        id,
-        bucket,
-        host,
-        path,
-        size_bytes: sizeBytes ?? null,
-        free_bytes: (id === undefined ? freeBytes : free.get(`${role} ${id}`)) ?? null,
-        version,
-        started: startedMs === undefined ? undefined : new Date(startedMs).toISOString(),
-      }),
-    ),
+    directories: directories.map(({ role, id, bucket, host, path, sizeBytes, version, startedMs }) => ({
+      role,
+      id,
+      bucket,
+      host,
+      path,
+      size_bytes: sizeBytes ?? null,
+      free_bytes: free.get(diskNameOf({ role, id, bucket })) ?? null,
+      version,
+      started: startedMs === undefined ? undefined : new Date(startedMs).toISOString(),
+    })),
     capacity: capacityOf({ nodes, directories, code }),
   };
 }

@@ -17,6 +17,19 @@ it.each<[object, string[]]>([
     { disks: [{ name: 'db 1', free_bytes: 900 * 1024 ** 2, full: false }] },
     ["warning: the disk of 'db 1' is nearly full: 900 MiB are free"],
   ],
+  [
+    {
+      disks: [1000, 1000, 700].map((mib, id) => ({
+        name: `node ${id}`,
+        free_bytes: mib * 1024 ** 2,
+        size_bytes: 1024 ** 3,
+      })),
+    },
+    [
+      "warning: the disk of 'node 2' is nearly full: 700 MiB are free",
+      "note: less than 1 GiB fits on the disks of 'node 0', 'node 1'",
+    ],
+  ],
   [{ replication: [{ id: 2, up: true, lag_entries: 50 }] }, []],
   [
     { replication: [{ id: 2, up: true, lag_entries: 50_000 }] },

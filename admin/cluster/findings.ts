@@ -3,7 +3,7 @@ import { isLoopback } from '../../base/address.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted } from '../../base/counted.ts';
 import { inText, shellQuote } from '../../base/shell_quote.ts';
-import type { FailedDisk, Finding, Health } from './api.ts';
+import type { Disk, FailedDisk, Finding, Health } from './api.ts';
 import { failedDiskText, replacedPath } from './failed_disks.ts';
 
 const severities = ['error', 'warning', 'note'];
@@ -41,6 +41,7 @@ export function findingsOf(health: Health): Finding[] {
     ...databaseFindings(health),
     ...nodeFindings(health),
     ...diskFindings(health),
+    ...smallDiskFindings(health),
     ...repairFindings(health),
     ...placementFindings(health),
     ...warnings.map((problem): Finding => ({ severity: 'warning', problem, commands: [] })),
@@ -145,29 +146,50 @@ function nodeFindings(health: Health): Finding[] {
     }));
 }
 
+/** Returns whether a disk has little room only because it is small: three quarters of it are free. */
+function isSmall({ free_bytes: freeBytes, size_bytes: sizeBytes = Infinity, full }: Disk): boolean {
+  return !full && freeBytes !== null && freeBytes < lowDiskBytes && freeBytes >= 0.75 * sizeBytes;
+}
+
+function smallDiskFindings({ disks = [] }: Health): Finding[] {
+  const names = disks.filter(isSmall).map(({ name }) => `'${name}'`);
+  if (names.length === 0) return [];
+  const problem = `less than 1 GiB fits on the disk${names.length === 1 ? '' : 's'} of ${names.join(', ')}`;
+  const remedy =
+    'that is enough for a trial; for real use, take larger disks, because s3d keeps a reserve on each';
+  return [{ severity: 'note', problem, remedy, commands: [] }];
+}
+
 function diskFindings({ disks = [], nodes = [] }: Health): Finding[] {
-  return disks.flatMap(({ name, free_bytes: freeBytes, full }): Finding[] => {
-    if (freeBytes === null) {
-      // In a cluster, this is a node or a database that has its own finding.
-      if (nodes.length > 0) return [];
-      const remedy = 'check that it is mounted and works';
+  return disks
+    .filter((disk) => !isSmall(disk))
+    .flatMap(({ name, free_bytes: freeBytes, full }): Finding[] => {
+      if (freeBytes === null) {
+        // In a cluster, this is a node or a database that has its own finding.
+        if (nodes.length > 0) return [];
+        const remedy = 'check that it is mounted and works';
+        return [
+          {
+            severity: 'warning',
+            problem: `the disk of '${name}' does not answer`,
+            remedy,
+            commands: [recentProblems],
+          },
+        ];
+      }
+      if (!full && freeBytes >= lowDiskBytes) return [];
+      const problem = `the disk of '${name}' is ${full ? 'full' : 'nearly full'}: ${readableBytes(freeBytes)} are free`;
+      if (name.startsWith('db '))
+        return [{ severity: 'warning', problem, remedy: databaseSpace, commands: [dbStatus] }];
       return [
         {
           severity: 'warning',
-          problem: `the disk of '${name}' does not answer`,
-          remedy,
-          commands: [recentProblems],
+          problem,
+          remedy: contentSpace,
+          commands: nodes.length > 0 ? [nodeStatus] : [],
         },
       ];
-    }
-    if (!full && freeBytes >= lowDiskBytes) return [];
-    const problem = `the disk of '${name}' is ${full ? 'full' : 'nearly full'}: ${readableBytes(freeBytes)} are free`;
-    if (name.startsWith('db '))
-      return [{ severity: 'warning', problem, remedy: databaseSpace, commands: [dbStatus] }];
-    return [
-      { severity: 'warning', problem, remedy: contentSpace, commands: nodes.length > 0 ? [nodeStatus] : [] },
-    ];
-  });
+    });
 }
 
 function repairFindings({ repair, nodes = [] }: Health): Finding[] {

@@ -2,8 +2,10 @@ import type { Context, Hono, MiddlewareHandler } from 'hono';
 import { BackendError } from '../../backend/errors.ts';
 import { Router } from '../http/router.ts';
 import { health, type FindingList, type Health, type Readiness } from './api.ts';
+import { diskNameOf } from './capacity.ts';
 import type { ClusterView } from './cluster_view.ts';
 import { describeDisk, describeNode, describeRepair, describeRisks } from './descriptions.ts';
+import { diskToleranceLines } from './disk_tolerance.ts';
 import { bySeverity, findingsOf, isWhole } from './findings.ts';
 import { knownRepair } from './known_repair.ts';
 import { protectionLines } from './protection.ts';
@@ -36,11 +38,15 @@ export function healthOf(view: ClusterView): (check: 'ready' | 'write') => Promi
 
 /** Returns the answer to `GET /findings`. */
 export async function describeFindings(view: ClusterView): Promise<FindingList> {
-  const [ready, details] = await Promise.all([readiness(view, view.obstacles()), describeHealth(view)]);
+  const [ready, details, directories = []] = await Promise.all([
+    readiness(view, view.obstacles()),
+    describeHealth(view),
+    view.directories?.(),
+  ]);
   return {
     findings: findingsOf({ ...ready, ...details }).sort(bySeverity),
     whole: ready.status === 'ok' && isWhole(details),
-    may_fail: protectionLines(details.protection),
+    may_fail: [...diskToleranceLines(details, directories), ...protectionLines(details.protection)],
   };
 }
 
@@ -79,19 +85,21 @@ async function isAdministrator(
 }
 
 async function describeHealth(view: ClusterView): Promise<Omit<Health, keyof Readiness>> {
-  const [obstacles, disks, databases, nodes, repair, risks] = await Promise.all([
+  const [obstacles, disks, databases, nodes, repair, risks, directories = []] = await Promise.all([
     writeObstacles(view),
     view.disks(),
     view.databases(),
     view.nodes(),
     knownRepair(view),
     describeRisks(view),
+    view.directories?.(),
   ]);
+  const sizes = new Map(directories.map((one) => [diskNameOf(one), one.sizeBytes]));
   const leader = databases.find(({ role }) => role === 'leader')?.progress;
   return {
     writable: obstacles.length === 0,
     write_obstacles: obstacles,
-    disks: disks.map(describeDisk),
+    disks: disks.map((disk) => ({ ...describeDisk(disk), size_bytes: sizes.get(disk.name) })),
     replication: databases.map(({ id, role, up, progress }) => ({
       id,
       role,

@@ -79,3 +79,11 @@ export function protectionLines(protection: Protection | null | undefined): stri
     ...protection.unverified.map((line) => `not verified: ${line}`),
   ];
 }
+
+/** Returns how many domains of these sizes, the largest first, have no more than `spare` together. -1 if it is negative. */
+export function tolerable(sizes: readonly number[], spare: number): number {
+  if (spare < 0) return -1;
+  let lost = 0;
+  const fatal = sizes.findIndex((size) => (lost += size) > spare);
+  return fatal < 0 ? sizes.length : fatal;
+}

@@ -1,9 +1,10 @@
 import type { NodeView } from '../../admin/cluster/cluster_view.ts';
+import { tolerable } from '../../admin/cluster/protection.ts';
 import { usableCapacity } from '../../backend/distributed/members/usable_capacity.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted } from '../../base/counted.ts';
 import { bestSituation, type LayoutSources } from './protection_view.ts';
-import { contentTolerance, levels, majorityOf, tolerable, voterSizes, type Situation } from './tolerance.ts';
+import { contentTolerance, levels, majorityOf, voterSizes, type Situation } from './tolerance.ts';
 
 /** Returns the weaknesses of the cluster's layout, one line each. */
 export function layoutNotes(sources: LayoutSources, nodes: readonly NodeView[]): string[] {

@@ -1,5 +1,5 @@
 /** Calculates what may fail. All figures are lower bounds: they hold whichever nodes, hosts, racks or zones fail. */
-import type { MayFail } from '../../admin/cluster/protection.ts';
+import { tolerable, type MayFail } from '../../admin/cluster/protection.ts';
 import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import {
@@ -115,14 +115,6 @@ export function voterSizes(
   const placed = voters.flatMap((voter) => nodes.find(({ host }) => host === voter.host) ?? []);
   const [largest = 0, ...others] = sizesOf(placed, level);
   return [largest + voters.length - placed.length, ...others];
-}
-
-/** Returns how many domains of these sizes, the largest first, have no more than `spare` together. -1 if it is negative. */
-export function tolerable(sizes: readonly number[], spare: number): number {
-  if (spare < 0) return -1;
-  let lost = 0;
-  const fatal = sizes.findIndex((size) => (lost += size) > spare);
-  return fatal < 0 ? sizes.length : fatal;
 }
 
 /** Returns the members that may have shards or get some. */

@@ -94,7 +94,10 @@ async function measure(path: string): Promise<Pick<DirectoryView, 'device' | 'si
 async function readDirectories(state: GlobalState): Promise<DirectoryView[]> {
   const request = { table: 'state', prefix: Buffer.from(prefix), limit: pageRows } as const;
   const pages = await Array.fromAsync(scanPages(state, request, { deadlineMs: readMs }));
-  return pages.flatMap(({ items }) => items.map(({ value }) => decode(value)));
+  // A row of a later version must not make `/health` fail.
+  return pages.flatMap(({ items }) =>
+    items.flatMap(({ value }) => (value[0] === version ? decode(value) : [])),
+  );
 }
 
 function decode(value: Uint8Array): DirectoryView {

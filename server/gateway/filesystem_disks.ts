@@ -1,3 +1,4 @@
+import { diskNameOf } from '../../admin/cluster/capacity.ts';
 import type { ClusterView, DirectoryView, DiskView } from '../../admin/cluster/cluster_view.ts';
 import { reserveOf } from '../../backend/filesystem/disk_space.ts';
 import { diskOf, type Disk } from '../../base/files/free_space.ts';
@@ -29,7 +30,7 @@ export function filesystemDisks(
       const disk = await withTimeout(running, { ms: measureMs, late: () => undefined });
       return {
         disk: {
-          name: user.bucket === undefined ? user.role : `bucket ${user.bucket}`,
+          name: diskNameOf(user),
           freeBytes: disk?.freeBytes,
           isFull: disk !== undefined && disk.freeBytes < reserveOf(disk),
         },

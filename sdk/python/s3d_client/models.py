@@ -298,6 +298,8 @@ Disk = TypedDict("Disk", {
     "name": str,
     "free_bytes": int | None,
     "full": bool,
+    # Size of its file system, if that is known.
+    "size_bytes": NotRequired[int],
 })
 
 DiskList = TypedDict("DiskList", {
@@ -379,7 +381,7 @@ FindingList = TypedDict("FindingList", {
     "findings": "list[Finding]",
     # Whether all disks, nodes and replicas serve, and all shards are verified to exist.
     "whole": bool,
-    # Failures that are tolerated now, one line each.
+    # Failures that are tolerated now, one line each. The first counts disks, that is file systems, if all are known.
     "may_fail": list[str],
 })
 
@@ -1064,6 +1066,8 @@ StoreDisk = TypedDict("StoreDisk", {
     "name": str,
     "free_bytes": int | None,
     "full": bool,
+    # Size of its file system, if that is known.
+    "size_bytes": NotRequired[int],
 })
 
 StoreInfo = TypedDict("StoreInfo", {

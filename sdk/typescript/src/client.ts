@@ -299,6 +299,8 @@ export interface Disk {
   name: string;
   free_bytes: number | null;
   full: boolean;
+  /** Size of its file system, if that is known. */
+  size_bytes?: number | undefined;
 }
 
 export interface DiskList {
@@ -380,7 +382,7 @@ export interface FindingList {
   findings: Finding[];
   /** Whether all disks, nodes and replicas serve, and all shards are verified to exist. */
   whole: boolean;
-  /** Failures that are tolerated now, one line each. */
+  /** Failures that are tolerated now, one line each. The first counts disks, that is file systems, if all are known. */
   may_fail: string[];
 }
 
@@ -1065,6 +1067,8 @@ export interface StoreDisk {
   name: string;
   free_bytes: number | null;
   full: boolean;
+  /** Size of its file system, if that is known. */
+  size_bytes?: number | undefined;
 }
 
 export interface StoreInfo {

@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest';
+import { diskToleranceLines } from './disk_tolerance.ts';
+
+test.each([
+  ['their own disks', [1, 2, 3, 4], [1, 2, 3], 1, ['1 disk', '1 disk']],
+  ['five replicas', [1, 2, 3, 4], [1, 2, 3, 4, 5], 2, ['2 disks', '1 disk']],
+  ['two nodes on a disk', [1, 1, 2, 2], [1, 2, 3], 1, ['1 disk', 'no disk']],
+  ['one disk for all', [1, 1, 1, 1], [1, 1, 1], 1, ['no disk', 'no disk']],
+  ['no replica to spare', [1, 2, 3, 4], [1, 2], 0, ['no disk', 'no disk']],
+  ['PostgreSQL', [1, 2, 3, 4], [undefined], undefined, ['2 disks', '1 disk']],
+  ['a disk that is unknown', [1, 2, 3, undefined], [1, 2, 3], 1, []],
+])('counts the disks that may fail with %s', (_, ofNodes, ofReplicas, databases, expected) => {
+  const health: object = {
+    nodes: ofNodes.map((_, id) => ({ id, state: 'up' })),
+    replication: ofReplicas.map((_, id) => ({ id, up: true })),
+    protection: {
+      may_fail: { nodes: 2, hosts: 0, databases },
+      may_fail_for_writes: { nodes: 1, hosts: 0, databases },
+    },
+  };
+  const directories = [
+    ...ofNodes.map((device, id) => ({ role: 'node', id, host: 'a', path: '', device }) as const),
+    ...ofReplicas.map((device, id) => ({ role: 'db', id, host: 'a', path: '', device }) as const),
+  ];
+  const lines = diskToleranceLines(health, directories);
+  expect(lines.flatMap((line) => line.match(/\w+ disks?/g))).toEqual(expected);
+});
