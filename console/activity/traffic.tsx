@@ -115,7 +115,7 @@ function History(props: {
         <Chart
           {...frame}
           title="Errors"
-          headline={`${total.server_errors.toLocaleString('en')} failed, ${total.client_errors.toLocaleString('en')} refused`}
+          headline={`${total.server_errors.toLocaleString('en')} failed, ${total.client_errors.toLocaleString('en')} refused or not found`}
           lines={[
             { name: 'Refused or not found (4xx)', tone: 'warn' },
             { name: 'Failed (5xx)', tone: 'bad' },
@@ -130,7 +130,15 @@ function History(props: {
       {gateways.length > 1 && (
         <Table
           title="Each gateway"
-          columns={['Gateway', 'Requests', 'Received', 'Sent', '99% within', 'Refused', 'Failed']}
+          columns={[
+            'Gateway',
+            'Requests',
+            'Received',
+            'Sent',
+            '99% within',
+            'Refused or not found',
+            'Failed',
+          ]}
           rows={gateways.map((one) => [
             <Name text={one.name} />,
             one.requests.toLocaleString('en'),

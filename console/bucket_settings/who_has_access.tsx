@@ -9,6 +9,7 @@ import { Form } from '../ui/dialog.tsx';
 import { useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { Badge, Empty, Name, Table } from '../ui/parts.tsx';
+import { hrefOf } from '../ui/route.ts';
 import type { Target } from './setting.tsx';
 
 /** Each user costs one request for each action. */
@@ -25,6 +26,11 @@ export function WhoHasAccess(target: Target): VNode {
   const loaded = useLoaded(() => target.session.json<UserList>('/users'), []);
   return (
     <>
+      <div class="bar">
+        <a class="button" href={hrefOf('people', { give: target.bucket })}>
+          Give somebody access
+        </a>
+      </div>
       <When loaded={loaded}>
         {({ users }) =>
           users.length === 0 ? (

@@ -1,4 +1,5 @@
 import type { Cluster, DataDirectory, FailedDisk, ShardNode } from '../../admin/cluster/api.ts';
+import { nodeBeside } from './finding_groups.ts';
 
 /** Directory of a shard node or database replica, with all that is known about it. */
 export interface DiskRow {
@@ -10,6 +11,8 @@ export interface DiskRow {
   readonly node?: ShardNode;
   readonly directory: DataDirectory | undefined;
   readonly failed: FailedDisk | undefined;
+  /** The node with whose disk this replica has failed. */
+  readonly failedWith?: FailedDisk | undefined;
 }
 
 export interface Host {
@@ -32,7 +35,7 @@ export function hostsOf(cluster: Members, directories: readonly DataDirectory[])
     name,
     zone: rows[0]?.node?.zone,
     rack: rows[0]?.node?.rack,
-    faults: rows.filter(({ isFaulty }) => isFaulty).length,
+    faults: rows.filter(({ isFaulty, failedWith }) => isFaulty && failedWith === undefined).length,
     rows: rows.toSorted((a, b) => Number(b.isFaulty) - Number(a.isFaulty)),
   }));
   const faultyZones = new Set(hosts.filter(({ faults }) => faults > 0).map(({ zone }) => zone));
@@ -88,7 +91,8 @@ function rowsOf(cluster: Members, directories: readonly DataDirectory[]): DiskRo
     const row = known(userOf({ role: 'db', id }));
     const host = (row.directory ?? row.failed)?.host;
     const state = row.failed?.state ?? (up ? 'up' : 'down');
-    return host === undefined ? [] : [{ ...row, host, state, isFaulty: state !== 'up' }];
+    const failedWith = row.failed && nodeBeside(row.failed, cluster.failed_disks ?? []);
+    return host === undefined ? [] : [{ ...row, host, state, failedWith, isFaulty: state !== 'up' }];
   });
   return [...nodes, ...replicas];
 }

@@ -60,6 +60,10 @@ export function Disks({ session }: PageProps): VNode {
       <When loaded={loaded}>
         {({ cluster, directories }) => {
           const { repair, sets = [] } = cluster;
+          const hosts = hostsOf(cluster, directories);
+          const down = hosts
+            .flatMap(({ rows }) => rows)
+            .filter(({ node, isFaulty }) => node !== undefined && isFaulty).length;
           const manage = ({ node }: DiskRow): void =>
             setDialog(node && <NodeDialog {...shared} cluster={cluster} node={node} />);
           const replace = ({ failed }: DiskRow): void =>
@@ -74,7 +78,7 @@ export function Disks({ session }: PageProps): VNode {
               )}
               {repair?.rebalance.active === true && <Moves rebalance={repair.rebalance} />}
               {hasNodes ? (
-                <Hosts hosts={hostsOf(cluster, directories)} onManage={manage} onReplace={replace} />
+                <Hosts hosts={hosts} onManage={manage} onReplace={replace} />
               ) : (
                 <Directories directories={directories} />
               )}
@@ -104,7 +108,9 @@ export function Disks({ session }: PageProps): VNode {
               )}
               {repair !== null && (
                 <div class="tiles">
-                  {hasNodes && <Repairs session={session} repair={repair} onStarted={loaded.reload} />}
+                  {hasNodes && (
+                    <Repairs session={session} repair={repair} down={down} onStarted={loaded.reload} />
+                  )}
                   <Orphans
                     audit={repair.audit}
                     onReview={() => setDialog(<OrphanDialog {...shared} audit={repair.audit} />)}

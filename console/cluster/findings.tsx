@@ -6,13 +6,19 @@ import { When } from '../ui/loaded.tsx';
 import { Badge, Sentence } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { toneOf, verdictOf } from './attention.tsx';
+import { failedDiskOf, groupsOf, plainly } from './finding_groups.ts';
 
 const verdicts = {
   good: ['Everything is fine', 'Reads and writes work, and nothing needs you.'],
   warn: ['The store works, but needs attention', 'Requests are served. Look after the points below.'],
+  disk: [
+    'A disk has failed',
+    'Requests are served, but with less protection. Mount it again, or replace it.',
+  ],
   bad: ['Requests are failing', 'Begin with the first point below.'],
 } as const;
-const severities = { error: 'Error', warning: 'Warning', note: 'Note' };
+const badges = { good: 'Note', warn: 'Warning', disk: 'Failed disk', bad: 'Error' };
+const maxProblems = 3;
 const shownAtFirst = 6;
 
 /** The pages that do what a finding's command does. The first that it names wins. */
@@ -46,16 +52,17 @@ export function Verdict({ loaded, onReplace }: Props & { readonly loaded: Loaded
   return (
     <When loaded={loaded}>
       {(list) => {
-        const tone = verdictOf(list);
-        const rest = list.findings.slice(shownAtFirst);
+        const verdict = verdictOf(list.findings);
+        const groups = groupsOf(list.findings);
+        const rest = groups.slice(shownAtFirst);
         return (
           <section class="card stack" aria-label="Health">
-            <Headline tone={tone} title={verdicts[tone][0]} hint={verdicts[tone][1]} />
-            <Findings findings={list.findings.slice(0, shownAtFirst)} onReplace={onReplace} />
+            <Headline tone={toneOf(verdict)} title={verdicts[verdict][0]} hint={verdicts[verdict][1]} />
+            <Findings groups={groups.slice(0, shownAtFirst)} onReplace={onReplace} />
             {rest.length > 0 && (
               <details>
                 <summary>{rest.length} more</summary>
-                <Findings findings={rest} onReplace={onReplace} />
+                <Findings groups={rest} onReplace={onReplace} />
               </details>
             )}
           </section>
@@ -79,13 +86,14 @@ function Headline(props: { readonly tone: string; readonly title: string; readon
   );
 }
 
-function Findings({ findings, onReplace }: Props & { readonly findings: readonly Finding[] }): VNode | null {
-  if (findings.length === 0) return null;
+function Findings({ groups, onReplace }: Props & { readonly groups: readonly Finding[][] }): VNode | null {
+  if (groups.length === 0) return null;
   return (
     <ul class="problems">
-      {findings.map((finding) => {
-        const { severity, problem, commands, failed_disk: failed } = finding;
-        const disk = failed?.state === 'opening' ? undefined : failed;
+      {groups.map((group) => {
+        const [finding] = group as [Finding];
+        const { problem, commands } = finding;
+        const [disk, verdict] = [failedDiskOf(finding), verdictOf(group)];
         const remedy =
           disk === undefined
             ? finding.remedy
@@ -93,9 +101,19 @@ function Findings({ findings, onReplace }: Props & { readonly findings: readonly
         const page = pages.find(([command]) => [problem, ...commands].some((text) => text.includes(command)));
         return (
           <li class="bar">
-            <Badge tone={severity === 'note' ? 'quiet' : toneOf(finding)}>{severities[severity]}</Badge>
+            <Badge tone={verdict === 'good' ? 'quiet' : toneOf(verdict)}>{badges[verdict]}</Badge>
             <div class="grow">
-              <Sentence text={problem} />
+              {group.slice(0, maxProblems).map((one) => (
+                <Sentence text={plainly(one.problem)} />
+              ))}
+              {group.length > maxProblems && (
+                <details>
+                  <summary>{group.length - maxProblems} more of this kind</summary>
+                  {group.slice(maxProblems).map((one) => (
+                    <Sentence text={one.problem} />
+                  ))}
+                </details>
+              )}
               {remedy !== undefined && <Sentence class="quiet" text={remedy} />}
             </div>
             {disk !== undefined ? (

@@ -4,7 +4,8 @@ import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted, readableTime } from '../ui/format.ts';
 import { Filter, usePaged } from '../ui/lists.tsx';
 import { Badge, Empty, Name, Sentence } from '../ui/parts.tsx';
-import { filtered, type DiskRow, type Host } from './disk_tree.ts';
+import { filtered, userOf, type DiskRow, type Host } from './disk_tree.ts';
+import { plainly } from './finding_groups.ts';
 import { Space } from './space.tsx';
 
 const hostsAtOnce = 50;
@@ -82,7 +83,7 @@ function HostCard(props: Actions & { readonly host: Host; readonly isOpenAtFirst
 }
 
 function Row({ row, onManage, onReplace }: Actions & { readonly row: DiskRow }): VNode {
-  const { name, node, directory, failed, state } = row;
+  const { name, node, directory, failed, failedWith, state } = row;
   const free = node === undefined ? (directory?.free_bytes ?? null) : node.free_bytes;
   const notes = [
     ...(node?.set === undefined ? [] : [`set ${node.set}`]),
@@ -102,11 +103,20 @@ function Row({ row, onManage, onReplace }: Actions & { readonly row: DiskRow }):
         <code class="quiet">
           <Name text={row.path ?? `port ${node?.port}`} />
         </code>
-        {failed !== undefined && <Sentence class="bad" text={failed.reason} />}
+        {failed !== undefined && (
+          <Sentence
+            class="bad"
+            text={
+              failedWith === undefined
+                ? plainly(failed.reason)
+                : `It failed with the disk of ${userOf(failedWith)}`
+            }
+          />
+        )}
       </div>
       {failed === undefined ? <Space free={free} size={directory?.size_bytes ?? null} /> : <span />}
       <div class="bar">
-        {failed !== undefined && failed.state !== 'opening' && (
+        {failed !== undefined && failed.state !== 'opening' && failedWith === undefined && (
           <button
             type="button"
             class="primary"

@@ -54,8 +54,8 @@ export function Overview({ session }: PageProps): VNode {
       {mayFail.length > 0 && (
         <section class="card" aria-label="What may fail">
           <h2>What may fail</h2>
-          {mayFail.map((line) => (
-            <Sentence text={line} />
+          {mayFail.map((line, at) => (
+            <Sentence class={at === 0 ? '' : 'quiet'} text={line} />
           ))}
         </section>
       )}

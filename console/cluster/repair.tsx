@@ -41,6 +41,8 @@ export function Moves({ rebalance }: { readonly rebalance: Rebalance }): VNode {
 export function Repairs(props: {
   readonly session: Session;
   readonly repair: Repair;
+  /** Number of nodes that should serve, but don't. */
+  readonly down: number;
   readonly onStarted: () => void;
 }): VNode {
   const { objects, bytes, eta_s: seconds, reasons, comparing = [] } = props.repair;
@@ -55,9 +57,10 @@ export function Repairs(props: {
   return (
     <Target id="repair">
       <Card title="Repair">
+        {props.down > 0 && <p class="bad">The shards of {counted(props.down, 'node')} are out of reach.</p>}
         <p>
           {objects === 0
-            ? 'No shard is known to be missing.'
+            ? props.down === 0 && 'No shard is known to be missing.'
             : `${counted(objects, 'object')} to repair: ${readableBytes(bytes)}, about ${readableSeconds(seconds)}.`}
         </p>
         {[...reasons, ...comparing].slice(0, 10).map((text) => (

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { DiskReplacement, FailedDisk } from '../../admin/cluster/api.ts';
+import type { DiskReplacement, FailedDisk, Finding } from '../../admin/cluster/api.ts';
 import { hasCode } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
@@ -9,6 +9,7 @@ import { When } from '../ui/loaded.tsx';
 import { Facts, Name, Sentence } from '../ui/parts.tsx';
 import { loadFindings } from './attention.tsx';
 import { userOf } from './disk_tree.ts';
+import { plainly } from './finding_groups.ts';
 
 const watchMs = 1500;
 
@@ -54,7 +55,7 @@ function Swap({
           ['Host', disk.host],
           ['Directory', disk.path],
           ['Used by', userOf(disk)],
-          ['Fault', `${disk.state}: ${disk.reason}`],
+          ['Fault', `${disk.state}: ${plainly(disk.reason)}`],
         ]}
       />
       <ol class="steps">
@@ -71,6 +72,14 @@ function Swap({
         </label>
       )}
     </Form>
+  );
+}
+
+function isAboutRebuild({ severity, problem, commands, failed_disk: disk }: Finding): boolean {
+  return (
+    severity === 'error' ||
+    disk !== undefined ||
+    [problem, ...commands].some((text) => text.includes('admin heal'))
   );
 }
 
@@ -101,7 +110,7 @@ function Rebuild({ session, done, onClose }: Props & { readonly done: DiskReplac
                 </p>
                 <progress aria-label="Rebuilding" />
                 {findings
-                  .filter(({ severity }) => severity !== 'note')
+                  .filter(isAboutRebuild)
                   .slice(0, 5)
                   .map(({ problem, remedy, failed_disk: failed }) => (
                     <Sentence

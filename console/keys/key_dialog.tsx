@@ -5,7 +5,7 @@ import { hasCode, isDenial } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { PublicNotice } from '../buckets/marks.tsx';
-import { reachableBuckets } from '../buckets/summary.ts';
+import { AccessChoices, BucketSuggestions, prefixPolicy } from '../policies/bucket_access.tsx';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
@@ -16,12 +16,6 @@ import type { MadeKey, Terms } from './keeper.ts';
 import { Secret } from './secret.tsx';
 
 const steps = ['Bucket', 'Folder', 'Rights'];
-const maxSuggestions = 1000;
-const accesses = [
-  ['write', 'Read and write', 'list, download, upload and delete'],
-  ['read', 'Read only', 'list and download'],
-  ['upload', 'Write only', 'upload and replace, but see nothing'],
-] as const;
 
 interface KeyDialogProps {
   readonly session: Session;
@@ -64,18 +58,14 @@ function Steps(
   const [bucket, setBucket] = useState(props.bucket ?? '');
   const [prefix, setPrefix] = useState(props.prefix ?? '');
   const [done, setDone] = useState<{ readonly made: MadeKey; readonly access: Access }>();
-  // The names are only suggestions, so the field also works if they can't be listed.
-  const buckets = useLoaded((signal) => reachableBuckets(session, signal), []).value?.buckets ?? [];
   const listId = useId();
   const first = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => first.current?.focus(), [step]);
   if (done !== undefined)
     return <Secret session={session} made={done.made} place={{ bucket, prefix, access: done.access }} />;
 
-  const policyOf = async (place: Record<string, string>): Promise<string> => {
-    const query = new URLSearchParams({ bucket, access: 'read', ...place }).toString();
-    return (await session.json<{ document: string }>(`/account/prefix-policy?${query}`)).document;
-  };
+  const policyOf = (place: Record<string, string>): Promise<string> =>
+    prefixPolicy(session, { bucket, ...place });
   const takeBucket = async (field: (name: string) => string): Promise<void> => {
     const name = field('bucket').trim();
     await policyOf({ bucket: name });
@@ -122,11 +112,7 @@ function Steps(
             Which bucket does the application use?
             <input {...plain} name="bucket" required list={listId} defaultValue={bucket} />
           </label>
-          <datalist id={listId}>
-            {buckets.slice(0, maxSuggestions).map(({ name }) => (
-              <option value={name} />
-            ))}
-          </datalist>
+          <BucketSuggestions session={session} id={listId} />
           <small>The key will work in no other bucket.</small>
         </Form>
       )}
@@ -151,14 +137,7 @@ function Steps(
             <legend class="grow">
               What may it do in <Name text={`${bucket}/${prefix}`} />?
             </legend>
-            {accesses.map(([access, title, hint]) => (
-              <label>
-                <input type="radio" name="access" value={access} defaultChecked={access === 'write'} />
-                <span>
-                  {title} <small>{hint}</small>
-                </span>
-              </label>
-            ))}
+            <AccessChoices />
           </fieldset>
           <ExpiryField maxDays={props.maxDays} />
           <small>

@@ -1,7 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { KeyUses } from '../../admin/keys/api.ts';
-import { sentencesOf } from '../policies/sentences.ts';
+import type { User, UserList } from '../../admin/users/api.ts';
+import { gistOf, type Rights } from '../policies/sentences.ts';
 import { PolicySummary } from '../policies/summary.tsx';
 import { counted, readableTime } from '../ui/format.ts';
 import { useLoaded } from '../ui/hooks.ts';
@@ -35,6 +36,12 @@ export function KeyTable(props: {
   const matching = keys.filter((key) => hasText(filter, [key.access_key_id, key.description, key.user]));
   const [page, pager] = usePaged(matching, { size: pageSize, filter });
   const { shown, error, isKnown } = useLastUses(keeper, { all: keys, page });
+  // Without the users, a row only lacks the summary of its user's rights.
+  const { value: users = [] } = useLoaded(
+    async (signal) =>
+      keeper.base === '/keys' ? (await keeper.session.json<UserList>('/users', { signal })).users : [],
+    [keys.length],
+  );
   const chosen = shown.filter((key) => selected.ids.includes(key.access_key_id));
   const onClose = (): void => {
     setDialog(undefined);
@@ -75,7 +82,7 @@ export function KeyTable(props: {
             </a>,
           ]
         : []),
-      <Limits of={key} />,
+      <Limits of={key} users={users} />,
       <>
         <Badge tone={disabled || expired ? 'quiet' : 'good'}>
           {disabled ? 'Disabled' : expired ? 'Expired' : 'Active'}
@@ -171,17 +178,26 @@ function useLastUses(
   return { shown, error, isKnown: isLoaded };
 }
 
-function Limits({ of: key }: { readonly of: Key }): VNode {
-  if (key.policy === undefined && key.document === undefined) return <span class="quiet">As its user</span>;
-  const allowed = sentencesOf(key).filter(({ isAllowing }) => isAllowing);
-  const [first] = allowed;
-  const gist = first === undefined ? 'nothing' : first.where === 'everywhere' ? first.what : first.where;
+function Limits({ of: key, users }: { readonly of: Key; readonly users: readonly User[] }): VNode {
+  const isLimited = (key.policy ?? key.document) !== undefined;
+  const rights = isLimited
+    ? key
+    : soleRights(users.find((one) => one.name === key.user && one.account_id === key.account_id));
+  if (rights === undefined) return <span class="quiet">As its user</span>;
   return (
     <details class="key-details">
       <summary>
-        Only: <Name text={allowed.length > 1 ? `${gist}, …` : gist} />
+        {isLimited ? 'Only' : 'As its user'}: <Name text={gistOf(rights)} />
       </summary>
-      <PolicySummary policy={key.policy} document={key.document} />
+      <PolicySummary policy={rights.policy} document={rights.document} />
     </details>
   );
+}
+
+/** Returns the rights of a user who has them all from one source, as an application's user does. */
+function soleRights(user: User | undefined): Rights | undefined {
+  if (user === undefined || user.admin || (user.groups ?? user.attached_policies) !== undefined)
+    return undefined;
+  const all = [...(user.inline_policies ?? []), ...(user.policy.length > 0 ? [{ policy: user.policy }] : [])];
+  return all.length === 1 ? all[0] : undefined;
 }

@@ -10,6 +10,7 @@ import { Offer, type Ask, type Change } from './change_dialog.tsx';
 import type { Described, Subject } from './detail.tsx';
 import { callOn, inlineNames, kinds, type Entity } from './entities.ts';
 import { NameField, picked, Picker, PolicyField, policyOf } from './fields.tsx';
+import { giving } from './give_bucket.tsx';
 import { Links } from './links.tsx';
 
 /** The attached and the inline policies. */
@@ -76,7 +77,12 @@ export function HolderPolicies({ session, entity }: Subject): VNode {
         hint={`Policies for this ${kind} alone.`}
         needs={`iam:List${kinds[kind].word}Policies`}
         load={() => inlineNames(session, entity)}
-        actions={(_, ask) => <Offer ask={ask} label="Write one" change={editing} />}
+        actions={(_, ask) => (
+          <>
+            <Offer ask={ask} label="Give a bucket" change={() => giving(session, { entity })} />
+            <Offer ask={ask} label="Write one" change={editing} />
+          </>
+        )}
       >
         {(names, ask) => (
           <>

@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Session } from '../api/session.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { Icon, type IconName } from '../ui/icon.tsx';
@@ -29,6 +29,8 @@ export function EntityList(props: {
   readonly columns: readonly string[];
   readonly load: () => Promise<readonly Row[]>;
   readonly creation: Change;
+  /** Change whose dialog is open at first. */
+  readonly opening?: Change | undefined;
 }): VNode {
   const { session, kind, icon, hint } = props;
   const { plural } = kinds[kind];
@@ -39,6 +41,7 @@ export function EntityList(props: {
     selected.set([]);
     loaded.reload();
   });
+  useLayoutEffect(() => props.opening && ask(props.opening), []);
   const cellsOf = ({ entity, cells }: Row): ComponentChildren[] => [
     <span class="people-name">
       <input

@@ -1,8 +1,9 @@
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { User } from '../../admin/users/api.ts';
 import { textOf } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
+import { gistOf } from '../policies/sentences.ts';
 import { readableTime } from '../ui/format.ts';
 import { NewPassword, newPasswordOf } from '../ui/new_password.tsx';
 import type { PageProps } from '../ui/pages.tsx';
@@ -19,12 +20,13 @@ import {
   type Entity,
 } from './entities.ts';
 import { NameField, picked, Picker } from './fields.tsx';
+import { BucketFields, bucketSteps, giving } from './give_bucket.tsx';
 import { EntityList, type Row } from './list.tsx';
 import { MustChange, statusOf, UserPage } from './user.tsx';
 
 export function Users({ session, route: { parameters } }: PageProps): VNode {
   const { admin } = session.person;
-  const id = parameters.get('name');
+  const [id, bucket] = [parameters.get('name'), parameters.get('give')];
   if (id !== null)
     return (
       <UserPage
@@ -49,6 +51,7 @@ export function Users({ session, route: { parameters } }: PageProps): VNode {
         return rows.filter(({ entity }) => !isExternal(entity));
       }}
       creation={creation(session)}
+      opening={bucket === null ? undefined : giving(session, { bucket })}
     />
   );
 }
@@ -56,7 +59,7 @@ export function Users({ session, route: { parameters } }: PageProps): VNode {
 function rowOf(user: User): Row {
   const policies = [
     ...(user.attached_policies ?? []).map((id) => nameOf({ kind: 'policy', id })),
-    ...(user.inline_policies ?? []).map(({ name }) => name),
+    ...(user.inline_policies ?? []).map((one) => (one.name === 's3d-user-policy' ? gistOf(one) : one.name)),
     ...user.policy.map(({ bucket }) => `grant on ${bucket}`),
   ];
   return {
@@ -78,15 +81,22 @@ function creation(session: Session): Change {
     body: (
       <>
         <NameField max={64} />
-        <OptionalPassword />
+        <Optional label="May sign in to this console with a password">
+          <NewPassword />
+          <MustChange />
+        </Optional>
+        <Optional label="May use one bucket or folder">
+          <BucketFields session={session} />
+        </Optional>
         <Picker session={session} kind="policy" />
         <Picker session={session} kind="group" />
         <small>
-          Without a policy or a group, the user may do nothing. You can make its keys on the next page.
+          Without a bucket, a policy or a group, the user may do nothing. You can make its keys on the next
+          page.
         </small>
       </>
     ),
-    steps: (field) => {
+    steps: async (field) => {
       const entity: Entity = { kind: 'user', id: field('name') };
       const Password = newPasswordOf(field);
       const PasswordResetRequired = String(field('must_change') !== '');
@@ -97,6 +107,7 @@ function creation(session: Session): Change {
       return [
         { words: `create user ${entity.id}`, run: () => callOn(session, { entity, action: 'CreateUser' }) },
         ...picked(field, 'group', 'policy').map((other) => linkStep(session, [entity, other], true)),
+        ...(await bucketSteps(session, [entity], field)),
         ...(Password === '' ? [] : [password]),
       ];
     },
@@ -104,20 +115,15 @@ function creation(session: Session): Change {
   };
 }
 
-function OptionalPassword(): VNode {
+function Optional(props: { readonly label: string; readonly children: ComponentChildren }): VNode {
   const [isWanted, setWanted] = useState(false);
   return (
     <>
       <label>
         <input type="checkbox" onChange={({ currentTarget }) => setWanted(currentTarget.checked)} />
-        May sign in to this console with a password
+        {props.label}
       </label>
-      {isWanted && (
-        <>
-          <NewPassword />
-          <MustChange />
-        </>
-      )}
+      {isWanted && props.children}
     </>
   );
 }

@@ -38,6 +38,14 @@ export function sentencesOf({ policy = [], document }: Rights): Sentence[] {
   );
 }
 
+/** Returns the first place, or else the actions, that rights allow. */
+export function gistOf(rights: Rights): string {
+  const allowed = sentencesOf(rights).filter(({ isAllowing }) => isAllowing);
+  const [first] = allowed;
+  const gist = first === undefined ? 'nothing' : first.where === 'everywhere' ? first.what : first.where;
+  return allowed.length > 1 ? `${gist}, …` : gist;
+}
+
 function sentenceOf(statement: Statement): Sentence {
   const { Principal, NotPrincipal, Action, NotAction = [], Resource, NotResource } = statement;
   return {

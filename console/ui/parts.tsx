@@ -122,7 +122,7 @@ export function Table(props: {
         {props.children}
       </div>
       <div class="wide" role="group" aria-label={props.title} tabIndex={0}>
-        <table aria-label={props.title}>
+        <table aria-label={props.title} class={props.columns.includes('') ? 'with-actions' : undefined}>
           <thead>
             <tr>
               {props.columns.map((column) => (
@@ -133,8 +133,8 @@ export function Table(props: {
           <tbody>
             {props.rows.map((row) => (
               <tr>
-                {row.map((cell) => (
-                  <td>{cell}</td>
+                {row.map((cell, at) => (
+                  <td data-label={props.columns[at]}>{cell}</td>
                 ))}
               </tr>
             ))}

@@ -158,10 +158,6 @@ test.each([
   const parts = await watchParts(page, 2);
   await chooseFile(page, { button: 'Upload files', path });
   await expect.poll(() => parts.stored.length, patience).toBe(2);
-  await page.getByText('Requests are failing').waitFor();
-  await page.getByRole('link', { name: 'Disks', exact: true }).click();
-  await page.getByText('Repair is unknown').waitFor();
-  await page.getByLabel('Node 4', { exact: true }).getByText('down').waitFor();
   await button(page, 'Pause').click();
   await button(page, 'Resume').waitFor();
 
@@ -291,4 +287,8 @@ test('the cluster view follows a lost node and a lost quorum', async () => {
   for (const id of [1, 2]) await cluster.databases.get(id)!.kill('SIGKILL');
   await page.reload();
   await expect.poll(() => page.getByLabel('Database replicas').getByText('down').count(), patience).toBe(2);
+  await page.getByText('Requests are failing').waitFor();
+  await page.getByRole('link', { name: 'Disks', exact: true }).click();
+  await page.getByText('Repair is unknown').waitFor();
+  await page.getByLabel('Node 4', { exact: true }).getByText('down').waitFor();
 });

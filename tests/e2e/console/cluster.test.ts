@@ -133,7 +133,8 @@ onEachBackend((visit) => {
     await rename(folder, join(visit.work, 'gone'));
     await visit.open('cluster');
     await button(page, 'Replace disk').waitFor();
-    await page.getByRole('img', { name: 'needs attention' }).waitFor();
+    await page.getByRole('img', { name: 'a disk has failed' }).waitFor();
+    await page.getByRole('heading', { name: 'A disk has failed' }).waitFor();
     await mkdir(folder);
     await writeFile(join(folder, markup), 'foreign');
     await button(page, 'Replace disk').press('Enter');
@@ -147,7 +148,7 @@ onEachBackend((visit) => {
     await page.getByText('Safe again').waitFor(patience);
     await page.keyboard.press('Enter');
     await page.getByText('Everything is fine').waitFor();
-    expect(await page.getByRole('img', { name: 'needs attention' }).count()).toBe(0);
+    expect(await page.locator('.attention').count()).toBe(0);
     await check();
   });
 
@@ -255,9 +256,14 @@ test.skipIf(!canMountDisks)(
 
     await disk.vanish();
     await page.getByText(`${disk.path}/shards, is missing`).waitFor();
+    await page.getByText(`${disk.path}/db, is missing`).waitFor();
+    expect(await button(page, 'Replace disk').count()).toBe(1);
+    await page.getByText('no disk may fail now').waitFor();
     await inspect(visit, 'failed-overview');
     await page.getByRole('link', { name: 'Disks', exact: true }).click();
     await button(page, 'Replace the disk of Node 2').waitFor();
+    await page.getByText('1 fault', { exact: true }).waitFor();
+    await page.getByText('The shards of 1 node are out of reach').waitFor();
     await inspect(visit, 'failed-disks');
     await button(page, 'Replace the disk of Node 2').click();
     if (await isOnSystemDisk(directory)) {

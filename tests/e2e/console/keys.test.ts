@@ -309,6 +309,7 @@ onEachBackend((visit) => {
     const row = (keys: Keys) => page.getByRole('row').filter({ hasText: keys.accessKeyId });
     await row(old).getByText('Not recorded').waitFor();
     await row(old).getByText('Until').waitFor();
+    await row(old).getByText('As its user: jobs/*').waitFor();
     await button(page, `Rotate ${old.accessKeyId}`).click();
     await button(page, 'Rotate').click();
     const next = await shownKeys(page);

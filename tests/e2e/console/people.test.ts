@@ -1,8 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { IAM } from '@aws-sdk/client-iam';
+import { CreateBucketCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import type { Locator } from 'playwright-core';
 import { expect, test } from 'vitest';
+import { awsSdk } from '../../harness/aws_sdk.ts';
 import { testKeys, testRegion } from '../../harness/test_config.ts';
 import { button } from './browser.ts';
 import { inspect, onEachBackend } from './visit.ts';
@@ -197,6 +199,32 @@ onEachBackend((visit) => {
     await page.getByText(/It also removes .*1 access key/).waitFor();
     await destroy('2 users');
     await expect(iam().getUser(ann)).rejects.toThrow('cannot be found');
+  });
+
+  test('a colleague is given a folder, and from the bucket a second one', async () => {
+    const { page } = visit;
+    const Bucket = 'shared';
+    await visit.s3.send(new CreateBucketCommand({ Bucket }));
+    await visit.open('people');
+    await button(page, 'New user').click();
+    await dialog().getByLabel('Name').fill('eve');
+    await page.getByLabel('May use one bucket').check();
+    await dialog().getByLabel('Bucket', { exact: true }).fill(Bucket);
+    await page.getByLabel('Folder (prefix)').fill('a b');
+    await submit('Create');
+    await button(page, 'Edit write-shared-a-b').waitFor();
+    await visit.open(`buckets/settings?bucket=${Bucket}`);
+    await page.getByRole('link', { name: 'Who has access' }).click();
+    await page.getByRole('link', { name: 'Give somebody access' }).click();
+    await choose('eve');
+    // Its policy would get the same name.
+    await page.getByLabel('Folder (prefix)').fill('a/b');
+    await inspect(visit, 'give-bucket');
+    await submit('Give access');
+    const s3 = awsSdk({ ...visit.endpoint, keys: await keysOf('eve') });
+    const put = (Key: string) => s3.send(new PutObjectCommand({ Bucket, Key, Body: 'x' }));
+    for (const key of ['a b/file', 'a/b/file']) await put(key);
+    await expect(put('a/file')).rejects.toMatchObject({ name: 'AccessDenied' });
   });
 
   test('a group is made and emptied by keyboard alone', async () => {
