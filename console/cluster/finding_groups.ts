@@ -11,7 +11,7 @@ export function failedDiskOf({ failed_disk: disk }: Finding): FailedDisk | undef
  */
 export function nodeBeside(disk: FailedDisk, all: readonly FailedDisk[]): FailedDisk | undefined {
   const placeOf = ({ host, state, path }: FailedDisk): string =>
-    `${host} ${state} ${path.replace(/[^/]+\/?$/, '')}`;
+    `${host} ${state} ${path.split('/').filter(Boolean).slice(0, -1).join('/')}`;
   return disk.role === 'db'
     ? all.find((one) => one.role === 'node' && placeOf(one) === placeOf(disk))
     : undefined;
