@@ -39,7 +39,8 @@ async function openStore() {
   const log: object[] = [];
   const note = (fields: object): void => void log.push(fields);
   const logger = { debug: note, info: note, warn: note, error: note };
-  const context = { config, identity: { secret }, clock, logger } as unknown as ProcessContext;
+  const settings = { current: config, onChange: () => undefined };
+  const context = { config, settings, identity: { secret }, clock, logger } as unknown as ProcessContext;
   const { users, credentials, directory: identities, sessions: temporary } = openUsers(context, state);
   const sessions = new Sessions({ clusterSecret: secret, credentials, state, clock });
   const headBucket = ({ bucket }: { bucket: string }) =>
