@@ -94,9 +94,8 @@ onEachBackend((visit) => {
     await expect(s3.send(new HeadBucketCommand({ Bucket }))).rejects.toMatchObject({ name: 'NotFound' });
   });
 
-  test.runIf(visit.backend === 'filesystem')(
-    'a served directory is marked, and its files are edited, renamed and deleted',
-    async () => {
+  if (visit.backend === 'filesystem')
+    test('a served directory is marked, and its files are edited, renamed and deleted', async () => {
       const { page } = visit;
       await writeFile(join(served, 'a +%41.txt'), 'text');
       await visit.open('buckets');
@@ -122,8 +121,7 @@ onEachBackend((visit) => {
       await page.keyboard.press('Enter');
       await page.getByText('Nothing here yet').waitFor();
       await expect(readFile(join(served, 'b.txt'))).rejects.toMatchObject({ code: 'ENOENT' });
-    },
-  );
+    });
 
   test('a new bucket gets a default retention, and a step that fails is named', async () => {
     const { page, s3 } = visit;

@@ -96,65 +96,66 @@ onEachBackend((visit) => {
     expect(await page.getByRole('link', { name: 'Cluster' }).count()).toBe(0);
   });
 
-  test.runIf(hasNodes)('nodes are changed, and refusals give their reason', async () => {
-    const { page } = visit;
-    await visit.open('cluster/disks');
-    await manage(page, { name: 'Node 1', task: 'Remove it for good' });
-    await page.getByText(/will move. At most .* free on 4 other nodes/).waitFor();
-    await page.getByLabel('to confirm').fill('Node 1');
-    await button(page, 'Remove').click();
-    await page.getByRole('alert').getByText('add a node first').waitFor();
-    await inspect(visit, 'remove-node');
-    await page.getByLabel('What to do').selectOption('Change its share (weight)');
-    await page.getByLabel('Weight', { exact: true }).fill('1.5');
-    await button(page, 'Save').click();
-    await manage(page, { name: 'Node 1', task: 'Set zone and rack' });
-    await page.getByLabel('Zone', { exact: true }).fill('east');
-    await button(page, 'Save').click();
-    await page.getByRole('heading', { name: 'Zone east' }).waitFor();
-    const { stdout } = await runS3d(['admin', 'node', 'status', '-json', '-config', visit.configFile]);
-    expect((JSON.parse(stdout) as Cluster).nodes[1]).toMatchObject({ weight: 1.5, zone: 'east' });
-    await button(page, 'Check all objects (heal)').click();
-    await page.getByText('The check has begun').waitFor();
-    await button(page, 'Add a disk').click();
-    await page.getByLabel('Host, an existing').fill('new host');
-    await page.getByLabel('Directory on').fill(`/mnt/"${markup}`);
-    await inspect(visit, 'add-disk');
-    await button(page, 'Show the steps').click();
-    await page.getByText(`path = "/mnt/\\"${markup}"`).waitFor();
-    await page.getByText("s3d certs -node 5 -host 'new host'").waitFor();
-    await inspect(visit, 'add-steps');
-  });
+  if (hasNodes)
+    test('nodes are changed, and refusals give their reason', async () => {
+      const { page } = visit;
+      await visit.open('cluster/disks');
+      await manage(page, { name: 'Node 1', task: 'Remove it for good' });
+      await page.getByText(/will move. At most .* free on 4 other nodes/).waitFor();
+      await page.getByLabel('to confirm').fill('Node 1');
+      await button(page, 'Remove').click();
+      await page.getByRole('alert').getByText('add a node first').waitFor();
+      await inspect(visit, 'remove-node');
+      await page.getByLabel('What to do').selectOption('Change its share (weight)');
+      await page.getByLabel('Weight', { exact: true }).fill('1.5');
+      await button(page, 'Save').click();
+      await manage(page, { name: 'Node 1', task: 'Set zone and rack' });
+      await page.getByLabel('Zone', { exact: true }).fill('east');
+      await button(page, 'Save').click();
+      await page.getByRole('heading', { name: 'Zone east' }).waitFor();
+      const { stdout } = await runS3d(['admin', 'node', 'status', '-json', '-config', visit.configFile]);
+      expect((JSON.parse(stdout) as Cluster).nodes[1]).toMatchObject({ weight: 1.5, zone: 'east' });
+      await button(page, 'Check all objects (heal)').click();
+      await page.getByText('The check has begun').waitFor();
+      await button(page, 'Add a disk').click();
+      await page.getByLabel('Host, an existing').fill('new host');
+      await page.getByLabel('Directory on').fill(`/mnt/"${markup}`);
+      await inspect(visit, 'add-disk');
+      await button(page, 'Show the steps').click();
+      await page.getByText(`path = "/mnt/\\"${markup}"`).waitFor();
+      await page.getByText("s3d certs -node 5 -host 'new host'").waitFor();
+      await inspect(visit, 'add-steps');
+    });
 
-  test.runIf(hasNodes)('a node whose folder is gone is replaced by keyboard', async () => {
-    const { page } = visit;
-    const check = await store(visit.s3, 'kept');
-    const folder = join(dirname(visit.configFile), 'data/shards/node-2');
-    await rename(folder, join(visit.work, 'gone'));
-    await visit.open('cluster');
-    await button(page, 'Replace disk').waitFor();
-    await page.getByRole('img', { name: 'a disk has failed' }).waitFor();
-    await page.getByRole('heading', { name: 'A disk has failed' }).waitFor();
-    await mkdir(folder);
-    await writeFile(join(folder, markup), 'foreign');
-    await button(page, 'Replace disk').press('Enter');
-    await page.getByRole('dialog').getByText(folder).waitFor();
-    await page.keyboard.press('Tab');
-    await page.keyboard.press('Enter');
-    await page.getByRole('alert').getByText(`isn't empty (${markup})`).waitFor();
-    expect(await readdir(folder)).toEqual([markup]);
-    await rm(folder, { recursive: true });
-    await page.keyboard.press('Enter');
-    await page.getByText('Safe again').waitFor(patience);
-    await page.keyboard.press('Enter');
-    await page.getByText('Everything is fine').waitFor();
-    expect(await page.locator('.attention').count()).toBe(0);
-    await check();
-  });
+  if (hasNodes)
+    test('a node whose folder is gone is replaced by keyboard', async () => {
+      const { page } = visit;
+      const check = await store(visit.s3, 'kept');
+      const folder = join(dirname(visit.configFile), 'data/shards/node-2');
+      await rename(folder, join(visit.work, 'gone'));
+      await visit.open('cluster');
+      await button(page, 'Replace disk').waitFor();
+      await page.getByRole('img', { name: 'a disk has failed' }).waitFor();
+      await page.getByRole('heading', { name: 'A disk has failed' }).waitFor();
+      await mkdir(folder);
+      await writeFile(join(folder, markup), 'foreign');
+      await button(page, 'Replace disk').press('Enter');
+      await page.getByRole('dialog').getByText(folder).waitFor();
+      await page.keyboard.press('Tab');
+      await page.keyboard.press('Enter');
+      await page.getByRole('alert').getByText(`isn't empty (${markup})`).waitFor();
+      expect(await readdir(folder)).toEqual([markup]);
+      await rm(folder, { recursive: true });
+      await page.keyboard.press('Enter');
+      await page.getByText('Safe again').waitFor(patience);
+      await page.keyboard.press('Enter');
+      await page.getByText('Everything is fine').waitFor();
+      expect(await page.locator('.attention').count()).toBe(0);
+      await check();
+    });
 
-  test.runIf(visit.backend === 'distributed')(
-    '500 disks stay readable, and orphans wait for a decision',
-    async () => {
+  if (visit.backend === 'distributed')
+    test('500 disks stay readable, and orphans wait for a decision', async () => {
       const { page } = visit;
       const real = await page.request.get(new URL('/cluster', visit.url).href, {
         headers: await csrfHeader(page),
@@ -191,8 +192,7 @@ onEachBackend((visit) => {
       await page.getByLabel('to confirm').fill('orphans');
       await button(page, 'Delete orphans').click();
       await page.getByText('The next search deletes the orphans').waitFor();
-    },
-  );
+    });
 });
 
 test.skipIf(!canMountDisks)(

@@ -137,9 +137,8 @@ onEachBackend((visit) => {
     expect(await steps.count()).toBe(0);
   });
 
-  test.runIf(visit.backend === 'filesystem')(
-    'the pasted settings work in the real clients, and only in the folder',
-    async () => {
+  if (visit.backend === 'filesystem')
+    test('the pasted settings work in the real clients, and only in the folder', async () => {
       const { page, endpoint } = visit;
       const Bucket = 'pasted';
       await visit.s3.send(new CreateBucketCommand({ Bucket }));
@@ -209,8 +208,7 @@ onEachBackend((visit) => {
       await button(page, 'restic').click();
       await page.getByText('Make a key that may read and write').waitFor();
       expect(await tryKey(blind, { Bucket, Key: 'in/file' })).toEqual(['ok', 'AccessDenied', 'AccessDenied']);
-    },
-  );
+    });
 
   test('a user with a password makes, edits, disables and deletes keys, which never exceed the user', async () => {
     const { page, endpoint } = visit;
