@@ -164,7 +164,7 @@ it('leadership goes to a replica with free space, and leases are renewed until t
     await client.close();
     await cluster.stopServer(1);
   } finally {
-    execFileSync('umount', [mount]);
+    execFileSync('umount', ['--lazy', mount]);
     await rm(mount, { recursive: true });
   }
 }, 60_000);
@@ -244,7 +244,7 @@ it('below the reserve of free space writes are refused, deletes go on, and their
     await client.close();
     await cluster.stopServer(1);
   } finally {
-    execFileSync('umount', [mount]);
+    execFileSync('umount', ['--lazy', mount]);
     await rm(mount, { recursive: true });
   }
 }, 60_000);
