@@ -220,7 +220,7 @@ export function emptyMember(
   if (set.setSize === undefined && active < change.shards) {
     throw new MemberChangeError(
       'too_few_members',
-      `without node ${member.id} ${active} active nodes are left, and each object needs ${change.shards} (data + parity): add a node first`,
+      `without node ${member.id}, ${active} active nodes are left, and each object needs ${change.shards} (data + parity): add a node first`,
     );
   }
   return withMember(set, { ...member, state: change.remove ? 'removing' : 'draining' });
