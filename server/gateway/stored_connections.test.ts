@@ -30,7 +30,7 @@ const oidc = {
 async function open(state = new MemoryState(), secret = Buffer.alloc(32)) {
   const settings = new Settings(config);
   const shutdown = new Shutdown(quietLogger);
-  onTestFinished(async () => void (await shutdown.close(10_000)));
+  onTestFinished(async () => expect(await shutdown.close(10_000)).toBe(true));
   const stored = await StoredSettings.open(
     { settings, shutdown, logger: quietLogger, identity: { secret } },
     state,
