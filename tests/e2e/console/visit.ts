@@ -50,7 +50,8 @@ export function onEachBackend(
     const visit = {
       backend,
       async open(route: string) {
-        await visit.page.goto('about:blank');
+        // Another document of the same origin forces a load, without the cost of a new browser process.
+        await visit.page.goto(`${visit.url}icon.svg`);
         await visit.page.goto(`${visit.url}#/${route}`);
       },
       async signInAs(keys: typeof testKeys) {
