@@ -71,7 +71,13 @@ export const providers: readonly Variant[] = [
     fields: [
       name,
       label,
-      { key: 'issuer', label: 'Issuer', example: 'https://login.example.com/realms/staff', isRequired: true },
+      {
+        key: 'issuer',
+        label: 'Issuer',
+        hint: 'For other people, add a provider with a new name. Otherwise they may get the users of these.',
+        example: 'https://login.example.com/realms/staff',
+        isRequired: true,
+      },
       {
         key: 'client_id',
         label: 'Client ID',

@@ -10,7 +10,7 @@ export function LoginProviders({ session }: { readonly session: Session }): VNod
       title="Login providers"
       variants={providers}
       emptyHint="Let people sign in with the account that they have at your company."
-      loss="Its people can't sign in any more, and their sessions and keys stop working. That includes you, if you came through it."
+      loss="Its people can't sign in any more, and their sessions and keys stop working. That includes you, if you came through it. A new provider of the same name makes them work again."
     />
   );
 }
