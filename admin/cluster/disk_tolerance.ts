@@ -28,8 +28,11 @@ export function diskToleranceLines(
     const count = Math.max(hosts, Math.min(tolerable(ofNodes, spareNodes), ofMetadata));
     return count > 0 ? counted(count, 'disk') : 'no disk';
   };
+  // Folders of one file system look like separate disks in the config.
+  const [most = 0] = ofNodes;
+  const reason = most > 1 ? `; ${most} nodes share one file system, which counts as one disk` : '';
   return [
-    `${disks(protection.may_fail)} may fail now with all objects readable, and ${disks(protection.may_fail_for_writes)} with writes going on`,
+    `${disks(protection.may_fail)} may fail now with all objects readable, and ${disks(protection.may_fail_for_writes)} with writes going on${reason}`,
   ];
 }
 

@@ -35,5 +35,5 @@ export function groupsOf(findings: readonly Finding[]): Finding[][] {
 
 /** Explains the mark, which is the file by which s3d knows its own disk. */
 export function plainly(text: string): string {
-  return text.replace('it has no mark, so it is', "s3d's files aren't there, so the disk is");
+  return text.replace('it has no mark, so it is', "the files of s3d aren't there, so the disk is");
 }

@@ -54,7 +54,7 @@ function Swap({
         rows={[
           ['Host', disk.host],
           ['Directory', disk.path],
-          ['Used by', userOf(disk)],
+          ['Used by', `${userOf(disk)}, and whatever else s3d keeps on this disk`],
           ['Fault', `${disk.state}: ${plainly(disk.reason)}`],
         ]}
       />
@@ -62,7 +62,9 @@ function Swap({
         <li>
           On <Name text={disk.host} />, take out the disk that has this directory. s3d keeps running.
         </li>
-        <li>Mount an empty disk at the same place. The user that runs s3d must be able to write to it.</li>
+        <li>
+          Mount an empty disk where that one was mounted. The user that runs s3d must be able to write to it.
+        </li>
         <li>Press the button. s3d fills the new disk from the others, and deletes nothing.</li>
       </ol>
       {isOnSystemDisk && (

@@ -7,7 +7,7 @@ const pages: readonly [Page, ...Page[]] = [
   { id: 'disks', title: 'Disks', View: lazy(() => import('./disks.tsx').then(({ Disks }) => Disks)) },
   {
     id: 'events',
-    title: 'Events',
+    title: 'Event destinations',
     View: lazy(() =>
       import('../connections/event_destinations.tsx').then(({ EventDestinations }) => EventDestinations),
     ),

@@ -1,3 +1,4 @@
+import { counted } from '../../base/counted.ts';
 import { reusedFor } from '../../base/reused_for.ts';
 import { withTimeout } from '../../base/waiting.ts';
 import { isEmptying } from '../../backend/distributed/members/members.ts';
@@ -128,7 +129,7 @@ async function findObstacles(sources: ViewSources): Promise<string[]> {
  */
 async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promise<RepairView> {
   const bySpare: number[] = [];
-  const shortOn = new Map<string, number>();
+  const shortOn = new Map<number | null, number>();
   let bytes = 0;
   let movedBytes = 0;
   for (const { content, missing, weight } of stored.short) {
@@ -139,15 +140,15 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
     // Rebuilding one shard reads K others, so it transfers as much as the content's size.
     movedBytes += content.sizeBytes * weight;
     for (const index of missing) {
-      const why = reasonOf(sources, content.placement[index] ?? null);
-      shortOn.set(why, (shortOn.get(why) ?? 0) + weight);
+      const id = content.placement[index] ?? null;
+      shortOn.set(id, (shortOn.get(id) ?? 0) + weight);
     }
   }
   const objects = bySpare.map(Math.round);
   const found = await sources.state.get('state', rebalanceKey);
   const row = found === undefined ? undefined : decodeRebalanceRow(found);
   const reasons = [
-    ...[...shortOn].map(([why, count]) => `${Math.round(count)} shards ${why}`),
+    ...[...shortOn].map(([id, count]) => reasonOf(sources, id, Math.round(count))),
     ...(shortOn.size > 0 && sources.isRepairPaused?.() === true
       ? ['an administrator has paused repair']
       : []),
@@ -171,14 +172,16 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
   };
 }
 
-function reasonOf(sources: ViewSources, id: number | null): string {
+function reasonOf(sources: ViewSources, id: number | null, shards: number): string {
   const node = id === null ? undefined : sources.nodes().find((candidate) => candidate.id === id);
   if (node === undefined)
-    return id === null ? 'found no node to go to' : `were on node ${id}, a member no more`;
+    return id === null
+      ? `${counted(shards, 'shard')} found no node to go to`
+      : `${counted(shards, 'shard was', 'shards were')} on node ${id}, a member no more`;
   const state = node.state();
   return state === 'up'
-    ? `are missing or damaged on node ${node.id}, which is up`
-    : `wait for node ${node.id}, which is ${state}`;
+    ? `${counted(shards, 'shard is', 'shards are')} missing or damaged on node ${node.id}, which is up`
+    : `${counted(shards, 'shard waits', 'shards wait')} for node ${node.id}, which is ${state}`;
 }
 
 function reasonsToMove(row: RebalanceRow): string[] {

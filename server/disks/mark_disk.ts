@@ -62,7 +62,7 @@ export async function markDisk(disk: string, options: MarkOptions): Promise<Mark
     ),
     ...(marked.length > 0 && (await isOnSystemDisk(disk))
       ? [
-          `${disk} is on the system disk; if a disk of its own belongs there, stop s3d, empty the folder, mount the disk and run this again`,
+          `${disk} is on the system disk; if a disk of its own belongs there, stop s3d, empty the folder, mount the disk and replace it again`,
         ]
       : []),
   ];
