@@ -58,6 +58,13 @@ beforeAll(async () => {
     },
     'by-acl': { acl },
     'by-policy': { policy: document(allow('s3:GetObject', 'by-policy/*', everybody)) },
+    'their-folders': {
+      policy: document(
+        allow('s3:GetObject', 'their-folders/a/*', everybody),
+        allow('s3:GetObject', 'their-folders/b/*', everybody),
+        allow('s3:PutObject', 'their-folders/c/*', everybody),
+      ),
+    },
     homes: { versioning: 'Enabled' },
     team: {
       policy: document(
@@ -132,6 +139,18 @@ test('lists the buckets of the account with their counters and marks', async () 
     ['team', false],
   ]);
   expect(page.buckets[3]).toMatchObject({ versioning: 'Enabled', usage: { bytes: 5, versions: 5 } });
+});
+
+test('names the folders that anybody can read, but only those that the caller could find', async () => {
+  const publicTo = async (caller: Credential, name: string) =>
+    (JSON.parse((await send(`GET /account/buckets/${name}`, basic(caller))).body) as AccountBucket)
+      .public_prefixes;
+  expect(await publicTo(alice, 'by-policy')).toEqual(['']);
+  expect(await publicTo(alice, 'blocked')).toEqual([]);
+  expect(await publicTo(alice, 'their-folders')).toEqual(['a/', 'b/']);
+  const policies = rightsOf(prefixPolicy({ bucket: 'their-folders', prefix: 'a/deep/', access: 'read' }));
+  const narrow = user('deep', { policy: alice.policy, limits: [{ kind: 'key', policies }] });
+  expect(await publicTo(narrow, 'their-folders')).toEqual(['a/']);
 });
 
 const homeFolders = document(

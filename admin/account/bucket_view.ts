@@ -61,7 +61,7 @@ export class BucketView {
         mayBeGranted(credential, { action, bucket: bucket.name }),
       );
       const exceedsPublic = (): boolean => {
-        const anonymous = new CallerRights(this.#c, { ...this.#options, isAnonymous: true });
+        const anonymous = this.#anonymous();
         return places.some(({ prefix, list, read, write }) => {
           const open = placeAt(prefix, { bucket, rights: anonymous });
           return (list && !open.list) || (read && !open.read) || (write && !open.write);
@@ -75,10 +75,26 @@ export class BucketView {
         isOwnRight: places.length > 0 && (isGranted || exceedsPublic()),
       };
     } catch (error) {
-      // S3 refuses such requests too, and one bucket's policy must not break the list of all.
-      if (error instanceof StepsExceededError || error instanceof PolicyError) return noAccess;
+      if (isFaultOfPolicy(error)) return noAccess;
       throw error;
     }
+  }
+
+  /** The name of a public folder may be all that keeps strangers out, so a caller learns only those that it could find. */
+  #publicPrefixes(bucket: Bucket, { places }: Access): string[] {
+    const mayKnow = (prefix: string): boolean =>
+      places.some((own) => own.prefix.startsWith(prefix) || (own.list && prefix.startsWith(own.prefix)));
+    try {
+      const open = this.#finder.find(bucket, this.#anonymous());
+      return open.filter(({ read, prefix }) => read && mayKnow(prefix)).map(({ prefix }) => prefix);
+    } catch (error) {
+      if (isFaultOfPolicy(error)) return [];
+      throw error;
+    }
+  }
+
+  #anonymous(): CallerRights {
+    return new CallerRights(this.#c, { ...this.#options, isAnonymous: true });
   }
 
   #describe(bucket: Bucket, access: Access): AccountBucket {
@@ -87,6 +103,7 @@ export class BucketView {
     const isServed = maintenance?.servedBuckets.includes(name) === true;
     const { bytes = 0, versions = 0 } = amounts.get(name) ?? {};
     const versioning = settings.get('versioning');
+    const isPublic = access.seesSettings && isPublicBucket(bucket, bucketPolicies);
     return {
       name,
       created: new Date(bucket.createdMs).toISOString(),
@@ -97,13 +114,19 @@ export class BucketView {
         ? {
             versioning: versioning === 'Enabled' || versioning === 'Suspended' ? versioning : 'Off',
             object_lock: settings.has('object-lock'),
-            public: isPublicBucket(bucket, bucketPolicies),
+            public: isPublic,
           }
         : { versioning: null, object_lock: null, public: null }),
+      public_prefixes: isPublic ? this.#publicPrefixes(bucket, access) : [],
       serves_directory: isServed,
       usage: access.seesUsage && !isServed ? { bytes, versions, ...describeLimits(bucket) } : null,
     };
   }
+}
+
+/** S3 refuses such requests too, and one bucket's policy must not break the list of all. */
+function isFaultOfPolicy(error: unknown): boolean {
+  return error instanceof StepsExceededError || error instanceof PolicyError;
 }
 
 interface Access {

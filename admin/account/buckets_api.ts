@@ -25,6 +25,9 @@ const bucket = named('AccountBucket', {
     .describe(
       "Whether the bucket's policy, its ACL or the config lets everybody in, and nothing blocks that.",
     ),
+  public_prefixes: z
+    .array(text)
+    .describe('Prefixes below which anybody may read objects. More than these may be public.'),
   serves_directory: z.boolean(),
   usage: named('AccountBucketUsage', {
     bytes: z.int(),

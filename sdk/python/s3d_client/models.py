@@ -57,6 +57,8 @@ AccountBucket = TypedDict("AccountBucket", {
     "object_lock": bool | None,
     # Whether the bucket's policy, its ACL or the config lets everybody in, and nothing blocks that.
     "public": bool | None,
+    # Prefixes below which anybody may read objects. More than these may be public.
+    "public_prefixes": list[str],
     "serves_directory": bool,
     # Null unless the caller may list the whole bucket, and for a served directory.
     "usage": "AccountBucketUsage | None",

@@ -58,6 +58,8 @@ export interface AccountBucket {
   object_lock: boolean | null;
   /** Whether the bucket's policy, its ACL or the config lets everybody in, and nothing blocks that. */
   public: boolean | null;
+  /** Prefixes below which anybody may read objects. More than these may be public. */
+  public_prefixes: string[];
   serves_directory: boolean;
   /** Null unless the caller may list the whole bucket, and for a served directory. */
   usage: AccountBucketUsage | null;
