@@ -23,12 +23,13 @@ const ways = [
 ] as const;
 
 interface LoginProps {
-  readonly error: string | undefined;
+  readonly error?: string;
+  readonly notice?: string | undefined;
   readonly onSession: (session: Session) => void;
 }
 
 /** Offers the providers, and always the local ways beside them. A secret is sent once and not kept. */
-export function Login({ error, onSession }: LoginProps): VNode {
+export function Login({ error, notice, onSession }: LoginProps): VNode {
   const choices = useLoaded(
     async () => JSON.parse((await send('/console/login')).responseText) as LoginChoices,
     [],
@@ -45,6 +46,11 @@ export function Login({ error, onSession }: LoginProps): VNode {
     <main class="login card">
       <img src="/console/icon.svg" alt="" />
       <h1>Sign in to s3d</h1>
+      {notice !== undefined && (
+        <p class="notice good" role="status">
+          {notice}
+        </p>
+      )}
       <Alert message={leaving.error ?? error ?? choices.error} />
       {choices.value?.oidc.map(({ name, label }) => (
         <button key={name} onClick={() => leaving.run(() => beginProviderLogin(name))}>

@@ -7,12 +7,12 @@ import { Shell } from './shell.tsx';
 import { keepFocus } from './ui/focus.ts';
 import { currentTheme, setTheme } from './ui/theme.ts';
 
-function showLogin(error?: string): void {
-  render(<Login error={error} onSession={showRooms} />, document.body);
+function showLogin(messages: { readonly error?: string; readonly notice?: string | undefined } = {}): void {
+  render(<Login {...messages} onSession={showRooms} />, document.body);
 }
 
 function showRooms(session: Session): void {
-  session.ended.addEventListener('abort', () => showLogin());
+  session.ended.addEventListener('abort', () => showLogin({ notice: session.farewell }));
   render(<Shell session={session} />, document.body);
 }
 
@@ -32,5 +32,5 @@ try {
   if (session === undefined) showLogin();
   else showRooms(session);
 } catch (error) {
-  showLogin(messageOf(error));
+  showLogin({ error: messageOf(error) });
 }

@@ -8,6 +8,8 @@ export class Session {
   readonly person: Person;
   readonly #tokens: Tokens;
   readonly #end = new AbortController();
+  /** What the login page says after the session has ended. */
+  farewell: string | undefined;
 
   private constructor(person: Person, tokens: Tokens) {
     this.person = person;
@@ -91,7 +93,9 @@ export class Session {
   /** Changes the user's password. A session that began with the old one ends. */
   async changePassword(passwords: Readonly<Record<'old_password' | 'new_password', string>>): Promise<void> {
     await this.send('/console/password', { method: 'POST', body: JSON.stringify(passwords) });
-    if (this.person.login === 'password') this.#end.abort();
+    if (this.person.login !== 'password') return;
+    this.farewell = 'Your password is changed. Sign in with the new one.';
+    this.#end.abort();
   }
 
   async signOut(): Promise<void> {

@@ -7,6 +7,7 @@ import { Dialog, Form } from '../ui/dialog.tsx';
 import { useAction, useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { Alert, Name } from '../ui/parts.tsx';
+import { useLinkGuard } from '../ui/route.ts';
 import type { FormProps, Setting, Target } from './setting.tsx';
 
 interface Props {
@@ -94,6 +95,15 @@ function Draft({ target, setting, loaded }: Props & { readonly loaded: string })
       action.run(() => Promise.reject(new Error(messageOf(error))));
     }
   };
+  useLinkGuard(draft !== stored, (href) =>
+    setDialog(
+      <Dialog title="Leave without saving?" onClose={onClose}>
+        <Form verb="Discard and leave" isDestructive onSubmit={() => location.assign(href)}>
+          <p>{setting.title}: your changes aren't saved yet.</p>
+        </Form>
+      </Dialog>,
+    ),
+  );
   const removal = (
     <Dialog title="Remove this setting?" onClose={onClose}>
       <Form verb="Remove" isDestructive onSubmit={() => commit(setting.blank)}>
@@ -128,7 +138,7 @@ function Draft({ target, setting, loaded }: Props & { readonly loaded: string })
           )}
         </div>
         {theirs !== undefined && (
-          <div class="stack">
+          <div class="stack" ref={reveal}>
             <p class="notice warn" role="alert">
               Not saved: somebody changed this setting after you opened it.
             </p>
@@ -143,29 +153,35 @@ function Draft({ target, setting, loaded }: Props & { readonly loaded: string })
             </div>
           </div>
         )}
-        <Alert message={action.error} />
-        <div class="bar">
-          <button ref={saveButton} class="primary" aria-disabled={action.isBusy}>
-            Save
-          </button>
-          {draft !== stored && (
-            <button type="button" onClick={() => restart(stored, stored)}>
-              Discard changes
+        <div class={draft === stored ? 'stack' : 'stack unsaved'}>
+          <Alert message={action.error} />
+          <div class="bar">
+            <button ref={saveButton} class="primary" aria-disabled={action.isBusy}>
+              Save
             </button>
-          )}
-          <p class="grow quiet" role="status">
-            {status === '' && draft !== stored ? 'Not saved yet.' : status}
-          </p>
-          {setting.isRemovable && stored !== setting.blank && (
-            <button type="button" class="plain" onClick={() => setDialog(removal)}>
-              Remove setting
-            </button>
-          )}
+            {draft !== stored && (
+              <button type="button" onClick={() => restart(stored, stored)}>
+                Discard changes
+              </button>
+            )}
+            <p class="grow quiet" role="status">
+              {status === '' && draft !== stored ? 'Not saved yet.' : status}
+            </p>
+            {setting.isRemovable && stored !== setting.blank && (
+              <button type="button" class="plain" onClick={() => setDialog(removal)}>
+                Remove setting
+              </button>
+            )}
+          </div>
         </div>
       </form>
       {dialog}
     </>
   );
+}
+
+function reveal(box: HTMLElement | null): void {
+  box?.scrollIntoView({ block: 'nearest' });
 }
 
 function formOf(setting: Setting, props: FormProps<string>): VNode {

@@ -14,15 +14,20 @@ export interface InputProps {
   readonly placeholder?: string;
   readonly isRequired?: boolean;
   /** `bytes` takes sizes such as `10 GiB`. `folder` adds the final slash to what is typed. */
-  readonly kind?: 'number' | 'bytes' | 'date' | 'folder';
+  readonly kind?: 'number' | 'days' | 'bytes' | 'date' | 'folder';
   readonly suggestions?: readonly string[] | undefined;
 }
 
 const patterns = {
   number: '\\d+',
+  days: '0*[1-9]\\d*',
   bytes: '\\d+(\\.\\d+)?\\s*([KMGT]i?B|B)?',
   date: undefined,
   folder: undefined,
+};
+const expectations: Partial<Record<keyof typeof patterns, string>> = {
+  days: 'A number of days, at least 1',
+  bytes: 'A size such as 500 MiB or 2 GB',
 };
 
 /** Text field. Text that isn't a number or a size is passed on as it is, so that a mistake never counts as "no limit". */
@@ -40,9 +45,9 @@ export function Input(
         {props.label}
         <input
           type={kind === 'date' ? 'date' : 'text'}
-          inputMode={kind === 'number' ? 'numeric' : undefined}
+          inputMode={kind === 'number' || kind === 'days' ? 'numeric' : undefined}
           pattern={kind && patterns[kind]}
-          title={kind === 'bytes' ? 'A size such as 500 MiB or 2 GB' : undefined}
+          title={kind && expectations[kind]}
           required={props.isRequired}
           placeholder={props.placeholder}
           autocapitalize="off"

@@ -72,7 +72,7 @@ function RuleFields({ at, target }: { readonly at: At; readonly target: Target }
         label="Only names that begin with (prefix)"
         placeholder="Empty for the whole bucket"
       />
-      <Coverage prefix={textAt(conditions.value, 'Prefix')} />
+      <Coverage bucket={target.bucket} prefix={textAt(conditions.value, 'Prefix')} />
       <More
         label="Only certain sizes or tags"
         isUsed={conditions.value.children.some(({ name }) => name !== 'Prefix')}
@@ -106,9 +106,7 @@ function RuleFields({ at, target }: { readonly at: At; readonly target: Target }
             [element('ExpiredObjectDeleteMarker', 'true'), 'Keep, and tidy delete markers'],
           ]}
         />
-        {has('Days') && (
-          <Text at={expiration} path="Days" label="Days after upload" kind="number" isRequired />
-        )}
+        {has('Days') && <Text at={expiration} path="Days" label="Days after upload" kind="days" isRequired />}
         {has('Date') && <Text at={expiration} path="Date" label="Date (UTC)" kind="date" isRequired />}
       </div>
       {has('ExpiredObjectDeleteMarker') && (
@@ -121,7 +119,7 @@ function RuleFields({ at, target }: { readonly at: At; readonly target: Target }
           at={old}
           path="NoncurrentDays"
           label="Delete old versions after (days)"
-          kind="number"
+          kind="days"
           placeholder="Never"
           hint="Counted from when they were replaced."
         />
@@ -140,7 +138,7 @@ function RuleFields({ at, target }: { readonly at: At; readonly target: Target }
         at={at}
         path="AbortIncompleteMultipartUpload/DaysAfterInitiation"
         label="Abort unfinished uploads after (days)"
-        kind="number"
+        kind="days"
         placeholder="Never"
       />
       <p>

@@ -165,7 +165,10 @@ export function LifecycleReview({ target, after, onConfirmed, onClose }: Change)
   const mustConfirm = !isHarmless && (count.state === 'complete' || count.state === 'incomplete');
   const focusField = (box: HTMLElement | null): void => box?.querySelector('input')?.focus();
   return (
-    <Dialog title="What these rules delete today" onClose={onClose}>
+    <Dialog
+      title={count.state === 'refused' ? "These rules can't be saved" : 'What these rules delete today'}
+      onClose={onClose}
+    >
       <Result {...count} />
       {count.state === 'running' && (
         <button type="button" onClick={() => run.stop.abort()}>

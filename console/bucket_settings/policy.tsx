@@ -2,10 +2,14 @@
 import { hasCode } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import { PolicyEditor } from '../policies/editor.tsx';
+import { DestroyForm, Dialog } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
+import { Name } from '../ui/parts.tsx';
 import { Coverage } from './coverage.tsx';
 import { Input, Select } from './inputs.tsx';
 import {
+  addedRisks,
+  canDestroy,
   formatPolicy,
   parsePolicy,
   rulesOf,
@@ -61,6 +65,23 @@ export const publicRules: Setting = {
   format: 'JSON',
   // That would remove the policy's other statements too.
   isRemovable: false,
+  review({ target: { bucket }, before, after, onConfirmed, onClose }) {
+    const added = addedRisks(bucket, { before, after });
+    if (added.length === 0) return undefined;
+    return (
+      <Dialog title="Open this to anybody?" onClose={onClose}>
+        <DestroyForm verb="Make public" name={bucket} onConfirmed={onConfirmed}>
+          <ul>
+            {added.map(({ access, prefix }) => (
+              <li>
+                {accessLabels[access]}: {prefix === '' ? 'the whole bucket' : <Name text={prefix} />}
+              </li>
+            ))}
+          </ul>
+        </DestroyForm>
+      </Dialog>
+    );
+  },
   form({ target: { bucket }, value, onInput }) {
     const parsed = parsePolicy(value);
     const rules = rulesOf(bucket, parsed);
@@ -90,8 +111,8 @@ export const publicRules: Setting = {
                   onInput={(prefix) => replace({ ...rule, prefix })}
                 />
               </div>
-              <Coverage prefix={rule.prefix} />
-              {!['read', 'list'].includes(rule.access) ? (
+              <Coverage bucket={bucket} prefix={rule.prefix} />
+              {canDestroy(rule) ? (
                 <p class="notice warn">
                   Strangers can destroy data {rule.prefix === '' ? 'in the whole bucket' : 'here'}. A key for
                   an application is safer.

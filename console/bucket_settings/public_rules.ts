@@ -102,6 +102,29 @@ export function rulesOf(bucket: string, { statements }: Policy): PublicRule[] {
   return statements.flatMap((statement) => ruleOf(bucket, statement) ?? []);
 }
 
+export function canDestroy({ access }: PublicRule): boolean {
+  return access !== 'read' && access !== 'list';
+}
+
+/** Returns the new rules that open the whole bucket, or let strangers destroy data. */
+export function addedRisks(
+  bucket: string,
+  texts: Readonly<Record<'before' | 'after', string>>,
+): PublicRule[] {
+  const rulesIn = (text: string): PublicRule[] => {
+    try {
+      return rulesOf(bucket, parsePolicy(text));
+    } catch {
+      // Such a policy is edited as text, and the gateway names its mistakes.
+      return [];
+    }
+  };
+  const known = rulesIn(texts.before);
+  return rulesIn(texts.after)
+    .filter((rule) => rule.prefix === '' || canDestroy(rule))
+    .filter((rule) => !known.some(({ access, prefix }) => access === rule.access && prefix === rule.prefix));
+}
+
 /** Replaces the simple rules of a policy. They follow its other statements, whose order doesn't matter. */
 export function withRules(bucket: string, policy: Policy, rules: readonly PublicRule[]): Policy {
   const others = policy.statements.filter((statement) => ruleOf(bucket, statement) === undefined);

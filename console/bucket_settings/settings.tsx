@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { textOf } from '../api/http.ts';
 import { s3Xml } from '../api/s3.ts';
 import { BucketHeader } from '../buckets/frame.tsx';
+import { publicParts, readBucket } from '../buckets/summary.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { Icon, type IconName } from '../ui/icon.tsx';
 import type { PageProps } from '../ui/pages.tsx';
@@ -51,7 +52,7 @@ function sectionOf(setting: Setting): Pick<Section, 'title' | 'state' | 'View'> 
 async function publicState({ session, bucket }: Target): Promise<string> {
   const status = await s3Xml(session, { bucket, query: { policyStatus: '' } });
   return textOf(status, 'IsPublic') === 'true'
-    ? 'Public: open to strangers, at least in part'
+    ? `Public: ${publicParts(await readBucket(session, bucket))}`
     : 'The bucket is private';
 }
 

@@ -4,6 +4,7 @@ import type { Explanation } from '../../admin/access/api.ts';
 import type { User, UserList } from '../../admin/users/api.ts';
 import { ApiError } from '../api/http.ts';
 import { inParallel } from '../api/parallel.ts';
+import { PublicNotice } from '../buckets/marks.tsx';
 import { CheckAccess } from '../policies/check_access.tsx';
 import { Form } from '../ui/dialog.tsx';
 import { useLoaded } from '../ui/hooks.ts';
@@ -26,6 +27,7 @@ export function WhoHasAccess(target: Target): VNode {
   const loaded = useLoaded(() => target.session.json<UserList>('/users'), []);
   return (
     <>
+      <PublicNotice {...target} />
       <div class="bar">
         <a class="button" href={hrefOf('people', { give: target.bucket })}>
           Give somebody access

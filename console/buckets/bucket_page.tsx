@@ -47,13 +47,22 @@ export function BucketPage(props: PageProps & { readonly bucket: string }): VNod
       ) : asked === null && homes.length > 1 ? (
         <ClosedFolder {...props} prefix="" places={places} />
       ) : (
-        <FolderView key={prefix} {...props} prefix={prefix} places={places} />
+        <FolderView
+          key={prefix}
+          {...props}
+          prefix={prefix}
+          places={places}
+          publicPrefixes={summary.value?.public_prefixes ?? []}
+        />
       )}
     </>
   );
 }
 
-function FolderView(props: PageProps & Folder & { readonly places: readonly BucketPlace[] }): VNode {
+function FolderView(
+  props: PageProps &
+    Folder & { readonly places: readonly BucketPlace[]; readonly publicPrefixes: readonly string[] },
+): VNode {
   const { session, queue, bucket, prefix, places } = props;
   const isOpen = places.some((place) => place.list && prefix.startsWith(place.prefix));
   const tried = useLoaded(async () => (isOpen ? 'open' : tryListing(session, props)), []);
@@ -82,6 +91,7 @@ function FolderView(props: PageProps & Folder & { readonly places: readonly Buck
         bucket={bucket}
         prefix={prefix}
         offers={offersIn(prefix, places)}
+        publicPrefixes={props.publicPrefixes}
       />
     </>
   );

@@ -4,6 +4,7 @@ import type { Session } from '../api/session.ts';
 import { useLoaded, type Loaded } from '../ui/hooks.ts';
 
 const maxPages = 50;
+const maxNamed = 3;
 const changeEvent = 's3d-bucket-change';
 
 export interface Reachable {
@@ -49,6 +50,19 @@ export function homesOf({ places }: Pick<AccountBucket, 'places'>): BucketPlace[
   const isBelowListed = (place: BucketPlace): boolean =>
     places.some((other) => other !== place && other.list && place.prefix.startsWith(other.prefix));
   return places.filter((place) => (place.list || place.write) && !isBelowListed(place));
+}
+
+/** Returns the public prefix that covers a key or folder, if one is known. */
+export function publicPrefixOf(key: string, prefixes: readonly string[]): string | undefined {
+  return prefixes.find((prefix) => key.startsWith(prefix));
+}
+
+/** Says what is known to be public in a public bucket. */
+export function publicParts({ public_prefixes: prefixes }: AccountBucket): string {
+  if (prefixes.includes('')) return 'anybody can read all of it';
+  if (prefixes.length === 0) return 'it is open to strangers, at least in part';
+  const more = prefixes.length > maxNamed ? ` and ${prefixes.length - maxNamed} more` : '';
+  return `anybody can read at least ${prefixes.slice(0, maxNamed).join(', ')}${more}`;
 }
 
 export type Offers = Pick<BucketPlace, 'write' | 'delete'>;

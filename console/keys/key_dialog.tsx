@@ -5,6 +5,7 @@ import { hasCode, isDenial } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { PublicNotice } from '../buckets/marks.tsx';
+import { readBucket } from '../buckets/summary.ts';
 import { AccessChoices, BucketSuggestions, prefixPolicy } from '../policies/bucket_access.tsx';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { useLoaded } from '../ui/hooks.ts';
@@ -58,6 +59,13 @@ function Steps(
   const [bucket, setBucket] = useState(props.bucket ?? '');
   const [prefix, setPrefix] = useState(props.prefix ?? '');
   const [done, setDone] = useState<{ readonly made: MadeKey; readonly access: Access }>();
+  const own = useLoaded(
+    async () => (makesUser || bucket === '' ? undefined : readBucket(session, bucket)),
+    [bucket],
+  ).value;
+  const places = own?.places.map((place) => place.prefix) ?? [];
+  const isForeign =
+    places.length > 0 && !places.some((place) => prefix.startsWith(place) || place.startsWith(prefix));
   const listId = useId();
   const first = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => first.current?.focus(), [step]);
@@ -120,8 +128,19 @@ function Steps(
         <Form verb="Next" onSubmit={takePrefix}>
           <label>
             Which folder (prefix) of {bucket}?
-            <input {...plain} name="prefix" placeholder="The whole bucket" defaultValue={prefix} />
+            <input
+              {...plain}
+              name="prefix"
+              placeholder="The whole bucket"
+              list={listId}
+              defaultValue={prefix}
+            />
           </label>
+          <datalist id={listId}>
+            {places.map((place) => (
+              <option value={place} />
+            ))}
+          </datalist>
           <small>
             For example backups/laptop/. The folder need not exist yet. Leave it empty for the whole bucket.
           </small>
@@ -129,6 +148,12 @@ function Steps(
       )}
       {step === 2 && (
         <Form verb="Create key" onSubmit={create}>
+          {isForeign && (
+            <p class="notice warn">
+              You seem to have no rights in <Name text={prefix} />, so the key won't work there. Your folders
+              are <Name text={places.join(', ')} />.
+            </p>
+          )}
           <label>
             Name of the application
             <input {...plain} name="name" required maxLength={64} />
@@ -142,7 +167,7 @@ function Steps(
           <ExpiryField maxDays={props.maxDays} />
           <small>
             {makesUser
-              ? 'The application gets a user of this name, which you find under People.'
+              ? 'The application gets a user of this name, with hyphens for blanks. You find it under People.'
               : 'The key is listed under My keys. It can never do more than you can.'}
           </small>
         </Form>

@@ -30,6 +30,7 @@ interface BrowserProps extends Folder {
   readonly session: Session;
   readonly queue: UploadQueue;
   readonly offers: Offers;
+  readonly publicPrefixes: readonly string[];
 }
 
 /** Shows one folder of a bucket, with everything that can be done in it. */
@@ -211,6 +212,7 @@ export function Browser(props: BrowserProps): VNode {
         key={`${at} ${view.deleted} ${filter}`}
         listing={listing}
         prefix={prefix}
+        publicPrefixes={props.publicPrefixes}
         selected={selected}
         sort={view.sort ?? 'name'}
         needs={(at ?? view.deleted) === undefined ? 's3:ListBucket' : 's3:ListBucketVersions'}

@@ -1,3 +1,4 @@
+import { useLayoutEffect } from 'preact/hooks';
 import { useEvent } from './hooks.ts';
 
 /** The address `#/ROOM/PAGE?PARAMETERS`. It is in the fragment, so that reloads and bookmarks keep it. */
@@ -18,4 +19,20 @@ export function useRoute(): Route {
   const [path = '', ...query] = location.hash.slice(2).split('?');
   const [room = '', page = ''] = path.split('/');
   return { room, page, parameters: new URLSearchParams(query.join('?')) };
+}
+
+/** While `isOn`, a link to another page of the console calls `onLeave` and isn't followed. */
+export function useLinkGuard(isOn: boolean, onLeave: (href: string) => void): void {
+  useLayoutEffect(() => {
+    if (!isOn) return undefined;
+    const onClick = (event: MouseEvent): void => {
+      const href = (event.target as Element).closest('a[href^="#/"]')?.getAttribute('href');
+      const opensTab = event.ctrlKey || event.metaKey || event.shiftKey;
+      if (typeof href !== 'string' || href === location.hash || opensTab || event.defaultPrevented) return;
+      event.preventDefault();
+      onLeave(href);
+    };
+    document.addEventListener('click', onClick);
+    return () => document.removeEventListener('click', onClick);
+  }, [isOn]);
 }

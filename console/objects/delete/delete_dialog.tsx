@@ -63,6 +63,9 @@ export function DeleteDialog(props: DeleteProps): VNode {
           Also delete all versions
         </label>
       )}
+      {allVersions && !session.person.admin && (
+        <small>This needs the right s3:DeleteObjectVersion, which "Read and write" doesn't include.</small>
+      )}
     </RemovalDialog>
   );
 }

@@ -4,6 +4,7 @@ import type { ObjectName } from '../../api/s3.ts';
 import type { Link } from '../../../admin/console/api.ts';
 import type { Session } from '../../api/session.ts';
 import { PublicNotice } from '../../buckets/marks.tsx';
+import { Code } from '../../ui/code.tsx';
 import { Dialog, Form } from '../../ui/dialog.tsx';
 import { readableTime } from '../../ui/format.ts';
 
@@ -32,9 +33,20 @@ export function ShareDialog(props: {
     setLink(await session.json<Link>('/console/share', { method: 'POST', body }));
     if (field('endpoint') !== endpoint) localStorage.setItem(storageKey, field('endpoint'));
   };
+  const path = [object.bucket, ...object.key.split('/')].map(encodeURIComponent).join('/');
+  const ifPublic = (
+    <>
+      <p class="notice warn">This object is in a public place, so it needs no link that expires.</p>
+      <Code label="Public address" text={`${endpoint.replace(/\/$/, '')}/${path}`} />
+    </>
+  );
   return (
     <Dialog title="Share a link" onClose={props.onClose}>
-      <PublicNotice session={session} bucket={object.bucket} />
+      <PublicNotice
+        session={session}
+        bucket={object.bucket}
+        {...(object.versionId === undefined && { object: { key: object.key, ifPublic } })}
+      />
       {link === undefined ? (
         <Form verb="Create link" onSubmit={create}>
           <label>

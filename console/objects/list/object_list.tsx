@@ -2,18 +2,20 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Entry } from '../../api/s3.ts';
+import { publicPrefixOf } from '../../buckets/summary.ts';
 import { isFocusIdle } from '../../ui/focus.ts';
 import { counted, readableTime } from '../../ui/format.ts';
 import { useEvent } from '../../ui/hooks.ts';
 import { Icon } from '../../ui/icon.tsx';
 import { Loading, When } from '../../ui/loaded.tsx';
-import { Name } from '../../ui/parts.tsx';
+import { Badge, Name } from '../../ui/parts.tsx';
 import type { Listing } from './listing.ts';
 import { useVirtualScroll } from './virtual_scroll.ts';
 
 interface ListProps {
   readonly listing: Listing;
   readonly prefix: string;
+  readonly publicPrefixes: readonly string[];
   readonly selected: ReadonlyMap<string, Entry>;
   readonly onToggle: (entry: Entry) => void;
   readonly onToggleAll: () => void;
@@ -217,6 +219,7 @@ function Row(props: {
       <span role="gridcell" class="clip">
         <Icon name={object === undefined ? 'folder' : 'file'} />
         <Name text={key.slice(list.prefix.length) || '(folder marker)'} />
+        {publicPrefixOf(key, list.publicPrefixes) !== undefined && <Badge tone="warn">Public</Badge>}
       </span>
       <span role="gridcell">{isDeleted ? 'Deleted' : object && readableBytes(object.sizeBytes)}</span>
       <span role="gridcell">{object && readableTime(object.modified)}</span>

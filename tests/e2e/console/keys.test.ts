@@ -243,6 +243,14 @@ onEachBackend((visit) => {
     await page.getByText('No keys yet').waitFor();
     await page.evaluate(`localStorage.removeItem('s3d.way')`);
 
+    await button(page, 'Key for an application').click();
+    await page.getByLabel('Which bucket').fill(Bucket);
+    await button(page, 'Next').click();
+    await page.getByLabel('Which folder').fill('bob');
+    await button(page, 'Next').click();
+    await page.getByText('You seem to have no rights in bob/').waitFor();
+    await button(page, 'Close').click();
+
     const wide = await makeKey(page, { bucket: Bucket, prefix: '', name: markup, access: 'Read and write' });
     await button(page, 'Close').click();
     expect(await tryKey(wide, { Bucket, Key: 'ann/file' })).toEqual(thrice('ok'));

@@ -132,6 +132,13 @@ onEachBackend((visit) => {
     await open(Bucket, 'lifecycle');
     await button(page, 'Add rule').click();
     const rule = page.getByRole('group', { name: 'rule 2' });
+    await button(page, 'Save').click();
+    await page.getByRole('dialog', { name: "These rules can't be saved" }).waitFor();
+    await page.keyboard.press('Escape');
+    const days = field('Delete old versions after (days)', rule);
+    await days.fill('0');
+    expect(await days.and(page.locator(':invalid')).count()).toBe(1);
+    await days.fill('');
     await rule.getByLabel('(prefix)').fill('wrong/');
     await field('Current objects', rule).selectOption('Delete from a date on');
     await field('Date (UTC)', rule).fill('2020-01-01');
@@ -205,7 +212,17 @@ onEachBackend((visit) => {
     expect(await statements()).toEqual([deny]);
     await button(rules, 'Use theirs').click();
     await button(rules, 'Add public rule').click();
+    await field('Folder (prefix)').fill('');
+    await button(rules, 'Save').click();
+    await page.getByRole('dialog').getByText('Read objects: the whole bucket').waitFor();
+    await inspect(visit, 'settings-make-public');
+    await page.keyboard.press('Escape');
+    await page.getByRole('link', { name: 'Objects' }).click();
+    await page.getByRole('dialog', { name: 'Leave without saving?' }).waitFor();
+    await page.keyboard.press('Escape');
+    expect(await statements()).toEqual([deny]);
     await field('Folder (prefix)').fill('a*');
+    await rules.getByText('no wildcard').waitFor();
     await save(rules);
     await inspect(visit, 'settings-public');
     expect(await statements()).toMatchObject([deny, { Effect: 'Allow' }]);
@@ -213,6 +230,20 @@ onEachBackend((visit) => {
       (await page.request.get(`${visit.endpoint.url}/shared/${key}`)).status();
     expect([await read('a*/x'), await read('ab/x'), await read('a*-old')]).toEqual([200, 403, 403]);
 
+    await page.getByLabel('Keep strangers out').check();
+    await page.getByRole('link', { name: 'Objects' }).click();
+    await button(page, 'Discard and leave').click();
+    const marked = page.getByRole('row').filter({ hasText: 'Public' });
+    await expect.poll(() => marked.locator('bdi').allTextContents()).toEqual(['a*/']);
+    await inspect(visit, 'objects-public');
+    await marked.click();
+    await page.getByRole('row').getByText('x', { exact: true }).click();
+    await button(page, 'Share').click();
+    const address = await page.getByRole('region', { name: 'Public address' }).innerText();
+    expect((await page.request.get(address)).status()).toBe(200);
+    await inspect(visit, 'share-public');
+
+    await open(Bucket, 'public');
     await page.getByLabel('Keep strangers out').check();
     await save(card('Block Public Access'));
     expect(await read('a*/x')).toBe(403);
@@ -340,6 +371,7 @@ onEachBackend((visit) => {
     await field('Name of the tag').fill('a');
     await button(page, 'Save').click();
     await page.getByText('This needs s3:PutBucketTagging').waitFor();
+    await button(page, 'Discard changes').click();
     await section('Lifecycle rules');
     await button(page, 'Add rule').click();
     await field('Current objects').selectOption('Delete by age');

@@ -157,6 +157,7 @@ test('a user replaces a first password, makes and deletes a key, and changes the
     'New password': 'the third one',
     'Repeat it': 'the third one',
   });
+  await page.getByText('Your password is changed').waitFor();
   await submit({ 'User name': 'bob', Password: 'the third one' });
   await button(page, 'Sign out').waitFor();
   expect(await page.locator('.person bdi').textContent()).toBe('bob');
