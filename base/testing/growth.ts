@@ -18,11 +18,13 @@ export async function growsLinearly<T>(
   const { length, work } = options;
   const small = make(length / factor);
   const large = make(length);
-  let best = Infinity;
+  // The kernel counts a thread's time in ticks, so a single small run may seem to take none.
+  const asMuchInPieces = async (): Promise<void> => {
+    for (let piece = 0; piece < factor; piece += 1) await work(small);
+  };
   for (let attempt = 0; attempt < attempts; attempt += 1) {
-    best = Math.min(best, await cpuMicroseconds(() => work(small)));
-    const allowed = 3 * factor * best + noiseMicroseconds;
-    if ((await cpuMicroseconds(() => work(large))) <= allowed) return true;
+    const excess = (await cpuMicroseconds(() => work(large))) - noiseMicroseconds;
+    if (excess <= 0 || excess <= 3 * (await cpuMicroseconds(asMuchInPieces))) return true;
   }
   return false;
 }
