@@ -4,7 +4,7 @@ import { readableBytes } from '../../base/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';
 import { Badge, Name } from '../ui/parts.tsx';
-import { publicParts, publicPrefixOf, useBucket } from './summary.ts';
+import { publicParts, useBucket } from './summary.ts';
 
 /** Share of a quota from which it is shown as a warning. */
 const nearlyFull = 0.9;
@@ -14,19 +14,19 @@ function PublicMark({ bucket }: { readonly bucket: AccountBucket }): VNode | nul
 }
 
 /** Warns if a bucket is public. It is for dialogs that seem to limit access, such as those for links and keys. */
-export function PublicNotice(props: {
-  readonly session: Session;
-  readonly bucket: string;
-  /** An object, and what to show if it is known to be public. */
-  readonly object?: { readonly key: string; readonly ifPublic: VNode };
+export function PublicNotice(props: { readonly session: Session; readonly bucket: string }): VNode {
+  return <LoadedPublicNotice summary={useBucket(props.session, props.bucket).value} />;
+}
+
+export function LoadedPublicNotice({
+  summary,
+}: {
+  readonly summary: AccountBucket | undefined;
 }): VNode | null {
-  const { value } = useBucket(props.session, props.bucket);
-  if (value?.public !== true) return null;
-  if (props.object !== undefined && publicPrefixOf(props.object.key, value.public_prefixes) !== undefined)
-    return props.object.ifPublic;
+  if (summary?.public !== true) return null;
   return (
     <p class="notice warn">
-      This bucket is public: <Name text={publicParts(value)} />.
+      This bucket is public: <Name text={publicParts(summary)} />.
     </p>
   );
 }

@@ -52,9 +52,8 @@ export function homesOf({ places }: Pick<AccountBucket, 'places'>): BucketPlace[
   return places.filter((place) => (place.list || place.write) && !isBelowListed(place));
 }
 
-/** Returns the public prefix that covers a key or folder, if one is known. */
-export function publicPrefixOf(key: string, prefixes: readonly string[]): string | undefined {
-  return prefixes.find((prefix) => key.startsWith(prefix));
+export function isBelowAny(key: string, prefixes: readonly string[]): boolean {
+  return prefixes.some((prefix) => key.startsWith(prefix));
 }
 
 /** Says what is known to be public in a public bucket. */

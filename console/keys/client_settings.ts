@@ -1,5 +1,6 @@
 /** Settings to paste into S3 clients. Each value is quoted for the language of its text. */
 import { shellQuote as quoted } from '../../base/shell_quote.ts';
+import { encodePath } from '../api/url_path.ts';
 
 export const authorityFile = 's3d-ca.pem';
 /** The names that the gateway's short form of a policy uses. */
@@ -115,7 +116,7 @@ function restic(connection: Connection): ClientSettings {
       : pathProblem(connection);
   if (problem !== undefined) return { client: 'restic', hint: problem };
   // restic reads this as a URL, in which ? and # would end the path.
-  const path = `${bucket}/${prefix}restic`.split('/').map(encodeURIComponent).join('/');
+  const path = encodePath(`${bucket}/${prefix}restic`);
   const command = `restic -o s3.bucket-lookup=path${needsAuthority ? ` --cacert ${authorityPath}` : ''}`;
   return {
     client: 'restic',

@@ -4,7 +4,7 @@ import type { OwnKeys } from '../../admin/console/api.ts';
 import { hasCode, isDenial } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
-import { PublicNotice } from '../buckets/marks.tsx';
+import { LoadedPublicNotice } from '../buckets/marks.tsx';
 import { readBucket } from '../buckets/summary.ts';
 import { AccessChoices, BucketSuggestions, prefixPolicy } from '../policies/bucket_access.tsx';
 import { Dialog, Form } from '../ui/dialog.tsx';
@@ -59,11 +59,11 @@ function Steps(
   const [bucket, setBucket] = useState(props.bucket ?? '');
   const [prefix, setPrefix] = useState(props.prefix ?? '');
   const [done, setDone] = useState<{ readonly made: MadeKey; readonly access: Access }>();
-  const own = useLoaded(
-    async () => (makesUser || bucket === '' ? undefined : readBucket(session, bucket)),
+  const summary = useLoaded(
+    async () => (bucket === '' ? undefined : readBucket(session, bucket)),
     [bucket],
   ).value;
-  const places = own?.places.map((place) => place.prefix) ?? [];
+  const places = makesUser ? [] : (summary?.places.map((place) => place.prefix) ?? []);
   const isForeign =
     places.length > 0 && !places.some((place) => prefix.startsWith(place) || place.startsWith(prefix));
   const listId = useId();
@@ -113,7 +113,7 @@ function Steps(
           </li>
         ))}
       </ol>
-      {step > 0 && <PublicNotice session={session} bucket={bucket} />}
+      {step > 0 && <LoadedPublicNotice summary={summary} />}
       {step === 0 && (
         <Form verb="Next" onSubmit={takeBucket}>
           <label>

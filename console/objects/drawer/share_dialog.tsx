@@ -2,8 +2,10 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ObjectName } from '../../api/s3.ts';
 import type { Link } from '../../../admin/console/api.ts';
+import { encodePath } from '../../api/url_path.ts';
 import type { Session } from '../../api/session.ts';
-import { PublicNotice } from '../../buckets/marks.tsx';
+import { LoadedPublicNotice } from '../../buckets/marks.tsx';
+import { isBelowAny, useBucket } from '../../buckets/summary.ts';
 import { Code } from '../../ui/code.tsx';
 import { Dialog, Form } from '../../ui/dialog.tsx';
 import { readableTime } from '../../ui/format.ts';
@@ -33,20 +35,19 @@ export function ShareDialog(props: {
     setLink(await session.json<Link>('/console/share', { method: 'POST', body }));
     if (field('endpoint') !== endpoint) localStorage.setItem(storageKey, field('endpoint'));
   };
-  const path = [object.bucket, ...object.key.split('/')].map(encodeURIComponent).join('/');
-  const ifPublic = (
-    <>
-      <p class="notice warn">This object is in a public place, so it needs no link that expires.</p>
-      <Code label="Public address" text={`${endpoint.replace(/\/$/, '')}/${path}`} />
-    </>
-  );
+  const summary = useBucket(session, object.bucket).value;
+  const isPublic = object.versionId === undefined && isBelowAny(object.key, summary?.public_prefixes ?? []);
+  const address = `${endpoint.replace(/\/$/, '')}/${encodePath(`${object.bucket}/${object.key}`)}`;
   return (
     <Dialog title="Share a link" onClose={props.onClose}>
-      <PublicNotice
-        session={session}
-        bucket={object.bucket}
-        {...(object.versionId === undefined && { object: { key: object.key, ifPublic } })}
-      />
+      {isPublic ? (
+        <>
+          <p class="notice warn">This object is in a public place, so it needs no link that expires.</p>
+          <Code label="Public address" text={address} />
+        </>
+      ) : (
+        <LoadedPublicNotice summary={summary} />
+      )}
       {link === undefined ? (
         <Form verb="Create link" onSubmit={create}>
           <label>

@@ -2,7 +2,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import type { Entry } from '../../api/s3.ts';
-import { publicPrefixOf } from '../../buckets/summary.ts';
+import { isBelowAny } from '../../buckets/summary.ts';
 import { isFocusIdle } from '../../ui/focus.ts';
 import { counted, readableTime } from '../../ui/format.ts';
 import { useEvent } from '../../ui/hooks.ts';
@@ -219,7 +219,7 @@ function Row(props: {
       <span role="gridcell" class="clip">
         <Icon name={object === undefined ? 'folder' : 'file'} />
         <Name text={key.slice(list.prefix.length) || '(folder marker)'} />
-        {publicPrefixOf(key, list.publicPrefixes) !== undefined && <Badge tone="warn">Public</Badge>}
+        {isBelowAny(key, list.publicPrefixes) && <Badge tone="warn">Public</Badge>}
       </span>
       <span role="gridcell">{isDeleted ? 'Deleted' : object && readableBytes(object.sizeBytes)}</span>
       <span role="gridcell">{object && readableTime(object.modified)}</span>
