@@ -23,13 +23,6 @@ test.each([
     ...ofReplicas.map((device, id) => ({ role: 'db', id, host: 'a', path: '', device }) as const),
   ];
   const lines = diskToleranceLines(health, directories);
-  expect(
-    lines.flatMap((line) =>
-      line
-        .split(';', 1)
-        .join()
-        .match(/\w+ disks?/g),
-    ),
-  ).toEqual(expected);
+  expect(lines.flatMap((line) => line.match(/\w+ disks?/g))).toEqual(expected);
   expect(lines.join().includes('nodes share one file system')).toBe(new Set(ofNodes).size < ofNodes.length);
 });

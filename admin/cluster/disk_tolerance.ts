@@ -30,7 +30,7 @@ export function diskToleranceLines(
   };
   // Folders of one file system look like separate disks in the config.
   const [most = 0] = ofNodes;
-  const reason = most > 1 ? `; ${most} nodes share one file system, which counts as one disk` : '';
+  const reason = most > 1 ? `; ${most} nodes share one file system, and fail together` : '';
   return [
     `${disks(protection.may_fail)} may fail now with all objects readable, and ${disks(protection.may_fail_for_writes)} with writes going on${reason}`,
   ];
