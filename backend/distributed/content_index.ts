@@ -55,9 +55,10 @@ export class EngineContentIndex implements ContentIndex {
   }
 
   async find(contentId: ContentId): Promise<Locator | undefined> {
-    const row = await this.#state.get('objects', contentId);
-    if (row === undefined || (await this.#state.exists('objects', deletedKey(contentId)))) return undefined;
-    return decodeContent(row).locator;
+    // Garbage collection removes the mark and the row together. Read in the other order, the row might still be there
+    // and the mark no longer.
+    if (await this.#state.exists('objects', deletedKey(contentId))) return undefined;
+    return this.locate(contentId);
   }
 
   async locate(contentId: ContentId): Promise<Locator | undefined> {
