@@ -61,8 +61,8 @@ export async function whole(scene: Scene, after: string): Promise<void> {
     if (!isSecond) return 'it was calm only once';
     // Then asks the nodes themselves, because the cluster notices a missing shard only after a moment.
     const { missing, misplaced } = await wholeness.look({ readAll: false });
-    if (missing.length + misplaced === 0) return undefined;
-    return `${missing.length} shards are missing, ${misplaced} lie on no member: ${missing.slice(0, 3).join(', ')}`;
+    if (missing.length + misplaced.length === 0) return undefined;
+    return `${missing.length} shards are missing, ${misplaced.length} lie on no member: ${missing.slice(0, 3).join(', ')}`;
   });
   log(`whole again ${Math.round((performance.now() - startMs) / 1000)} s after ${after}`);
 }

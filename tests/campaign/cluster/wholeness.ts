@@ -4,7 +4,6 @@ import { DistributedState } from '../../../backend/distributed/distributed_state
 import { decodeLocator } from '../../../backend/distributed/locator.ts';
 import { decodeMembers, membersKey, type Member } from '../../../backend/distributed/members/members.ts';
 import { shardLength } from '../../../backend/distributed/stripes.ts';
-import { deletedKey } from '../../../backend/engine/rows/row_keys.ts';
 import { dialPeer, type DialedPeer } from '../../../transport/peer.ts';
 import { ShardClient } from '../../../shards/shard_client.ts';
 import type { Fleet } from './fleet.ts';
@@ -17,8 +16,8 @@ export interface Findings {
   readonly missing: readonly string[];
   /** Shards that no metadata names. */
   readonly orphans: readonly string[];
-  /** Number of objects with shards on nodes that aren't members. */
-  readonly misplaced: number;
+  /** Shards of live content that the metadata places on no member. */
+  readonly misplaced: readonly string[];
   /** Number of the missing shards whose node answered with an error or not at all. */
   readonly unanswered: number;
   /** For each content that isn't deleted, the node of each shard that is really there. */
@@ -64,7 +63,7 @@ export class Wholeness {
     const suspects: { contentId: Uint8Array; locator: Uint8Array; lacks: string[]; nodes: number[] }[] = [];
     const holders: number[][] = [];
     let contents = 0;
-    let misplaced = 0;
+    const misplaced: string[] = [];
     let unanswered = 0;
     const index = new EngineContentIndex(this.#state);
     let startAfter: Uint8Array | undefined;
@@ -75,14 +74,14 @@ export class Wholeness {
         if (content.sizeBytes === 0) continue;
         contents += 1;
         const name = Buffer.from(contentId).toString('hex');
-        const isDeleted = await this.#state.exists('objects', deletedKey(contentId));
         content.placement.forEach((node, i) => named.add(`${node ?? '-'} ${name}/${i}`));
-        if (isDeleted) continue;
+        // Deleted content isn't moved. Garbage collection may have removed it since the page was read.
+        if ((await index.find(contentId)) === undefined) continue;
         const found = await Promise.all(
           content.placement.map(async (node, i) => {
             const client = node === null ? undefined : clients.get(node);
             if (client === undefined) {
-              misplaced += 1;
+              misplaced.push(`${name}/${i} on node ${node ?? '-'}`);
               return false;
             }
             const shard = { contentId, index: i };

@@ -85,10 +85,10 @@ export class Membership {
         await fleet.kill(`node-${id}`);
         await fleet.wipe(id);
         fleet.extraNode = undefined;
-        const { missing, misplaced } = await wholeness.look({ readAll: false });
-        if (misplaced > 0) {
+        const { misplaced } = await wholeness.look({ readAll: false });
+        if (misplaced.length > 0) {
           onViolation(
-            `node ${id} was said to be empty, and ${misplaced} shards are named there: ${missing.slice(0, 3).join(', ')}`,
+            `node ${id} was said to be empty, and ${misplaced.length} shards lie on no member: ${misplaced.slice(0, 3).join(', ')}`,
           );
         }
         return;
