@@ -276,7 +276,14 @@ async function removeLeftovers(): Promise<void> {
 /** Removes a run's namespaces. This also removes their interfaces and the other ends of those. */
 async function removeNamespaces(id: string): Promise<void> {
   const names = (await namespaces()).filter((name) => new RegExp(`^${id}[rh]`).test(name));
-  await ip(names.map((name) => `netns del ${name}`));
+  for (const name of names) {
+    try {
+      await ip([`netns del ${name}`]);
+    } catch (error) {
+      // Runs that start at the same time remove the same leftovers.
+      if ((await namespaces()).includes(name)) throw error;
+    }
+  }
 }
 
 async function namespaces(): Promise<string[]> {
