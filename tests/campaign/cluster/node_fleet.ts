@@ -28,7 +28,7 @@ export const hostsOfNodeFleet = databaseIds.length + firstNodes + 1;
 
 /**
  * Three databases and initially five shard nodes with gateways. Each process has its own host, and a gateway has the ID
- * of its node.
+ * of its node. Each has its own ports too, because without network namespaces all hosts have the same address.
  */
 export class NodeFleet extends Fleet {
   readonly code = { data: 3, parity: 2 };
@@ -66,12 +66,13 @@ export class NodeFleet extends Fleet {
 
   get replicas(): readonly Replica[] {
     return this.#postgres === undefined
-      ? databaseIds.map((id) => ({ id, host: id, port: databasePort }))
+      ? databaseIds.map((id) => ({ id, host: id, port: databasePort + id }))
       : [];
   }
 
-  /** The code allows for two hosts, but the quorum of three databases for one. */
+  /** The code allows for two hosts, but the quorum of three databases for one. On loopback there is only one host. */
   get allowed(): Tolerance {
+    if (!this.options.network.canCut) return { nodes: 2, hosts: 0 };
     return { nodes: 2, hosts: this.#postgres === undefined ? 1 : 2 };
   }
 
@@ -188,7 +189,7 @@ export class NodeFleet extends Fleet {
   gatewayOf(id: number): Address {
     return {
       host: this.options.network.address(this.hostOf(id)),
-      port: 8443 + (id < firstNodes ? 0 : 10 * (id - 4)),
+      port: 8443 + 10 * id,
     };
   }
 
