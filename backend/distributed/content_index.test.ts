@@ -16,15 +16,14 @@ it('does not take deleted content for live when garbage collection removes its r
   expect(await index.find(contentId)).toEqual(locator);
 
   await state.set('objects', deletedKey(contentId), encodeDeleted({ deletedMs: 1 }));
-  const keys = [contentId, deletedKey(contentId)];
-  for (const method of ['get', 'exists'] as const) {
-    const read = state[method].bind(state);
-    vi.spyOn(state, method).mockImplementation(async (table, key) => {
-      const answer = await read(table, key);
-      const operations = keys.map((key) => ({ type: 'delete', table: 'objects', key }) as const);
-      await state.batch({ conditions: [], operations });
-      return answer;
-    });
-  }
+  const thenCollected = async <T>(read: Promise<T>): Promise<T> => {
+    const answer = await read;
+    await state.delete('objects', contentId);
+    await state.delete('objects', deletedKey(contentId));
+    return answer;
+  };
+  const [get, exists] = [state.get.bind(state), state.exists.bind(state)];
+  vi.spyOn(state, 'get').mockImplementation((table, key) => thenCollected(get(table, key)));
+  vi.spyOn(state, 'exists').mockImplementation((table, key) => thenCollected(exists(table, key)));
   expect(await index.find(contentId)).toBeUndefined();
 });
