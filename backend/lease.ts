@@ -1,6 +1,6 @@
 import { essential } from '../s3db/database.ts';
 import type { Logger } from '../base/logger.ts';
-import { encode } from 'cborg';
+import { decode, encode } from 'cborg';
 import { ConditionFailedError } from '../s3db/errors.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import type { GlobalState } from './global_state.ts';
@@ -43,6 +43,9 @@ export class Lease {
   /** Running attempt to take or renew the lease. Callers share it, because of two at the same time one would fail. */
   #acquiring: Promise<boolean> | undefined;
   #seen: { readonly value: Uint8Array; readonly sinceMs: number } | undefined;
+  #wantsHelp = false;
+  /** Whether the row asked for help when this process last wrote it. */
+  #hasAsked = false;
 
   constructor(options: LeaseOptions) {
     this.#options = options;
@@ -50,13 +53,22 @@ export class Lease {
     this.#holder = `${options.holder} ${Buffer.from(options.randomBytes(8)).toString('hex')}`;
   }
 
+  /** Whether another process held the lease at the last attempt, and asked for help with its work. */
+  get isHelpWanted(): boolean {
+    return this.#mine === undefined && this.#seen !== undefined && asksForHelp(this.#seen.value);
+  }
+
+  /** Sets whether the row asks other processes for help. The next `keep` writes a change at once. */
+  askForHelp(wantsHelp: boolean): void {
+    this.#wantsHelp = wantsHelp;
+  }
+
   /**
    * Takes the lease, or renews it when a third of its time has passed. Resolves with false if another process holds it.
    */
   async keep(): Promise<boolean> {
-    if (this.#mine !== undefined && this.#clock.monotonicMs() - this.#renewedMs < this.#options.leaseMs / 3) {
-      return true;
-    }
+    const isFresh = this.#clock.monotonicMs() - this.#renewedMs < this.#options.leaseMs / 3;
+    if (this.#mine !== undefined && isFresh && this.#hasAsked === this.#wantsHelp) return true;
     this.#acquiring ??= this.#acquire().finally(() => (this.#acquiring = undefined));
     return this.#acquiring;
   }
@@ -78,9 +90,14 @@ export class Lease {
     const { state, key } = this.#options;
     const found = await state.get('state', key);
     const nowMs = this.#clock.monotonicMs();
-    if (found !== undefined && !this.#isFree(found, nowMs)) return false;
+    if (found !== undefined && !this.#isFree(found, nowMs)) {
+      this.#mine = undefined;
+      return false;
+    }
+    this.#seen = undefined;
     this.#renewals += 1;
-    const value = encode([version, this.#holder, this.#renewals]);
+    const asks = this.#wantsHelp;
+    const value = encode([version, this.#holder, this.#renewals, ...(asks ? [true] : [])]);
     try {
       await state.batch({
         conditions: [
@@ -97,6 +114,7 @@ export class Lease {
       throw error;
     }
     this.#mine = value;
+    this.#hasAsked = asks;
     this.#renewedMs = nowMs;
     return true;
   }
@@ -108,5 +126,16 @@ export class Lease {
       this.#seen = { value: found, sinceMs: nowMs };
     }
     return nowMs - this.#seen.sinceMs >= this.#options.leaseMs;
+  }
+}
+
+/** Earlier versions never ask, so their work is never shared: they wouldn't know of its partitions. */
+function asksForHelp(row: Uint8Array): boolean {
+  try {
+    const fields: unknown = decode(row);
+    return Array.isArray(fields) && fields[3] === true;
+  } catch {
+    // A row in an unknown format is a lease too, but no request.
+    return false;
   }
 }

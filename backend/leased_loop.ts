@@ -10,6 +10,12 @@ export interface LeasedLoopOptions extends LeaseOptions {
   /** Does one run. Resolves with false if it could not complete its work. */
   readonly turn: (run: LeasedRun) => Promise<unknown>;
   /**
+   * Does a part of the work while another process holds the lease and asks for help. It takes that part with
+   * `PartitionLeases`. Its `keep` resolves with false when help is no longer wanted.
+   * @returns whether it has done something, in which case it is called again without a pause
+   */
+  readonly help?: (run: LeasedRun) => Promise<boolean>;
+  /**
    * Pause after a run and between two attempts to get the lease. A function computes it from the duration of the run.
    */
   readonly pauseMs: number | ((runMs: number) => number);
@@ -36,8 +42,8 @@ export interface LeasedLoopOptions extends LeaseOptions {
 }
 
 /**
- * Background work that only one process of the cluster does at a time: the one that holds the lease. It runs regularly
- * after `start`, and on request. Runs never overlap.
+ * Background work that one process of the cluster leads: the one that holds the lease. It runs regularly after `start`,
+ * and on request. Runs never overlap. The holder does the work alone, unless it asks the others for help.
  */
 export class LeasedLoop {
   readonly #options: LeasedLoopOptions;
@@ -72,6 +78,7 @@ export class LeasedLoop {
         if (waitMs > 0) return waitMs;
         const startMs = clock.monotonicMs();
         await this.runNow();
+        if (this.#isHeldElsewhere && (await this.#help())) return 0;
         if (this.#isHeldElsewhere && heldElsewhereMs !== undefined) return heldElsewhereMs;
         return pauseAfter(clock.monotonicMs() - startMs);
       },
@@ -90,6 +97,14 @@ export class LeasedLoop {
   /** Reports that there may be work. Ends the current pause, or skips the one after the current run. */
   wake(): void {
     this.#loop.wake();
+  }
+
+  /**
+   * Asks the other processes to `help`, or ends that. It takes effect with the holder's next `keep`, and they notice it
+   * when they next try to get the lease. Only a backlog is worth it, because each partition costs two writes.
+   */
+  askForHelp(wantsHelp: boolean): void {
+    this.#lease.askForHelp(wantsHelp);
   }
 
   /**
@@ -112,6 +127,23 @@ export class LeasedLoop {
     await this.#loop.close();
     await this.#running;
     await this.#lease.release();
+  }
+
+  async #help(): Promise<boolean> {
+    const { help, leaseMs, clock = systemClock } = this.#options;
+    const { signal } = this.#loop;
+    if (help === undefined || signal.aborted || !this.#lease.isHelpWanted) return false;
+    let checkedMs = clock.monotonicMs();
+    let isWanted = true;
+    const keep = async (): Promise<boolean> => {
+      if (!isWanted || clock.monotonicMs() - checkedMs < leaseMs / 10) return isWanted;
+      checkedMs = clock.monotonicMs();
+      // If the holder is gone, this takes the lease, and the next run continues the holder's work.
+      if (await this.#lease.keep()) this.wake();
+      isWanted = this.#lease.isHelpWanted;
+      return isWanted;
+    };
+    return help({ signal, keep });
   }
 
   async #run(): Promise<boolean> {
