@@ -17,13 +17,15 @@ MODE ?=
 TRANSPORT ?= auto
 SLOW ?= 0
 ONLY ?=
+OBJECTS ?= 1e5,1e6
+SCALE_OPTIONS ?=
 INSTALLED := node_modules/.package-lock.json
 
 .DEFAULT_GOAL := help
 .PHONY: help run cluster test integration check check-wasm check-source clients e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
 .PHONY: sim-driver sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
 .PHONY: bench bench-content bench-faults bench-garbage bench-idle bench-keys bench-memory bench-million bench-peers bench-policy
-.PHONY: bench-s3db bench-soak bench-sources bench-storage bench-strangers
+.PHONY: bench-s3db bench-scale bench-soak bench-sources bench-storage bench-strangers
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 14
@@ -165,6 +167,9 @@ bench-garbage: $(WASM) ## how many deleted objects a second are removed, also wi
 
 bench-million: $(WASM) ## background jobs beside a million objects: CPU time while idle, a slow node, repair after a lost node
 	node tests/bench/million.ts
+
+bench-scale: $(WASM) ## rows read and CPU time of each background job and of a start, at OBJECTS=1e5,1e6; ONLY=rebuild selects
+	node tests/bench/scale.ts --objects $(OBJECTS) --only '$(ONLY)' $(SCALE_OPTIONS)
 
 bench-idle: $(WASM) ## what each process of a cluster costs that nobody uses: CPU time and memory. TRANSPORT=http2 changes the driver
 	TRANSPORT=$(TRANSPORT) node tests/bench/idle.ts
