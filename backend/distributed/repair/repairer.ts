@@ -40,7 +40,13 @@ export interface RepairerOptions {
  * Result of a repair: `whole` (all shards are present), `gone` (the content was deleted) or `waiting` (some shards are
  * on nodes that don't answer, or no node is available for them).
  */
-type RepairOutcome = 'whole' | 'gone' | 'waiting';
+export type RepairOutcome = 'whole' | 'gone' | 'waiting';
+
+/** Content to repair. `suspected` are indexes of shards that may be damaged although their nodes have them. */
+export interface RepairRequest {
+  readonly contentId: ContentId;
+  readonly suspected: readonly number[];
+}
 
 /**
  * Repairs content. It finds the missing shards itself, rebuilds them from any K others and stores them on their node,
@@ -54,6 +60,18 @@ export class Repairer {
   constructor(options: RepairerOptions) {
     this.#options = options;
     this.room = new Room('repair', options);
+  }
+
+  /** Repairs many contents like `repair`. Resolves with the outcome or the error of each, in their order. */
+  async repairMany(
+    requests: readonly RepairRequest[],
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<PromiseSettledResult<RepairOutcome>[]> {
+    const results: PromiseSettledResult<RepairOutcome>[] = [];
+    for (const { contentId, suspected } of requests) {
+      results.push(...(await Promise.allSettled([this.repair(contentId, { suspected, signal })])));
+    }
+    return results;
   }
 
   /**

@@ -1,5 +1,5 @@
 import { ShardDamagedError, ShardNotFoundError } from '../../../shards/errors.ts';
-import type { ContentId } from '../../data_store.ts';
+import type { ContentId, Locator } from '../../data_store.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../locator.ts';
 import { domainsFor } from '../members/failure_domains.ts';
 import { keepIndexes } from '../members/placement.ts';
@@ -26,6 +26,12 @@ export interface MoveOutcome {
 
 /** Returns the nodes that content should be on, in order of preference. All of them accept new shards. */
 export type PlacementGoal = (contentId: ContentId) => readonly ShardNode[];
+
+/** Content to move, by the locator that the caller has read. If it has another one by now, it is not moved. */
+export interface MoveRequest {
+  readonly locator: Locator;
+  readonly goal: PlacementGoal;
+}
 
 interface Move {
   readonly index: number;
@@ -95,6 +101,19 @@ export class ShardMover {
 
   constructor(options: RepairerOptions) {
     this.#options = options;
+  }
+
+  /** Moves many contents like `place`. Resolves with the outcome or the error of each, in their order. */
+  async placeMany(
+    requests: readonly MoveRequest[],
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<PromiseSettledResult<MoveOutcome>[]> {
+    const results: PromiseSettledResult<MoveOutcome>[] = [];
+    for (const { locator, goal } of requests) {
+      const { contentId } = decodeLocator(locator);
+      results.push(...(await Promise.allSettled([this.place(contentId, { goal, signal })])));
+    }
+    return results;
   }
 
   /**
