@@ -4,6 +4,8 @@ import { systemClock, type Clock } from './clock.ts';
 const rateWindowMs = 60_000;
 /** Shortest time from which a rate or a time left is computed. Also the distance between two samples. */
 const sampleMs = 1000;
+/** A pass is watched for a tenth of its interval, within these limits, before its duration is predicted. */
+const watchMs = { least: 300_000, most: 3_600_000 };
 const maxMessageLength = 500;
 
 /** Remaining work of a job. A field is undefined if it isn't known. */
@@ -26,10 +28,23 @@ export interface JobOptions {
   readonly neverPauses?: string;
   /** How a pause endangers data. Absent if it doesn't. */
   readonly pauseRisk?: string;
+  /**
+   * For a job that must do a whole pass in each interval, and reports its passes with `reached`. `remedy` says what an
+   * operator can do if they take longer.
+   */
+  readonly interval?: { readonly ms: () => number; readonly remedy: string };
   /** Makes the work due, for a job that would otherwise skip it until its time has come. */
   readonly makeDue?: () => void;
   /** Default: the machine's. */
   readonly clock?: Clock | undefined;
+}
+
+/** Why a job can't keep its interval. */
+export interface JobDelay {
+  /** Duration of a whole pass at the measured speed. */
+  readonly passSeconds: number;
+  readonly intervalSeconds: number;
+  readonly remedy: string;
 }
 
 export interface JobStatus extends JobProgress, Pick<JobOptions, 'name' | 'scope' | 'unit'> {
@@ -41,6 +56,8 @@ export interface JobStatus extends JobProgress, Pick<JobOptions, 'name' | 'scope
   readonly done: number;
   readonly errors: number;
   readonly perSecond: number | undefined;
+  /** Undefined while the job keeps its interval, or has none. */
+  readonly delay?: JobDelay | undefined;
   /** End of the last round in milliseconds since 1970. */
   readonly lastRunMs: number | undefined;
   readonly lastError: { readonly atMs: number; readonly message: string } | undefined;
@@ -70,6 +87,8 @@ export class Job {
   #share: number | undefined;
   /** The point of the current pass from which its speed is measured. */
   #from: { readonly atMs: number; readonly share: number } | undefined;
+  /** Duration of the last pass, if it was watched for long enough. */
+  #lastPassMs: number | undefined;
 
   constructor(options: JobOptions) {
     this.options = options;
@@ -135,7 +154,10 @@ export class Job {
 
   /** Records which share of a pass is done, from 0 to 1. Undefined ends the pass. */
   reached(share: number | undefined): void {
-    if (share === undefined || share < (this.#share ?? 0)) this.#from = undefined;
+    if (this.#share !== undefined && (share === undefined || share < this.#share)) {
+      this.#lastPassMs = this.#passMs();
+      this.#from = undefined;
+    }
     if (share !== undefined) this.#from ??= { atMs: this.#clock.monotonicMs(), share };
     this.#share = share;
   }
@@ -170,6 +192,7 @@ export class Job {
       done: this.#done,
       errors: this.#errors,
       perSecond,
+      delay: isActive ? this.#delay() : undefined,
       lastRunMs: this.#lastRunMs,
       lastError: this.#lastError,
     };
@@ -180,6 +203,24 @@ export class Job {
     if (this.isPaused) return 'paused';
     if (this.lease === 'elsewhere') return 'standby';
     return this.#hasFailed || this.lease === 'failed' ? 'failing' : 'idle';
+  }
+
+  /** Returns the duration of the whole current pass at its speed so far; undefined if it is too early to tell. */
+  #passMs(): number | undefined {
+    const [from, share, intervalMs] = [this.#from, this.#share, this.options.interval?.ms()];
+    if (from === undefined || share === undefined || intervalMs === undefined) return undefined;
+    const ms = this.#clock.monotonicMs() - from.atMs;
+    if (ms < Math.min(Math.max(intervalMs / 10, watchMs.least), watchMs.most)) return undefined;
+    if (share > from.share) return ms / (share - from.share);
+    return ms > intervalMs ? ms : undefined;
+  }
+
+  #delay(): JobDelay | undefined {
+    const { interval } = this.options;
+    // The verdict on the last pass holds until there is one on this pass, so that a warning doesn't come and go.
+    const passMs = this.#passMs() ?? this.#lastPassMs;
+    if (interval === undefined || passMs === undefined || passMs <= interval.ms()) return undefined;
+    return { passSeconds: passMs / 1000, intervalSeconds: interval.ms() / 1000, remedy: interval.remedy };
   }
 
   #recentSamples(): { readonly atMs: number; readonly done: number }[] {
