@@ -36,7 +36,11 @@ export class ShardReader {
    * Yields the bytes of a range, which must lie within the shard.
    * @throws ShardDamagedError, ShardNotFoundError (deleted meanwhile)
    */
-  async *read(shardKey: Uint8Array, entry: LiveEntry, range: ByteRange): AsyncGenerator<Uint8Array> {
+  async *read(
+    shardKey: Uint8Array,
+    entry: LiveEntry,
+    range: ByteRange & { readonly onBlock?: (() => void) | undefined },
+  ): AsyncGenerator<Uint8Array> {
     if (range.lengthBytes === 0) return;
     const { blockSizeBytes } = entry;
     const end = range.offset + range.lengthBytes;
@@ -45,6 +49,7 @@ export class ShardReader {
     const ahead: Promise<Uint8Array>[] = [];
     let next = first;
     for (let number = first; number <= last; number += 1) {
+      range.onBlock?.();
       for (; next <= last && next <= number + this.#options.readAheadBlocks; next += 1) {
         const block = this.#readBlock(shardKey, entry, next);
         // If the reader stops early, nobody awaits this promise; prevent an unhandled rejection.

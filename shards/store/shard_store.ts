@@ -4,6 +4,7 @@ import type { LogPoint } from '../../wal/append_log.ts';
 import { StoreActivity } from './activity.ts';
 import { candidates, compactSegment, type CompactedSegment, type CompactionSource } from './compaction.ts';
 import { DamagedShards } from './damaged_shards.ts';
+import { DiskPace, type SharedThread } from './disk_pace.ts';
 import type { FileSystem } from '../../base/files/file_system.ts';
 import { MAX_PAYLOAD_BYTES } from '../../wal/format.ts';
 import type { IndexStorage } from '../../base/level/index_storage.ts';
@@ -64,6 +65,8 @@ export interface ShardStoreOptions {
   /** Aborts the opening, which takes long if the index must be rebuilt. The next one continues the rebuild. */
   readonly signal?: AbortSignal;
   readonly fileSystem?: FileSystem;
+  /** Shared by the stores on this thread. Default: one of its own. */
+  readonly thread?: SharedThread;
   /** Opens the index in the store's subdirectory `index`. Default: a Level database. */
   readonly openIndex?: (directory: string) => Promise<IndexStorage>;
   /** Called for each segment that is read while the index is rebuilt. */
@@ -135,6 +138,16 @@ const MIN_SEALED_DEAD_BYTES = 64 * 1024;
 export class ShardStore implements ShardStorage {
   readonly recovery: StoreRecovery;
   readonly activity = new StoreActivity();
+  readonly pace: DiskPace;
+  /** `get` and `put` for repair and rebalancing. They keep to `pace`, which counts the ordinary ones as clients. */
+  readonly background: Pick<ShardStorage, 'get' | 'put'> = {
+    get: async (shard, range) => {
+      const { stat, body } = await this.#get(shard, range);
+      return { stat, body: this.pace.paced(body, { isWrite: false }) };
+    },
+    put: (shard, options, body, signal) =>
+      this.#put(shard, { options, body: this.pace.paced(body, { isWrite: true, signal }), signal }),
+  };
   /** Free space below which puts are refused. */
   readonly reserveBytes: number;
   /** For other files in the store's directory. Its calls fail with the store, and create nothing once the disk is gone. */
@@ -150,6 +163,7 @@ export class ShardStore implements ShardStorage {
   readonly #damaged: DamagedShards;
   readonly #reader: ShardReader;
   readonly #lineage: LineageFile;
+  readonly #sawClient = (): void => this.pace.clients.saw();
   #compacting = false;
   /** Segments that compaction kept because of damage, with the live bytes that they had then. */
   readonly #kept = new Map<number, number>();
@@ -167,6 +181,7 @@ export class ShardStore implements ShardStorage {
   ) {
     this.reserveBytes = options.log?.reserveBytes ?? RESERVE_BYTES;
     this.fileSystem = parts.fileSystem;
+    this.pace = new DiskPace(options.thread);
     this.#log = parts.log;
     this.#index = parts.index;
     this.#lineage = parts.lineage;
@@ -264,12 +279,26 @@ export class ShardStore implements ShardStorage {
    * end a body that stalls: until then, compaction skips all segments written since the put began.
    * @throws ShardInvalidError, LogFullError, LogFailedError, and whatever `body` throws
    */
-  async put(
+  put(
     shard: ShardKey,
     options: PutOptions,
     body: AsyncIterable<Uint8Array>,
     signal?: AbortSignal,
   ): Promise<ShardStat> {
+    return this.#put(shard, { options, body, signal, onBlock: this.#sawClient });
+  }
+
+  async #put(
+    shard: ShardKey,
+    put: {
+      readonly options: PutOptions;
+      readonly body: AsyncIterable<Uint8Array>;
+      readonly signal: AbortSignal | undefined;
+      readonly onBlock?: () => void;
+    },
+  ): Promise<ShardStat> {
+    const { options, body, signal, onBlock } = put;
+    onBlock?.();
     this.#checkOpen();
     const shardKey = checkShard(shard);
     const { blockSizeBytes, epoch } = checkPutOptions(options);
@@ -284,7 +313,10 @@ export class ShardStore implements ShardStorage {
         blockSizeBytes,
         maxUnsyncedBytes: this.#maxUnsyncedBytes,
         body,
-        onBlock: () => (progress.sizeBytes += blockSizeBytes),
+        onBlock: () => {
+          progress.sizeBytes += blockSizeBytes;
+          onBlock?.();
+        },
       });
       if (written.blocks.length >= MAX_BLOCKS) {
         throw new ShardInvalidError(`body: at most ${MAX_BLOCKS} blocks of ${blockSizeBytes} bytes`);
@@ -319,10 +351,11 @@ export class ShardStore implements ShardStorage {
     }
   }
 
-  async get(
-    shard: ShardKey,
-    range?: ByteRange,
-  ): Promise<{ readonly stat: ShardStat; readonly body: AsyncIterable<Uint8Array> }> {
+  get(shard: ShardKey, range?: ByteRange): ReturnType<ShardStorage['get']> {
+    return this.#get(shard, range, this.#sawClient);
+  }
+
+  async #get(shard: ShardKey, range?: ByteRange, onBlock?: () => void): ReturnType<ShardStorage['get']> {
     this.#checkOpen();
     const shardKey = checkShard(shard);
     const entry = await liveEntry(this.#index, shardKey);
@@ -335,7 +368,7 @@ export class ShardStore implements ShardStorage {
     }
     return {
       stat: statOf(shardKey, entry),
-      body: this.#reader.read(shardKey, entry, { offset, lengthBytes }),
+      body: this.#reader.read(shardKey, entry, { offset, lengthBytes, onBlock }),
     };
   }
 

@@ -1,0 +1,90 @@
+import { ClientActivity } from '../../base/client_activity.ts';
+import { foregroundClock, type Clock } from '../../base/clock.ts';
+import { Pace } from '../../base/pace.ts';
+
+const MIB = 1024 * 1024;
+/** What an operation costs beside its bytes, for the seek and the CPU time. */
+const operationBytes = 128 * 1024;
+/** Rate of repair beside clients. It writes 16 TB in 4 * 10^7 shards in 44 hours. */
+export const busyRepairBytesPerSecond = 128 * MIB;
+/** Short enough that requests get the disk and the thread in between. */
+const burstMs = 20;
+/** Repair counts as going on for this long after its last operation. */
+const repairLingerMs = 2000;
+
+/** Bytes per second, or `auto` for a rate that depends on what else uses the disk. */
+export type DiskRate = number | 'auto';
+
+export interface RepairCost {
+  readonly bytes: number;
+  /** Number of shards that are begun. Default 0. */
+  readonly operations?: number;
+  readonly isWrite?: boolean;
+}
+
+/** What the stores on one thread share with each other and with the gateway there. */
+export class SharedThread {
+  readonly clients: ClientActivity;
+  /**
+   * Limits what repair writes to all these stores while there are clients. Each byte has been read, decoded and encoded
+   * before, so many disks at their own rates would leave the clients no CPU time.
+   */
+  readonly rebuilt: Pace;
+
+  constructor(clock: Clock = foregroundClock) {
+    this.clients = new ClientActivity(clock);
+    const perSecond = (): number => (this.clients.isIdle ? Infinity : busyRepairBytesPerSecond);
+    this.rebuilt = new Pace({ perSecond, burstMs, clock });
+  }
+}
+
+/**
+ * Shares one disk among clients, repair and upkeep, in this order. It is on the node, so it holds however many gateways
+ * repair.
+ */
+export class DiskPace {
+  repairRate: DiskRate = 'auto';
+  readonly clients: ClientActivity;
+  readonly #thread: SharedThread;
+  readonly #clock: Clock;
+  readonly #repair: Pace;
+  #repairedMs = -Infinity;
+
+  constructor(thread?: SharedThread, clock: Clock = foregroundClock) {
+    this.#thread = thread ?? new SharedThread(clock);
+    this.clients = this.#thread.clients;
+    this.#clock = clock;
+    const automatic = (): number => (this.clients.isIdle ? Infinity : busyRepairBytesPerSecond);
+    const perSecond = (): number => (this.repairRate === 'auto' ? automatic() : this.repairRate);
+    this.#repair = new Pace({ perSecond, burstMs, clock });
+  }
+
+  /** Who else wants the disk, for the automatic rates of scrubbing and compaction. */
+  get use(): 'repair' | 'clients' | 'idle' {
+    if (this.#clock.monotonicMs() - this.#repairedMs < repairLingerMs) return 'repair';
+    return this.clients.isIdle ? 'idle' : 'clients';
+  }
+
+  /**
+   * Resolves when repair or rebalancing may do so much more.
+   * @throws the signal's reason if it aborts first
+   */
+  async repair({ bytes, operations = 0, isWrite = false }: RepairCost, signal?: AbortSignal): Promise<void> {
+    this.#repairedMs = this.#clock.monotonicMs();
+    const cost = bytes + operations * operationBytes;
+    const isShared = isWrite && this.repairRate === 'auto';
+    await Promise.all([this.#repair.take(cost, signal), isShared && this.#thread.rebuilt.take(cost, signal)]);
+  }
+
+  /** Passes on the bytes of one shard at the rate of `repair`. */
+  async *paced(
+    body: AsyncIterable<Uint8Array>,
+    { isWrite, signal }: { readonly isWrite: boolean; readonly signal?: AbortSignal | undefined },
+  ): AsyncGenerator<Uint8Array> {
+    await this.repair({ bytes: 0, operations: 1, isWrite }, signal);
+    for await (const chunk of body) {
+      yield chunk;
+      await this.repair({ bytes: chunk.length, isWrite }, signal);
+    }
+  }
+}
