@@ -2,11 +2,17 @@ import { given } from '../../base/given.ts';
 import { essential, type Condition, type Operation } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { ContentId, Locator } from '../data_store.ts';
-import { ARN_PREFIX, deletedKey } from '../engine/rows/row_keys.ts';
+import { ARN_PREFIX, deletedKey, deletedPrefix } from '../engine/rows/row_keys.ts';
 import { decodeContent, encodeContent } from '../engine/rows/rows.ts';
 import type { GlobalState } from '../global_state.ts';
+import { beforePartition, partitionOf } from '../partitions.ts';
 
 const contentIdBytes = 32;
+/**
+ * Prefixes of the other rows in table `objects`: current versions, whose keys can also have 32 bytes, and marks of
+ * deleted content. A content ID is a hash of random bytes, so it begins with neither.
+ */
+const otherPrefixes = [Buffer.from(ARN_PREFIX), Buffer.from(deletedPrefix())];
 
 /**
  * Access to the metadata rows that reference content. Repair reads and changes only the locators in these rows; the
@@ -22,13 +28,20 @@ export interface ContentIndex {
    * Returns the locator of content whose bytes still exist, even if it was deleted. Undefined if no row references it.
    */
   locate(contentId: ContentId): Promise<Locator | undefined>;
-  /** Returns a page of content after `startAfter`, ordered by ID. */
-  list(options: { readonly startAfter: ContentId | undefined; readonly limit: number }): Promise<ContentPage>;
+  /** Returns a page of content, ordered by ID. A page can be short or empty without being the last. */
+  list(request: ContentPageRequest): Promise<ContentPage>;
   /**
    * Replaces the locator `from` by `to` if the given conditions hold. Resolves with false if the content was deleted or
    * moved in the meantime.
    */
   replace(change: LocatorChange): Promise<boolean>;
+}
+
+export interface ContentPageRequest {
+  readonly startAfter: ContentId | undefined;
+  readonly limit: number;
+  /** Lists only this partition of the IDs (see partitions.ts), and reads no row of another. */
+  readonly partition?: number | undefined;
 }
 
 export interface ContentPage {
@@ -66,22 +79,20 @@ export class EngineContentIndex implements ContentIndex {
     return row === undefined ? undefined : decodeContent(row).locator;
   }
 
-  async list(options: {
-    readonly startAfter: ContentId | undefined;
-    readonly limit: number;
-  }): Promise<ContentPage> {
-    const page = await this.#state.scan({
-      table: 'objects',
-      prefix: new Uint8Array(0),
-      limit: options.limit,
-      ...given({ startAfter: options.startAfter }),
-    });
+  async list({ startAfter, limit, partition }: ContentPageRequest): Promise<ContentPage> {
+    // A scan has no upper bound but its prefix, so a partition is read by the first bytes of its IDs.
+    const firstByte = partition === undefined ? undefined : firstByteIn(partition, startAfter);
+    const prefix = firstByte === undefined ? new Uint8Array(0) : Uint8Array.of(firstByte);
+    const page = await this.#state.scan({ table: 'objects', prefix, limit, ...given({ startAfter }) });
     const contents = page.items.flatMap(({ key, value }) => {
-      if (key.byteLength !== contentIdBytes || isOfCurrentVersion(key)) return [];
+      if (key.byteLength !== contentIdBytes || otherPrefixOf(key) !== undefined) return [];
       const { locator } = decodeContent(value);
       return locator === undefined ? [] : [{ contentId: key, locator }];
     });
-    return { contents, next: page.next };
+    if (page.next !== undefined) return { contents, next: pastOtherRows(page.next) };
+    if (firstByte === undefined || firstByte === 0xff) return { contents, next: undefined };
+    const next = Uint8Array.of(firstByte + 1, 0, 0, 0);
+    return { contents, next: partitionOf(next) === partition ? next : undefined };
   }
 
   async replace(change: LocatorChange): Promise<boolean> {
@@ -111,10 +122,20 @@ export class EngineContentIndex implements ContentIndex {
   }
 }
 
-/**
- * Returns whether a row key belongs to the current version of an object, and is not a content ID. Such a row key can
- * also have 32 bytes if the names of bucket and object are short, but it begins with a prefix that a hash never has.
- */
-function isOfCurrentVersion(key: Uint8Array): boolean {
-  return Buffer.from(key.subarray(0, ARN_PREFIX.length)).toString('latin1') === ARN_PREFIX;
+/** Returns the first byte of the next IDs of a partition. */
+function firstByteIn(partition: number, startAfter: Uint8Array | undefined): number {
+  const first = partition === 0 ? 0 : (beforePartition(partition)[0] ?? 0) + 1;
+  return Math.max(first, startAfter?.[0] ?? 0);
+}
+
+function otherPrefixOf(key: Uint8Array): Buffer | undefined {
+  return otherPrefixes.find(
+    (prefix) => key[0] === prefix[0] && prefix.equals(key.subarray(0, prefix.length)),
+  );
+}
+
+/** Returns the key itself, or one after all rows of its kind if it is no content ID. They can be half of the table. */
+function pastOtherRows(key: Uint8Array): Uint8Array {
+  const prefix = otherPrefixOf(key);
+  return prefix === undefined ? key : Buffer.concat([prefix, Buffer.alloc(contentIdBytes + 1, 0xff)]);
 }
