@@ -4,7 +4,7 @@ import { MalformedBytesError } from '../byte_codec.ts';
 import { hasCode } from '../files/system_errors.ts';
 import { LevelDamagedError } from './damage.ts';
 import { readLogFile } from './log_file.ts';
-import { readManifest, type LevelVersion } from './manifest.ts';
+import { readManifest, type LevelVersion, type TableFacts } from './manifest.ts';
 import { checkTableFile } from './table_file.ts';
 
 /**
@@ -16,10 +16,27 @@ import { checkTableFile } from './table_file.ts';
  * passed on, and the reason of an aborted `signal`
  */
 export async function checkLevel(directory: string, signal?: AbortSignal): Promise<void> {
+  for (const { name, sizeBytes } of (await checkAllButTables(directory)).tables) {
+    signal?.throwIfAborted();
+    await checkTable(join(directory, name), sizeBytes);
+  }
+}
+
+/** A table file that the MANIFEST names. */
+export type LiveTable = NumberedFile & TableFacts;
+
+/**
+ * Checks the MANIFEST and the logs of a closed database, and that no table is missing. Returns the tables, and the names
+ * of all files.
+ * @throws like `checkLevel`
+ */
+export async function checkAllButTables(
+  directory: string,
+): Promise<{ readonly tables: readonly LiveTable[]; readonly names: readonly string[] }> {
   const names = await namesIn(directory);
   const present = filesAmong(names);
   if (!names.includes('CURRENT')) {
-    if (present.logs.length + present.tables.size + present.manifests === 0) return;
+    if (present.logs.length + present.tables.size + present.manifests === 0) return { tables: [], names };
     throw new LevelDamagedError(`${directory}: CURRENT is missing`);
   }
   const version = await readVersion(directory, names, present.logs);
@@ -27,12 +44,12 @@ export async function checkLevel(directory: string, signal?: AbortSignal): Promi
     directory,
     present.logs.filter((log) => isLive(version, log.number)),
   );
-  for (const [number, sizeBytes] of version.tables) {
-    signal?.throwIfAborted();
+  const tables = [...version.tables].map(([number, facts]) => {
     const name = present.tables.get(number);
     if (name === undefined) throw new LevelDamagedError(`${directory}: table ${number} is missing`);
-    await naming(join(directory, name), (path) => checkTable(path, sizeBytes));
-  }
+    return { number, name, ...facts };
+  });
+  return { tables, names };
 }
 
 interface NumberedFile {
@@ -110,16 +127,23 @@ async function checkLogs(directory: string, logs: readonly NumberedFile[]): Prom
   }
 }
 
-async function checkTable(path: string, sizeBytes: number): Promise<void> {
-  const file = await open(path, 'r');
-  try {
-    const { size } = await file.stat();
-    if (size !== sizeBytes)
-      throw new LevelDamagedError(`it has ${size} bytes, the MANIFEST says ${sizeBytes}`);
-    await checkTableFile(file, sizeBytes);
-  } finally {
-    await file.close();
-  }
+/**
+ * Checks one table.
+ * @param sizeBytes its size according to the MANIFEST, if that still names it
+ * @throws like `checkLevel`
+ */
+export function checkTable(path: string, sizeBytes?: number): Promise<void> {
+  return naming(path, async () => {
+    const file = await open(path, 'r');
+    try {
+      const { size } = await file.stat();
+      if (sizeBytes !== undefined && size !== sizeBytes)
+        throw new LevelDamagedError(`it has ${size} bytes, the MANIFEST says ${sizeBytes}`);
+      await checkTableFile(file, size);
+    } finally {
+      await file.close();
+    }
+  });
 }
 
 async function naming<T>(path: string, check: (path: string) => Promise<T>): Promise<T> {

@@ -8,19 +8,25 @@ export interface LevelIterator<T> extends LevelCursor<T>, AsyncIterable<T> {
   all(): Promise<T[]>;
 }
 
-/** An iterator whose reads wait for their turn at the disk. */
-export class QueuedIterator<T> implements LevelIterator<T> {
+/** Returns a cursor whose reads wait for their turn at the disk. */
+export function queuedCursor<T>(cursor: LevelCursor<T>, calls: DiskCalls): LevelCursor<T> {
+  return {
+    nextv: (size) => calls.run(() => cursor.nextv(size)),
+    seek: (target) => cursor.seek(target),
+    close: () => cursor.close(),
+  };
+}
+
+export class CursorIterator<T> implements LevelIterator<T> {
   readonly #cursor: LevelCursor<T>;
-  readonly #calls: DiskCalls;
   #reading: Promise<unknown> | undefined;
 
-  constructor(cursor: LevelCursor<T>, calls: DiskCalls) {
+  constructor(cursor: LevelCursor<T>) {
     this.#cursor = cursor;
-    this.#calls = calls;
   }
 
   nextv(size: number): Promise<T[]> {
-    const reading = this.#calls.run(() => this.#cursor.nextv(size));
+    const reading = this.#cursor.nextv(size);
     this.#reading = reading;
     return reading;
   }

@@ -3,8 +3,16 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Level } from 'level';
 import { isThere } from '../files/is_there.ts';
-import type { DatabaseOptions, LevelDatabase, LevelOperation, LevelRange } from './level_database.ts';
-import { QueuedIterator, type LevelIterator } from './level_iterator.ts';
+import { BackgroundCheck, forgetCheck, type CheckOptions } from './background_check.ts';
+import { checkedCursor } from './checked_cursor.ts';
+import type {
+  DatabaseOptions,
+  LevelCursor,
+  LevelDatabase,
+  LevelOperation,
+  LevelRange,
+} from './level_database.ts';
+import { CursorIterator, queuedCursor, type LevelIterator } from './level_iterator.ts';
 import { LevelMemory, newestLog } from './level_memory.ts';
 import { DirectoryLockedError, lockHolder } from './lock_holder.ts';
 import { RowCache } from './row_cache.ts';
@@ -39,9 +47,8 @@ export class LevelStore {
   readonly #directory: string;
   readonly #level: LevelDatabase;
   /** Calls begin in their order, so a read that waits here doesn't see a later write. */
-  readonly #calls = new DiskCalls({
-    busy: (waiting) => new Error(`${waiting} reads of a Level are waiting already`),
-  });
+  readonly #calls: DiskCalls;
+  readonly #check: BackgroundCheck | undefined;
   readonly #memory: LevelMemory;
   #rows: RowCache | undefined;
   readonly #reads = new Set<Promise<unknown>>();
@@ -50,10 +57,9 @@ export class LevelStore {
   #lastWrite: Promise<void> = Promise.resolve();
   #waitingWrites = 0;
 
-  private constructor(
-    level: LevelDatabase,
-    parts: { readonly directory: string; readonly memory: LevelMemory; readonly rows: RowCache | undefined },
-  ) {
+  private constructor(level: LevelDatabase, parts: StoreParts) {
+    this.#calls = parts.calls;
+    this.#check = parts.check;
     this.#directory = parts.directory;
     this.#level = level;
     this.#memory = parts.memory;
@@ -62,10 +68,19 @@ export class LevelStore {
 
   /**
    * Opens the database in `directory` and locks it against other processes. Creates it if it is missing.
-   * @throws DirectoryLockedError
+   * @throws DirectoryLockedError; with `options.check`, the errors of `checkLevel`
    */
   static async open(directory: string, options: LevelStoreOptions = {}): Promise<LevelStore> {
     if (options.mustExist !== true) await makePrivateDirectory(directory);
+    const calls = new DiskCalls({
+      busy: (waiting) => new Error(`${waiting} reads of a Level are waiting already`),
+    });
+    const check = options.check && new BackgroundCheck(directory, { calls, options: options.check });
+    await check?.beforeOpen().catch(async (error: unknown) => {
+      // The files of a database that is in use change and vanish.
+      const holder = await lockHolder(join(directory, 'LOCK'));
+      throw holder === undefined ? error : new DirectoryLockedError(directory, holder);
+    });
     const isNew = !(await hasLevel(directory));
     if (isNew) await markNew(directory);
     const writeBufferSize = options.writeBufferBytes ?? 4 * 1024 * 1024;
@@ -77,9 +92,26 @@ export class LevelStore {
         writeBufferSize,
         createIfMissing: isNew,
       },
-    );
+    ).catch(async (error: unknown) => {
+      await check?.removeLinks();
+      throw error;
+    });
+    await check?.afterOpen().catch(async (error: unknown) => {
+      await level.close();
+      throw error;
+    });
     const rows = options.rowCacheBytes === undefined ? undefined : new RowCache(options.rowCacheBytes);
-    return new LevelStore(level, { directory, memory: new LevelMemory(directory, writeBufferSize), rows });
+    const memory = new LevelMemory(directory, writeBufferSize);
+    return new LevelStore(level, { directory, memory, rows, calls, check });
+  }
+
+  /**
+   * Resolves with true when all files have passed the check that `open` began, and with false if the database is closed
+   * before that or was opened without a check. Rejects with the errors of `checkLevel`. Reads and writes then throw the
+   * same error, and so does the next `open`, unless it is damage that the options tolerate.
+   */
+  get checked(): Promise<boolean> {
+    return this.#check?.result ?? Promise.resolve(false);
   }
 
   /** Number of rows that `get` and `getMany` found in the row cache, and didn't find there. */
@@ -89,19 +121,20 @@ export class LevelStore {
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
     if (this.#rows !== undefined) return (await this.getMany([key]))[0];
-    return this.#read(() => this.#level.get(key));
+    return this.#read([key], () => this.#level.get(key));
   }
 
   /** Returns the values in the order of `keys`, as one consistent view. */
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     const load = (some: Uint8Array[]): Promise<(Uint8Array | undefined)[]> =>
-      this.#read(() => this.#level.getMany(some));
+      this.#read(some, () => this.#level.getMany(some));
+    this.#check?.assertUsable();
     return this.#rows === undefined ? load([...keys]) : this.#rows.read(keys, load);
   }
 
   /**
    * Reads on the calling thread, and so blocks it while the disk hangs: a server must not use this. Writes never have to
-   * wait for such a read, because it creates no snapshot.
+   * wait for such a read, because it creates no snapshot. It doesn't wait for the check of the tables.
    */
   getSync(key: Uint8Array): Uint8Array | undefined {
     if (this.#level.getSync === undefined) throw new TypeError('the Level is on another thread');
@@ -113,12 +146,23 @@ export class LevelStore {
    * the end with `for await` or `all`.
    */
   iterate(range: LevelRange = {}): LevelIterator<[Uint8Array, Uint8Array]> {
-    return new QueuedIterator(this.#level.rows(range), this.#calls);
+    return this.#iterator(this.#level.rows(range), { range, keyOf: ([key]) => key });
   }
 
   /** Like `iterate`, without the values. */
   keys(range: LevelRange = {}): LevelIterator<Uint8Array> {
-    return new QueuedIterator(this.#level.keys(range), this.#calls);
+    return this.#iterator(this.#level.keys(range), { range, keyOf: (key) => key });
+  }
+
+  #iterator<T>(
+    cursor: LevelCursor<T>,
+    reading: { readonly range: LevelRange; readonly keyOf: (item: T) => Uint8Array },
+  ): LevelIterator<T> {
+    const check = this.#check;
+    const queued = queuedCursor(cursor, this.#calls);
+    return new CursorIterator(
+      check?.isPending === true ? checkedCursor(queued, { ...reading, check }) : queued,
+    );
   }
 
   /** Writes all operations atomically; durably unless `sync` is false. Batches are written one after another. */
@@ -168,6 +212,7 @@ export class LevelStore {
 
   /** Runs the action after all earlier writes, and before all later ones. */
   async #inTurn(action: () => Promise<void>): Promise<void> {
+    this.#check?.assertUsable();
     if (this.#waitingWrites >= maxWaitingWrites) {
       throw new Error(`${maxWaitingWrites} batches of a Level are waiting already`);
     }
@@ -188,15 +233,19 @@ export class LevelStore {
     // Reads of a closed database must fail.
     this.#rows = undefined;
     await this.#calls.runEssential(() => this.#level.close());
+    await this.#check?.close();
   }
 
-  async #read<T>(action: () => Promise<T>): Promise<T> {
+  async #read<T>(keys: readonly Uint8Array[], action: () => Promise<T>): Promise<T> {
     const read = this.#calls.run(action);
     this.#reads.add(read);
     try {
       return await read;
     } finally {
       this.#reads.delete(read);
+      // This comes after the read, which must not see a later write. Its error explains that of the read, if any.
+      if (this.#check?.isPending === true)
+        await this.#check.cover(keys.map((key) => ({ first: key, last: key })));
     }
   }
 
@@ -260,7 +309,20 @@ const maxWaitingWrites = 1000;
 
 export type CacheUse = Readonly<Pick<RowCache, 'hits' | 'misses'>>;
 
+interface StoreParts {
+  readonly directory: string;
+  readonly memory: LevelMemory;
+  readonly rows: RowCache | undefined;
+  readonly calls: DiskCalls;
+  readonly check: BackgroundCheck | undefined;
+}
+
 export interface LevelStoreOptions {
+  /**
+   * Checks all files, most of them in the background. No read returns anything from a file that hasn't passed. Default:
+   * nothing is checked.
+   */
+  readonly check?: CheckOptions;
   /** Memory for the most recently read rows. Default: none are kept. */
   readonly rowCacheBytes?: number;
   /** Memory for cached blocks of tables. Default 8 MiB. */
@@ -334,6 +396,7 @@ export function hasLevel(directory: string): Promise<boolean> {
 /** Deletes the files of a Level database, which must be closed. */
 export async function destroyLevel(directory: string): Promise<void> {
   await rm(join(directory, markName), { force: true });
+  await forgetCheck(directory);
   // On Node.js, `Level` is the class of classic-level. The types of `level` only contain what browsers support too.
   await (Level as unknown as { destroy(location: string): Promise<void> }).destroy(directory);
 }
@@ -343,6 +406,7 @@ export async function emptyLevel(directory: string): Promise<void> {
   // Without its mark, what a crash leaves of the database is not trusted.
   await rm(join(directory, markName), { force: true });
   for (const name of await readdir(directory)) if (LEVEL_FILE.test(name)) await rm(join(directory, name));
+  await forgetCheck(directory);
 }
 
 const LEVEL_FILE = /^(?:CURRENT|LOCK|LOG|LOG\.old|MANIFEST-\d+|\d+\.(?:log|ldb|sst|dbtmp))$/;

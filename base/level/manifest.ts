@@ -6,9 +6,21 @@ export interface LevelVersion {
   /** Number of the first log to replay when the database is opened. */
   readonly logNumber: number;
   readonly previousLogNumber: number;
-  /** Size in bytes of each table, by its number. */
-  readonly tables: ReadonlyMap<number, number>;
+  /** The tables by their numbers. */
+  readonly tables: ReadonlyMap<number, TableFacts>;
 }
+
+export interface TableFacts {
+  /** The tables of a level don't overlap, except in level 0. */
+  readonly level: number;
+  readonly sizeBytes: number;
+  /** Smallest and largest key. */
+  readonly first: Uint8Array;
+  readonly last: Uint8Array;
+}
+
+/** Size of the sequence number and type that LevelDB appends to a key. */
+const keySuffixBytes = 8;
 
 const comparator = 1;
 const logNumberTag = 2;
@@ -24,7 +36,7 @@ const previousLogTag = 9;
  * @throws LevelDamagedError, MalformedBytesError
  */
 export function readManifest(records: readonly Uint8Array[]): LevelVersion {
-  const tables = new Map<number, number>();
+  const tables = new Map<number, TableFacts>();
   let logNumber = 0;
   let previousLogNumber = 0;
   for (const record of records) {
@@ -54,11 +66,12 @@ export function readManifest(records: readonly Uint8Array[]): LevelVersion {
           tables.delete(input.varint());
           break;
         case newFile: {
-          input.varint();
+          const level = input.varint();
           const number = input.varint();
-          tables.set(number, input.varint());
-          input.bytes();
-          input.bytes();
+          const sizeBytes = input.varint();
+          const first = input.bytes().subarray(0, -keySuffixBytes);
+          const last = input.bytes().subarray(0, -keySuffixBytes);
+          tables.set(number, { level, sizeBytes, first, last });
           break;
         }
         default:
