@@ -3,6 +3,7 @@ import type { LogPoint, Position, SegmentInfo } from '../../wal/append_log.ts';
 import { readUInt64, writeUInt64 } from '../../wal/format.ts';
 import type { IndexOperation, IndexStorage } from '../../base/level/index_storage.ts';
 import { IndexDamagedError } from '../errors.ts';
+import { RecentShardList } from './recent_shards.ts';
 import {
   blockPosition,
   decodeEntry,
@@ -80,6 +81,7 @@ const CACHE_BYTES = 4 * 1024 * 1024;
  * entry and replacing it. Whoever changes an entry therefore has it in memory by `hold`.
  */
 export class ShardIndex {
+  readonly recent: RecentShardList;
   readonly #storage: IndexStorage;
   readonly #log: IndexedLog;
   #dirty = new Map<string, Entry | undefined>();
@@ -112,6 +114,7 @@ export class ShardIndex {
   private constructor(storage: IndexStorage, log: IndexedLog) {
     this.#storage = storage;
     this.#log = log;
+    this.recent = new RecentShardList(storage);
   }
 
   /**
@@ -375,7 +378,7 @@ export class ShardIndex {
   async flush(position: () => LogPoint): Promise<void> {
     while (this.#flush !== undefined || this.#forgetting.size > 0)
       await (this.#flush ?? Promise.all(this.#forgetting));
-    if (!this.#changed) return;
+    if (!this.#changed && !this.recent.hasChanges) return;
     this.#flush = this.#write(position());
     try {
       await this.#flush;
@@ -404,6 +407,7 @@ export class ShardIndex {
     for (const [name, entry] of taken) {
       put(entryKey(Buffer.from(name, 'latin1')), entry === undefined ? undefined : encodeEntry(entry));
     }
+    for (const [key, isListed] of this.recent.takeChanges()) put(key, isListed ? Buffer.alloc(0) : undefined);
     for (const segment of this.#dirtySegments) {
       const bytes = this.#segments.get(segment);
       put(segmentKey(segment), bytes === undefined ? undefined : numbers(bytes));
@@ -415,7 +419,9 @@ export class ShardIndex {
     }
     const { segment, offset } = position;
     const meta = numbers(segment, offset, this.#nextId, this.#shards, this.#liveBytes, this.#batch);
-    put(META_KEY, Buffer.concat([meta, this.#log.id, numbers(this.#droppedBefore(segment))]));
+    const { completeFrom } = this.recent;
+    const tail = numbers(this.#droppedBefore(segment), ...(completeFrom === undefined ? [] : [completeFrom]));
+    put(META_KEY, Buffer.concat([meta, this.#log.id, tail]));
     put(batchKey(this.#batch), Buffer.alloc(0));
     if (this.#batch > BATCH_MARKERS) put(batchKey(this.#batch - BATCH_MARKERS), undefined);
     try {
@@ -447,6 +453,7 @@ export class ShardIndex {
     this.#shards = at(3);
     this.#liveBytes = at(4);
     this.#batch = at(5);
+    if (body.length >= 80) this.recent.completeFrom = at(9);
     if (newest !== this.#batch || markers !== Math.min(this.#batch, BATCH_MARKERS)) return false;
     for await (const [key, value] of this.#storage.entries(prefixRange(SEGMENT_PREFIX))) {
       const bytes = unsealValue(key, value);
@@ -480,6 +487,7 @@ export class ShardIndex {
   #replace(shardKey: Uint8Array, before: Entry | undefined, entry: Entry | undefined): void {
     if (before !== undefined) this.#count(before, -1);
     if (entry !== undefined) this.#count(entry, 1);
+    this.recent.replaced(shardKey, { before, now: entry });
     const name = nameOf(shardKey);
     this.#dirty.set(name, entry);
     this.#cache.set(name, entry ?? null);

@@ -114,9 +114,6 @@ interface CompactOptions {
 
 /** Compaction reads in bursts of this length, short enough that requests can use the disk in between. */
 const compactionBurstMs = 50;
-/** Maximum number of index entries that one call of `scanRecent` reads, so that each answer comes soon. */
-const maxEntriesPerScan = 100_000;
-const maxRecentShards = 5000;
 /** Free space reserved for compaction, which must copy a segment's live records before it can delete the segment. */
 export const RESERVE_BYTES = 512 * MIB;
 /**
@@ -428,15 +425,12 @@ export class ShardStore implements ShardStorage {
 
   async scanRecent({ since, startAfter }: RecentScan): Promise<RecentShards> {
     this.#checkOpen();
-    const found: ShardStat[] = [];
-    let read = 0;
-    for await (const [shardKey, entry] of this.#index.entries(startAfter && checkShard(startAfter))) {
-      read += 1;
-      if (entry.kind === 'live' && entry.epoch >= since) found.push(statOf(shardKey, entry));
-      if (read === maxEntriesPerScan || found.length === maxRecentShards)
-        return { shards: found, next: { contentId: shardKey.subarray(0, -1), index: shardKey.at(-1) ?? 0 } };
-    }
-    return { shards: found };
+    return this.#index.recent.scan({
+      since,
+      startAfter: startAfter && checkShard(startAfter),
+      index: this.#index,
+      checkpoint: () => this.checkpoint(),
+    });
   }
 
   async usage(): Promise<StorageUsage> {
