@@ -13,12 +13,14 @@ import type {
   ShardStorage,
   RecentScan,
   RecentShards,
+  WholeShard,
 } from './shard_storage.ts';
 import { http3Driver } from '../transport/drivers/http3.ts';
 import { PipeNetwork } from '../transport/drivers/pipe.ts';
 import { TransportError } from '../transport/errors.ts';
 import { ShardClient } from './shard_client.ts';
-import { maxScanLimit, shardMethods } from './shard_protocol.ts';
+import { maxScanLimit, shardMethods, statList } from './shard_protocol.ts';
+import { bySingleCalls } from './single_calls.ts';
 import { shardHandlers } from './shard_server.ts';
 import { collect, endless, failing, list, pieces, sha256, watched } from '../transport/testing/bodies.ts';
 import { Rig } from '../transport/testing/rig.ts';
@@ -76,6 +78,45 @@ describe.each([
     const older = new ShardClient(await rig.pair({ calls }), { deadlineMs: 60_000 });
     await expect(older.mark()).rejects.toMatchObject({ code: 'protocol' });
     expect((await older.usage()).shards).toBe(0);
+  });
+
+  it.each(['current', 'older'])('does background work on a node that is %s', async (age) => {
+    const storage = new MemoryShards();
+    const calls = Object.entries(shardHandlers(storage).calls).filter(
+      ([method]) => age === 'current' || !/background|many/.test(method),
+    );
+    const peer = await rig.pair({ calls: Object.fromEntries(calls) });
+    const { background } = new ShardClient(peer, { deadlineMs: 60_000 });
+    const shards = [1, 70_000, 300_000, 5].map((sizeBytes, index) => ({
+      ...key('a', index),
+      sizeBytes,
+      blockSizeBytes: 4096,
+      epoch: BigInt(index + 1),
+      pieces: [randomBytes(sizeBytes)],
+    }));
+    await background.putMany(shards);
+    const wanted = [{ ...key('b', 0), sizeBytes: 9 }, { ...key('a', 1), sizeBytes: 9 }, ...shards];
+    const stats = await background.statMany(wanted);
+    expect(stats.map((stat) => stat?.sizeBytes)).toEqual([undefined, 70_000, 1, 70_000, 300_000, 5]);
+    const digest = (shard: WholeShard | undefined) =>
+      shard && [shard.epoch, sha256(Buffer.concat(shard.pieces))];
+    expect((await background.getMany(wanted)).map(digest)).toEqual(
+      [undefined, undefined, ...shards].map(digest),
+    );
+    const bytes = randomBytes(200_000);
+    await background.put(key('c', 0), { epoch: 1n, blockSizeBytes: 4096 }, pieces(bytes, 50_000));
+    expect(sha256(await collect((await background.get(key('c', 0))).body))).toBe(sha256(bytes));
+    storage.failure = new LogFullError('no room');
+    await expect(background.putMany(shards)).rejects.toBeInstanceOf(LogFullError);
+  });
+
+  it.each([9, 11])('stores nothing of a batch of 10 bytes whose body has %i', async (sizeBytes) => {
+    const storage = new MemoryShards();
+    const peer = await rig.pair(shardHandlers(storage));
+    const header = statList.encode([{ ...key('a', 0), sizeBytes: 10, blockSizeBytes: 10, epoch: 1n }]);
+    const request = { header, body: list([Buffer.alloc(sizeBytes)]) };
+    await expect(peer.call(shardMethods.putMany, request, { deadlineMs: 60_000 })).rejects.toThrow('batch');
+    expect((await storage.usage()).shards).toBe(0);
   });
 
   it('scans in order and in pages', async () => {
@@ -212,6 +253,7 @@ function text(shard: ShardKey): string {
 
 /** A shard store without a disk. */
 class MemoryShards implements ShardStorage {
+  readonly background = bySingleCalls(this);
   readonly deleted: DeleteOptions[] = [];
   failure: Error | undefined;
   #mark: LineageMark | undefined;

@@ -1,10 +1,12 @@
 import { readWhole } from '../base/read_whole.ts';
 import { given } from '../base/given.ts';
 import type {
+  BackgroundStorage,
   ByteRange,
   DeleteOptions,
   LineageMark,
   MarkChange,
+  NewShard,
   PutOptions,
   RecentScan,
   RecentShards,
@@ -12,7 +14,11 @@ import type {
   ShardStat,
   ShardStorage,
   StorageUsage,
+  WantedShard,
+  WholeShard,
 } from './shard_storage.ts';
+import { joinPieces, splitBody } from './batch_bodies.ts';
+import { bySingleCalls } from './single_calls.ts';
 import { TransportError } from '../transport/errors.ts';
 import { fromRemote } from './remote_errors.ts';
 import {
@@ -30,9 +36,14 @@ import {
   encodePut,
   encodeRecentScan,
   encodeScan,
+  foundEpochList,
+  foundStatList,
+  keyList,
   maxScanLimit,
   shardMethods,
   statBytes,
+  statList,
+  wantedList,
 } from './shard_protocol.ts';
 import type { CallRequest, CallResponse, Peer, PeerState } from '../transport/transport.ts';
 
@@ -54,6 +65,24 @@ const smallBodyBytes = 64 * 1024;
  * the connection are TransportErrors.
  */
 export class ShardClient implements ShardStorage {
+  readonly background: BackgroundStorage = {
+    put: async (shard, options, body, signal) => {
+      // A body can't be sent twice, so ask first whether the node knows the method.
+      const method = await orOlder(
+        this.#statMany([]).then((): string => shardMethods.backgroundPut),
+        () => Promise.resolve(shardMethods.put),
+      );
+      return this.#put(method, { shard, options, body, signal });
+    },
+    get: (shard, range) =>
+      orOlder(this.#get(shardMethods.backgroundGet, { shard, range }), () => this.get(shard, range)),
+    statMany: (shards) => orOlder(this.#statMany(shards), () => this.#older.statMany(shards)),
+    getMany: (shards, signal) =>
+      orOlder(this.#getMany(shards, signal), () => this.#older.getMany(shards, signal)),
+    putMany: (shards, signal) =>
+      orOlder(this.#putMany(shards, signal), () => this.#older.putMany(shards, signal)),
+  };
+  readonly #older = bySingleCalls(this);
   readonly #peer: Peer;
   readonly #deadlineMs: number;
   readonly #signal: AbortSignal | undefined;
@@ -82,18 +111,31 @@ export class ShardClient implements ShardStorage {
   }
 
   /** Stores a shard. Chunks of the body must not be modified after they were yielded. */
-  async put(
+  put(
     shard: ShardKey,
     options: PutOptions,
     body: AsyncIterable<Uint8Array>,
     signal?: AbortSignal,
   ): Promise<ShardStat> {
+    return this.#put(shardMethods.put, { shard, options, body, signal });
+  }
+
+  async #put(
+    method: string,
+    put: {
+      readonly shard: ShardKey;
+      readonly options: PutOptions;
+      readonly body: AsyncIterable<Uint8Array>;
+      readonly signal: AbortSignal | undefined;
+    },
+  ): Promise<ShardStat> {
+    const { shard, options, body, signal } = put;
     const header = encodePut(shard, options);
     const source = new PutSource(body);
     const small = await source.readAhead(smallBodyBytes);
     try {
       const response = await this.#call(
-        shardMethods.put,
+        method,
         { header, body: source },
         { shard, lane: small ? 'small' : 'bulk', ...given({ signal }) },
       );
@@ -106,12 +148,16 @@ export class ShardClient implements ShardStorage {
     }
   }
 
-  async get(
-    shard: ShardKey,
-    range?: ByteRange,
-  ): Promise<{ readonly stat: ShardStat; readonly body: AsyncIterable<Uint8Array> }> {
+  get(shard: ShardKey, range?: ByteRange): ReturnType<ShardStorage['get']> {
+    return this.#get(shardMethods.get, { shard, range });
+  }
+
+  async #get(
+    method: string,
+    { shard, range }: { readonly shard: ShardKey; readonly range: ByteRange | undefined },
+  ): ReturnType<ShardStorage['get']> {
     const response = await this.#call(
-      shardMethods.get,
+      method,
       { header: encodeGet(shard, range) },
       { shard, lane: range !== undefined && range.lengthBytes <= smallBodyBytes ? 'small' : 'bulk' },
     );
@@ -173,6 +219,29 @@ export class ShardClient implements ShardStorage {
     return performance.now() - start;
   }
 
+  async #statMany(shards: readonly ShardKey[]): Promise<readonly (ShardStat | undefined)[]> {
+    const response = await this.#call(shardMethods.statMany, { header: keyList.encode(shards) });
+    return foundStatList.decode(response.header, shards.length);
+  }
+
+  async #getMany(
+    shards: readonly WantedShard[],
+    signal: AbortSignal | undefined,
+  ): Promise<readonly (WholeShard | undefined)[]> {
+    const request = { header: wantedList.encode(shards) };
+    const response = await this.#call(shardMethods.getMany, request, { lane: 'bulk', ...given({ signal }) });
+    const epochs = foundEpochList.decode(response.header, shards.length);
+    const sizes = shards.map(({ sizeBytes }, at) => (epochs[at] === undefined ? 0 : sizeBytes));
+    const bodies = await splitBody(response.body, sizes);
+    return epochs.map((epoch, at) => (epoch === undefined ? undefined : { epoch, pieces: bodies[at] ?? [] }));
+  }
+
+  async #putMany(shards: readonly NewShard[], signal: AbortSignal | undefined): Promise<void> {
+    const body = joinPieces(shards.flatMap(({ pieces }) => pieces));
+    const request = { header: statList.encode(shards), body };
+    await this.#call(shardMethods.putMany, request, { lane: 'bulk', ...given({ signal }) });
+  }
+
   async #call(
     method: string,
     request: CallRequest,
@@ -191,6 +260,16 @@ export class ShardClient implements ShardStorage {
     } catch (error) {
       throw fromRemote(error, options.shard);
     }
+  }
+}
+
+/** Returns the outcome of `call`, or that of `older` if the node doesn't know the method. */
+async function orOlder<T>(call: Promise<T>, older: () => Promise<T>): Promise<T> {
+  try {
+    return await call;
+  } catch (error) {
+    if (!(error instanceof TransportError) || error.code !== 'protocol') throw error;
+    return older();
   }
 }
 

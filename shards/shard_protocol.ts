@@ -16,10 +16,15 @@
  * shard.mark    has change (8), then mark from, mark to         mark
  * shard.ping    nothing                                         nothing
  *
+ * shard.background.put, shard.background.get: as shard.put and shard.get
+ * shard.stat-many  keys                                         for each: found (8), stat if found
+ * shard.get-many   for each: key, size (64)                     for each: found (8), epoch (64); body: those found
+ * shard.put-many   stats; body: the shards                      nothing
+ *
  * mark   has one (8), lineage (16 bytes), point (64)                                    25 bytes
  * ```
  *
- * Older nodes answer `shard.mark` and `shard.recent` like any unknown method.
+ * Older nodes answer `shard.mark` and `shard.recent` like any unknown method, and so the last five.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../base/byte_codec.ts';
 import { given } from '../base/given.ts';
@@ -33,6 +38,7 @@ import type {
   ShardKey,
   ShardStat,
   StorageUsage,
+  WantedShard,
 } from './shard_storage.ts';
 import { TransportError } from '../transport/errors.ts';
 
@@ -46,6 +52,11 @@ export const shardMethods = {
   usage: 'shard.usage',
   mark: 'shard.mark',
   ping: 'shard.ping',
+  backgroundPut: 'shard.background.put',
+  backgroundGet: 'shard.background.get',
+  statMany: 'shard.stat-many',
+  getMany: 'shard.get-many',
+  putMany: 'shard.put-many',
 } as const;
 
 /** Maximum number of shards in the answer to one scan. */
@@ -345,3 +356,65 @@ export function encodeMark(mark: LineageMark | undefined): Uint8Array {
 export function decodeMark(header: Uint8Array): LineageMark | undefined {
   return decode(header, readMark);
 }
+
+/** Header that has one item for each shard of a batch. */
+interface ListHeader<T> {
+  encode(items: readonly T[]): Uint8Array;
+  /** @param count number of items that the header must have */
+  decode(header: Uint8Array, count?: number): T[];
+}
+
+function listHeader<T>(item: {
+  readonly write: (out: ByteWriter, item: T) => void;
+  readonly read: (input: ByteReader) => T;
+}): ListHeader<T> {
+  return {
+    encode: (items) =>
+      encode(items.length * (1 + statBytes), (out) => {
+        for (const each of items) item.write(out, each);
+      }),
+    decode: (header, count) =>
+      decode(header, (input) => {
+        const items: T[] = [];
+        while (input.remaining > 0) items.push(item.read(input));
+        if (count !== undefined && items.length !== count) {
+          throw new MalformedBytesError(`${items.length} answers for ${count} shards`);
+        }
+        return items;
+      }),
+  };
+}
+
+export const keyList = listHeader<ShardKey>({ write: writeKey, read: readKey });
+export const statList = listHeader<ShardStat>({ write: writeStat, read: readStat });
+
+export const foundStatList = listHeader<ShardStat | undefined>({
+  write: (out, stat) => {
+    out.u8(stat === undefined ? 0 : 1);
+    if (stat !== undefined) writeStat(out, stat);
+  },
+  read: (input) => (input.u8() === 0 ? undefined : readStat(input)),
+});
+
+export const wantedList = listHeader<WantedShard>({
+  write: (out, shard) => {
+    writeKey(out, shard);
+    writeCount(out, shard.sizeBytes);
+  },
+  read: (input) => {
+    const { contentId, index } = readKey(input);
+    return { contentId, index, sizeBytes: readCount(input) };
+  },
+});
+
+export const foundEpochList = listHeader<bigint | undefined>({
+  write: (out, epoch) => {
+    out.u8(epoch === undefined ? 0 : 1);
+    out.u64(epoch ?? 0n);
+  },
+  read: (input) => {
+    const isFound = input.u8() !== 0;
+    const epoch = input.u64();
+    return isFound ? epoch : undefined;
+  },
+});

@@ -14,9 +14,16 @@ import {
   encodeStat,
   encodeStats,
   encodeUsage,
+  foundEpochList,
+  foundStatList,
+  keyList,
   maxScanLimit,
   shardMethods,
+  statList,
+  wantedList,
 } from './shard_protocol.ts';
+import { joinPieces, splitBody } from './batch_bodies.ts';
+import { checkBatch } from './store/shard_batches.ts';
 import { bodyOf } from '../transport/bodies.ts';
 import type { Handler, Handlers } from '../transport/transport.ts';
 
@@ -24,15 +31,8 @@ import type { Handler, Handlers } from '../transport/transport.ts';
 export function shardHandlers(storage: ShardStorage): Handlers {
   return {
     calls: {
-      [shardMethods.put]: typed(async (call) => {
-        const { key, options } = decodePut(call.header);
-        return { header: encodeStat(await storage.put(key, options, call.body, call.signal)) };
-      }),
-      [shardMethods.get]: typed(async (call) => {
-        const { key, range } = decodeGet(call.header);
-        const { stat, body } = await storage.get(key, range);
-        return { header: encodeStat(stat), body: typedBody(body) };
-      }),
+      [shardMethods.put]: putHandler(() => storage),
+      [shardMethods.get]: getHandler(() => storage),
       [shardMethods.stat]: typed(async (call) => {
         const stat = await storage.stat(decodeKey(call.header));
         return { header: encodeFound(stat !== undefined, stat) };
@@ -56,8 +56,42 @@ export function shardHandlers(storage: ShardStorage): Handlers {
         header: encodeMark(await storage.mark(decodeMarkChange(call.header))),
       })),
       [shardMethods.ping]: () => Promise.resolve({}),
+      [shardMethods.backgroundPut]: putHandler(() => storage.background),
+      [shardMethods.backgroundGet]: getHandler(() => storage.background),
+      [shardMethods.statMany]: typed(async (call) => ({
+        header: foundStatList.encode(await storage.background.statMany(keyList.decode(call.header))),
+      })),
+      [shardMethods.getMany]: typed(async (call) => {
+        const shards = await storage.background.getMany(wantedList.decode(call.header), call.signal);
+        const header = foundEpochList.encode(shards.map((shard) => shard?.epoch));
+        return { header, body: joinPieces(shards.flatMap((shard) => shard?.pieces ?? [])) };
+      }),
+      [shardMethods.putMany]: typed(async (call) => {
+        const stats = statList.decode(call.header);
+        const sizes = stats.map(({ sizeBytes }) => sizeBytes);
+        checkBatch(sizes);
+        const bodies = await splitBody(call.body, sizes);
+        const shards = stats.map((stat, at) => ({ ...stat, pieces: bodies[at] ?? [] }));
+        await storage.background.putMany(shards, call.signal);
+        return {};
+      }),
     },
   };
+}
+
+function putHandler(storage: () => Pick<ShardStorage, 'put'>): Handler {
+  return typed(async (call) => {
+    const { key, options } = decodePut(call.header);
+    return { header: encodeStat(await storage().put(key, options, call.body, call.signal)) };
+  });
+}
+
+function getHandler(storage: () => Pick<ShardStorage, 'get'>): Handler {
+  return typed(async (call) => {
+    const { key, range } = decodeGet(call.header);
+    const { stat, body } = await storage().get(key, range);
+    return { header: encodeStat(stat), body: typedBody(body) };
+  });
 }
 
 /** Wraps a handler so that errors of the store are sent with their code. */

@@ -40,7 +40,35 @@ export interface ShardStorage {
    * durable.
    */
   mark(change?: MarkChange): Promise<LineageMark | undefined>;
+  readonly background: BackgroundStorage;
 }
+
+/** Limits for the shards of one call of `BackgroundStorage`. */
+export const maxBatchShards = 1024;
+export const maxBatchBytes = 16 * 1024 * 1024;
+
+/**
+ * Calls for repair and rebalancing. The node slows them down to the rate of its disk, and doesn't count them as the work
+ * of clients. Answers are in the order of the shards that were given.
+ */
+export interface BackgroundStorage extends Pick<ShardStorage, 'get' | 'put'> {
+  statMany(shards: readonly ShardKey[]): Promise<readonly (ShardStat | undefined)[]>;
+  /** Reads and checks whole shards. Undefined stands for one that is missing, damaged or of another size. */
+  getMany(shards: readonly WantedShard[], signal?: AbortSignal): Promise<readonly (WholeShard | undefined)[]>;
+  /** Resolves when all shards are durable. After an error, some of them may be stored, each of them completely. */
+  putMany(shards: readonly NewShard[], signal?: AbortSignal): Promise<void>;
+}
+
+export interface WantedShard extends ShardKey {
+  readonly sizeBytes: number;
+}
+
+export interface WholeShard {
+  readonly epoch: bigint;
+  readonly pieces: readonly Uint8Array[];
+}
+
+export interface NewShard extends ShardStat, WholeShard {}
 
 /** A point in the history of a cluster's metadata. */
 export interface LineageMark {

@@ -31,7 +31,7 @@ import {
 import { LogDisk } from './log_disk.ts';
 import { openLocked, type OpenParts } from './log_opening.ts';
 import { withDefaults, type LogOptions } from './log_options.ts';
-import { readRecord, scanSegments } from './log_reader.ts';
+import { readRecord, readRun, scanSegments } from './log_reader.ts';
 import type { RecoveryReport } from './recovery.ts';
 import type { SegmentFiles } from './segment_files.ts';
 import { isNoSpace } from '../base/files/system_errors.ts';
@@ -191,6 +191,11 @@ export class Log implements AppendLog {
 
   async read(position: Position): Promise<StoredRecord> {
     return readRecord({ files: this.#files, identity: this.#identity }, position);
+  }
+
+  /** Reads neighbouring records of one segment at once. For those that are undefined, `read` tells the reason. */
+  readRun(positions: readonly Position[]): Promise<(StoredRecord | undefined)[]> {
+    return readRun({ files: this.#files, identity: this.#identity }, positions);
   }
 
   scan(from?: LogPoint, options: ScanOptions = {}): AsyncGenerator<ScanItem> {

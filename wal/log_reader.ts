@@ -1,6 +1,6 @@
 import { bufferPool } from '../base/buffer_pool.ts';
 import type { LogPoint, Position, ScanItem, ScanOptions, StoredRecord } from './append_log.ts';
-import { RecordDamagedError } from './errors.ts';
+import { RecordDamagedError, SegmentNotFoundError } from './errors.ts';
 import type { File } from '../base/files/file_system.ts';
 import {
   decodeRecordHeader,
@@ -44,6 +44,43 @@ export async function readRecord(source: Source, position: Position): Promise<St
     throw new RecordDamagedError(position, 'the disk cannot read it', { cause: error });
   }
   if (count < lengthBytes) throw new RecordDamagedError(position, 'the segment ends before');
+  return checkRecord(source, { bytes, position });
+}
+
+/**
+ * Reads neighbouring records of one segment, given in its order, with one call to the disk. Undefined stands for a
+ * record for which `readRecord` would throw RecordDamagedError or SegmentNotFoundError, or whose run can't be read.
+ */
+export async function readRun(
+  source: Source,
+  positions: readonly Position[],
+): Promise<(StoredRecord | undefined)[]> {
+  const [first] = positions;
+  if (first === undefined) return [];
+  const end = Math.max(...positions.map(({ offset, lengthBytes }) => offset + lengthBytes));
+  const run = Buffer.allocUnsafeSlow(end - first.offset);
+  let count = 0;
+  try {
+    count = await source.files.withFile(first.segment, (file) => file.read(run, first.offset));
+  } catch (error) {
+    if (!hasCode(error, 'EIO') && !(error instanceof SegmentNotFoundError)) throw error;
+  }
+  return positions.map((position) => {
+    const from = position.offset - first.offset;
+    if (from + position.lengthBytes > count) return undefined;
+    try {
+      return checkRecord(source, { bytes: run.subarray(from, from + position.lengthBytes), position });
+    } catch (error) {
+      if (error instanceof RecordDamagedError) return undefined;
+      throw error;
+    }
+  });
+}
+
+function checkRecord(
+  source: Source,
+  { bytes, position }: { readonly bytes: Buffer; readonly position: Position },
+): StoredRecord {
   const decoded = decodeRecordHeader(source.identity, { bytes, at: 0, place: position });
   if (decoded.kind !== 'header') {
     throw new RecordDamagedError(
@@ -52,7 +89,7 @@ export async function readRecord(source: Source, position: Position): Promise<St
     );
   }
   const { header } = decoded;
-  if (recordLength(header) !== lengthBytes)
+  if (recordLength(header) !== position.lengthBytes)
     throw new RecordDamagedError(position, 'the record has another length');
   const keyEnd = RECORD_HEADER_BYTES + header.keyBytes;
   const payload = bytes.subarray(keyEnd);

@@ -155,6 +155,13 @@ function currentStorage(store: () => ShardStorage | undefined): ShardStorage {
     scanRecent: (...args) => store()?.scanRecent(...args) ?? closed(),
     usage: () => store()?.usage() ?? closed(),
     mark: (...args) => store()?.mark(...args) ?? closed(),
+    background: {
+      put: (...args) => store()?.background.put(...args) ?? closed(),
+      get: (...args) => store()?.background.get(...args) ?? closed(),
+      statMany: (...args) => store()?.background.statMany(...args) ?? closed(),
+      getMany: (...args) => store()?.background.getMany(...args) ?? closed(),
+      putMany: (...args) => store()?.background.putMany(...args) ?? closed(),
+    },
   };
 }
 

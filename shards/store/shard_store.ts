@@ -28,10 +28,12 @@ import {
   SHARD_KEY_BYTES,
   type LiveEntry,
 } from './shard_format.ts';
+import { getMany, putMany, statMany, type BatchSource } from './shard_batches.ts';
 import type { ShardIndex } from './shard_index.ts';
 import { liveEntry, ShardReader } from './shard_reader.ts';
 import { openIndex, type OnReindex, type ReplayReport } from './shard_replay.ts';
 import type {
+  BackgroundStorage,
   DeleteOptions,
   ByteRange,
   LineageMark,
@@ -136,8 +138,11 @@ export class ShardStore implements ShardStorage {
   readonly recovery: StoreRecovery;
   readonly activity = new StoreActivity();
   readonly pace: DiskPace;
-  /** `get` and `put` for repair and rebalancing. They keep to `pace`, which counts the ordinary ones as clients. */
-  readonly background: Pick<ShardStorage, 'get' | 'put'> = {
+  /** These calls keep to `pace`, which counts the ordinary ones as clients. */
+  readonly background: BackgroundStorage = {
+    statMany: (shards) => statMany(this.#batchSource(), shards),
+    getMany: (shards, signal) => getMany(this.#batchSource(), { shards, signal }),
+    putMany: (shards, signal) => putMany(this.#batchSource(), { shards, signal }),
     get: async (shard, range) => {
       const { stat, body } = await this.#get(shard, range);
       return { stat, body: this.pace.paced(body, { isWrite: false }) };
@@ -597,6 +602,21 @@ export class ShardStore implements ShardStorage {
     }
     if (done.length > 0) await this.checkpoint();
     return done;
+  }
+
+  #batchSource(): BatchSource {
+    return {
+      log: this.#log,
+      index: this.#index,
+      pace: this.pace,
+      get: (shard, range) => this.#get(shard, range),
+      put: (shard, options, body, signal) => this.#put(shard, { options, body, signal }),
+      stat: (shard) => this.stat(shard),
+      keyOf: (shard) => {
+        this.#checkOpen();
+        return checkShard(shard);
+      },
+    };
   }
 
   #firstUnsettledSegment(): number {

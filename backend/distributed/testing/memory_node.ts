@@ -15,6 +15,7 @@ import type {
   ShardStorage,
   StorageUsage,
 } from '../../../shards/shard_storage.ts';
+import { bySingleCalls } from '../../../shards/single_calls.ts';
 import type { NodeState, ShardNode } from '../ports.ts';
 
 interface StoredShard {
@@ -34,6 +35,7 @@ export class MemoryNode implements ShardNode, ShardStorage {
   readonly id: number;
   readonly host: string;
   readonly storage: ShardStorage = this;
+  readonly background = bySingleCalls(this);
   weight = 1;
   zone: string | undefined;
   rack: string | undefined;

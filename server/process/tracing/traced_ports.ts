@@ -26,5 +26,6 @@ export function tracedStorage(storage: ShardStorage, nodeId: number): ShardStora
     scanRecent: (...args) => storage.scanRecent(...args),
     usage: () => storage.usage(),
     mark: (...args) => storage.mark(...args),
+    background: storage.background,
   };
 }

@@ -14,6 +14,7 @@ import type {
   ShardStorage,
   StorageUsage,
 } from '../../../shards/shard_storage.ts';
+import { bySingleCalls } from '../../../shards/single_calls.ts';
 import type { BulkObjects } from './bulk_objects.ts';
 
 /** Epoch of the shards that were never written. It has ended long ago. */
@@ -27,6 +28,7 @@ export class BulkNode implements ShardNode, ShardStorage {
   readonly id: number;
   readonly host: string;
   readonly storage = this;
+  readonly background = bySingleCalls(this);
   current: NodeState = 'up';
   /** Time that each call takes longer. */
   delayMs = 0;
