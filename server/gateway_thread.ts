@@ -86,7 +86,7 @@ if (config.tls) {
     server.reloadCertificates(await context.identity.certificate(certificateHost)),
   );
 }
-shutdown.add('S3 listener of a thread', () => server.close(drainMs));
+shutdown.add('S3 listener of a thread', () => server.close(drainMs), { drainsRequests: true });
 
 main.on('message', ({ type }: ToThread) => {
   if (type === 'reload') reloads.request();

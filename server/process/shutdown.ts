@@ -10,7 +10,12 @@ const minPartMs = 1000;
 
 /** Closes the parts of the process, in the reverse order in which they were opened. */
 export class Shutdown {
-  readonly #closers: { readonly name: string; readonly close: () => Promise<void> }[] = [];
+  readonly #closers: {
+    readonly name: string;
+    readonly close: () => Promise<void>;
+    readonly drainsRequests: boolean;
+  }[] = [];
+  readonly #drained = new AbortController();
   readonly #logger: Logger;
   #closing = false;
 
@@ -18,10 +23,15 @@ export class Shutdown {
     this.#logger = logger;
   }
 
+  /** Aborts when the shutdown has begun and the parts that drain the requests of clients are closed. */
+  get drained(): AbortSignal {
+    return this.#drained.signal;
+  }
+
   /** Registers the function that closes a part. If the shutdown has already begun, the part is closed at once. */
-  add(name: string, close: () => Promise<void>): void {
+  add(name: string, close: () => Promise<void>, { drainsRequests = false } = {}): void {
     if (!this.#closing) {
-      this.#closers.push({ name, close });
+      this.#closers.push({ name, close, drainsRequests });
       return;
     }
     close().catch((error: unknown) =>
@@ -38,7 +48,10 @@ export class Shutdown {
     this.#closing = true;
     const deadlineMs = performance.now() + limitMs;
     let clean = true;
-    for (const { name, close } of this.#closers.splice(0).reverse()) {
+    const closers = this.#closers.splice(0).reverse();
+    const lastDraining = closers.findLastIndex(({ drainsRequests }) => drainsRequests);
+    for (const [position, { name, close }] of closers.entries()) {
+      if (position > lastDraining) this.#drained.abort();
       const startMs = performance.now();
       const ms = Math.max(minPartMs, deadlineMs - startMs);
       try {

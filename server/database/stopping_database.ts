@@ -1,0 +1,101 @@
+import { systemClock, type Clock } from '../../base/clock.ts';
+import type { Database } from '../../s3db/database.ts';
+import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+
+/** Time without any answer after which the database counts as away. An election takes less. */
+const silenceMs = 3000;
+/** Time that a call still gets then, in case the database is back. */
+const lastChanceMs = 100;
+
+interface Call {
+  readonly startedMs: number;
+  readonly giveUp: () => void;
+}
+
+/**
+ * The database as the parts of a process use it. While the process stops, they close one after the other, and each would
+ * wait for the deadlines of its calls. So once the database is known to be away, calls fail almost at once.
+ */
+export class StoppingDatabase implements Database {
+  readonly #database: Database;
+  readonly #drained: AbortSignal;
+  readonly #clock: Clock;
+  readonly #calls = new Set<Call>();
+  /** Start of the time in which calls were made and none was answered. */
+  #silentSinceMs: number | undefined;
+  #isWatching = false;
+
+  /** @param options.drained aborts when the process is stopping and no client's request is left */
+  constructor(database: Database, options: { readonly drained: AbortSignal; readonly clock?: Clock }) {
+    this.#database = database;
+    this.#drained = options.drained;
+    this.#clock = options.clock ?? systemClock;
+    this.#drained.addEventListener('abort', () => this.#watch(), { once: true });
+  }
+
+  get(...args: Parameters<Database['get']>): ReturnType<Database['get']> {
+    return this.#call(this.#database.get(...args), UnavailableError);
+  }
+
+  scan(...args: Parameters<Database['scan']>): ReturnType<Database['scan']> {
+    return this.#call(this.#database.scan(...args), UnavailableError);
+  }
+
+  batch(...args: Parameters<Database['batch']>): ReturnType<Database['batch']> {
+    return this.#call(this.#database.batch(...args), UnknownOutcomeError);
+  }
+
+  timeMs(): number | undefined {
+    return this.#database.timeMs();
+  }
+
+  /**
+   * Does nothing. Otherwise the object engine would close the connection too early: after the engine is closed, the
+   * shard nodes still record in the database where their logs end.
+   */
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  #call<T>(answer: Promise<T>, Failure: new (message: string) => Error): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const call = {
+      startedMs: this.#clock.monotonicMs(),
+      giveUp: () => reject(new Failure('the process is stopping, and the database does not answer')),
+    };
+    const settled = (isAnswered: boolean): void => {
+      this.#calls.delete(call);
+      if (isAnswered) this.#silentSinceMs = this.#calls.size === 0 ? undefined : this.#clock.monotonicMs();
+    };
+    this.#calls.add(call);
+    this.#silentSinceMs ??= call.startedMs;
+    answer.then(
+      (result) => {
+        settled(true);
+        resolve(result);
+      },
+      (error: unknown) => {
+        settled(!(error instanceof UnavailableError || error instanceof UnknownOutcomeError));
+        reject(error);
+      },
+    );
+    this.#watch();
+    return promise;
+  }
+
+  #watch(): void {
+    if (this.#isWatching || !this.#drained.aborted || this.#calls.size === 0) return;
+    this.#isWatching = true;
+    this.#clock.after(lastChanceMs, () => {
+      const nowMs = this.#clock.monotonicMs();
+      const isAway = nowMs - (this.#silentSinceMs ?? nowMs) >= silenceMs;
+      for (const call of this.#calls) {
+        if (!isAway || nowMs - call.startedMs < lastChanceMs / 2) continue;
+        this.#calls.delete(call);
+        call.giveUp();
+      }
+      this.#isWatching = false;
+      this.#watch();
+    });
+  }
+}
