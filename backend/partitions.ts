@@ -6,7 +6,9 @@ export const partitionCount = 64;
 const firstBytesPerPartition = 256 / partitionCount;
 /** Longer than a content ID with anything that follows it in a key. */
 const boundBytes = 64;
-const defaultLeaseMs = 15_000;
+export const defaultLeaseMs = 15_000;
+/** Beginning of the keys of all leases on partitions. The job's name follows. */
+export const partitionLeasePrefix = 'partition-lease/';
 /** Maximum number of partitions that are remembered as held by others. */
 const maxWatched = 1024;
 
@@ -60,7 +62,7 @@ export class PartitionLeases {
     work: (run: LeasedRun) => Promise<T>,
   ): Promise<T | 'held'> {
     const { job, leaseMs = defaultLeaseMs, clock = systemClock, logger } = this.#options;
-    const name = `partition-lease/${job}/${partition}`;
+    const name = `${partitionLeasePrefix}${job}/${partition}`;
     const lease =
       this.#watched.get(name) ?? new Lease({ ...this.#options, key: Buffer.from(name), leaseMs, clock });
     this.#watched.delete(name);

@@ -56,3 +56,46 @@ describe('Job', () => {
     });
   });
 });
+
+describe('a job with an interval', () => {
+  const hourMs = 3_600_000;
+  function hourly() {
+    const clock = new ManualClock();
+    const interval = { ms: () => 10 * hourMs, remedy: 'hurry' };
+    const job = new Job({ name: 'it', scope: 'store', unit: 'rows', clock, interval });
+    const after = async (hours: number, share: number | undefined) => {
+      await clock.advance(hours * hourMs);
+      job.reached(share);
+      return job.status().delay?.passSeconds;
+    };
+    return { job, after };
+  }
+
+  it('is late only after it was watched for a while, and until a pass is in time', async () => {
+    const { after } = hourly();
+    expect(await after(100, 0.5)).toBeUndefined();
+    expect(await after(0.5, 0.501)).toBeUndefined();
+    expect(await after(0.5, 0.55)).toBeCloseTo(20 * 3600);
+    expect(await after(9, 1)).toBeCloseTo(20 * 3600);
+    expect(await after(0, undefined)).toBeCloseTo(20 * 3600);
+    expect(await after(0, 0)).toBeCloseTo(20 * 3600);
+    expect(await after(0.1, undefined)).toBeUndefined();
+  });
+
+  it('is late if it stands still for a whole interval', async () => {
+    const { after } = hourly();
+    expect([await after(0, 0), await after(9, 0), await after(2, 0)]).toEqual([
+      undefined,
+      undefined,
+      11 * 3600,
+    ]);
+  });
+
+  it('does not count the time in which another process had the lease', async () => {
+    const { job, after } = hourly();
+    await after(0, 0.1);
+    job.lease = 'elsewhere';
+    job.lease = 'mine';
+    expect(await after(50, 0.2)).toBeUndefined();
+  });
+});

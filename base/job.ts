@@ -8,6 +8,8 @@ const sampleMs = 1000;
 const watchMs = { least: 300_000, most: 3_600_000 };
 const maxMessageLength = 500;
 
+type Lease = 'mine' | 'elsewhere' | 'failed';
+
 /** Remaining work of a job. A field is undefined if it isn't known. */
 export interface JobProgress {
   /** Share of the current pass that is done, from 0 to 1. */
@@ -63,14 +65,16 @@ export interface JobStatus extends JobProgress, Pick<JobOptions, 'name' | 'scope
   readonly lastError: { readonly atMs: number; readonly message: string } | undefined;
 }
 
+/** The speed of the other processes that share a job, and the pass as the one with the lease sees it. */
+export type JobElsewhere = Partial<Pick<JobStatus, 'perSecond' | 'share' | 'leftSeconds' | 'delay'>>;
+
 /**
  * Background work as operators see and steer it. A `WorkLoop` drives it: the loop's turn calls `round`, and the work
  * reports with `did`, `reached` and `failed`. A loop may drive several jobs, and may do more that must never pause.
  */
 export class Job {
   readonly options: JobOptions;
-  /** Result of the last attempt to get the job's lease. A job that needs none counts as holding it. */
-  lease: 'mine' | 'elsewhere' | 'failed' = 'mine';
+  #lease: Lease = 'mine';
   readonly #clock: Clock;
   readonly #loops: { wake(): void }[] = [];
   /** Undefined while it isn't known. */
@@ -95,6 +99,19 @@ export class Job {
     this.#clock = options.clock ?? systemClock;
   }
 
+  /** Result of the last attempt to get the job's lease. A job that needs none counts as holding it. */
+  get lease(): Lease {
+    return this.#lease;
+  }
+
+  set lease(lease: Lease) {
+    this.#lease = lease;
+    if (lease !== 'elsewhere') return;
+    // If the lease comes back, another pass may be under way.
+    this.interrupted();
+    this.#lastPassMs = undefined;
+  }
+
   get isPaused(): boolean {
     return this.#isPaused === true;
   }
@@ -114,8 +131,7 @@ export class Job {
     if (isPaused === this.#isPaused) return;
     const mustWake = this.awaitsOrder || isPaused === false;
     this.#isPaused = isPaused;
-    // The time of a pause says nothing about the speed.
-    this.#from = undefined;
+    this.interrupted();
     this.#samples = [];
     if (mustWake) for (const loop of this.#loops) loop.wake();
   }
@@ -162,6 +178,11 @@ export class Job {
     this.#share = share;
   }
 
+  /** Records that the pass rests. The time until it goes on says nothing about its speed. */
+  interrupted(): void {
+    this.#from = undefined;
+  }
+
   /** Records an error, also one after which the round goes on. The caller logs it. */
   failed(error: unknown): void {
     if (error === this.#lastCause) return;
@@ -171,13 +192,23 @@ export class Job {
     this.#lastError = { atMs: this.#clock.nowMs(), message };
   }
 
-  /** @param known progress that was read elsewhere, such as the length of a queue in the metadata */
-  status(known: JobProgress = {}): JobStatus {
+  /**
+   * @param known progress that was read elsewhere, such as the length of a queue in the metadata
+   * @param others what other processes do of this job. The figures are then those of the whole job.
+   */
+  status(known: JobProgress = {}, others: JobElsewhere = {}): JobStatus {
     const { name, scope, unit } = this.options;
     const isStandby = this.lease === 'elsewhere';
-    const isActive = !this.isPaused && !isStandby;
-    const perSecond = isActive ? this.#perSecond() : undefined;
-    const { left, share = isStandby ? undefined : this.#share } = known;
+    const sum = (this.#perSecond() ?? 0) + (others.perSecond ?? 0);
+    const perSecond = this.isPaused || sum === 0 ? undefined : sum;
+    const pass = isStandby
+      ? others
+      : { share: this.#share, leftSeconds: this.#passSeconds(), delay: this.#delay() };
+    const { left, share = pass.share } = known;
+    const secondsFor = (speed: number): number | undefined => {
+      if (left === undefined) return pass.leftSeconds;
+      return left === 0 ? undefined : left / speed;
+    };
     return {
       name,
       scope,
@@ -187,12 +218,11 @@ export class Job {
       share,
       left,
       // A job that doesn't advance has no end in sight.
-      leftSeconds:
-        perSecond === undefined ? undefined : (known.leftSeconds ?? this.#secondsFor(left, perSecond)),
+      leftSeconds: perSecond === undefined ? undefined : (known.leftSeconds ?? secondsFor(perSecond)),
       done: this.#done,
       errors: this.#errors,
       perSecond,
-      delay: isActive ? this.#delay() : undefined,
+      delay: this.isPaused ? undefined : pass.delay,
       lastRunMs: this.#lastRunMs,
       lastError: this.#lastError,
     };
@@ -235,8 +265,8 @@ export class Job {
     return ms < sampleMs ? undefined : ((this.#done - first.done) * 1000) / ms;
   }
 
-  #secondsFor(left: number | undefined, perSecond: number): number | undefined {
-    if (left !== undefined) return left === 0 ? undefined : left / perSecond;
+  /** Returns the time until the current pass ends. */
+  #passSeconds(): number | undefined {
     const [from, share] = [this.#from, this.#share];
     if (from === undefined || share === undefined || share === from.share) return undefined;
     return (((this.#clock.monotonicMs() - from.atMs) / 1000) * (1 - share)) / (share - from.share);

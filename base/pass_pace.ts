@@ -1,18 +1,20 @@
 import type { Clock } from './clock.ts';
 import { Pace } from './pace.ts';
 
-/** Share of its interval that a pass is planned to take. The rest is for restarts, pauses and slow hours. */
-const plannedShare = 0.5;
-
 export interface PassPlan {
   /** Time between the starts of two passes. */
   readonly intervalMs: number;
   /** Lowest rate, in the unit of the work. So a small store is done in much less than the interval. */
   readonly floorPerSecond: number;
+  /** Share of the interval that a pass takes. The rest is for restarts, pauses and slow hours. Default: half. */
+  readonly plannedShare?: number;
 }
 
-/** Returns the work per second at which a pass over `totalWork` ends in half of its interval. */
-export function passRate(totalWork: number, { intervalMs, floorPerSecond }: PassPlan): number {
+/** Returns the work per second at which a pass over `totalWork` takes the planned time. */
+export function passRate(
+  totalWork: number,
+  { intervalMs, floorPerSecond, plannedShare = 0.5 }: PassPlan,
+): number {
   return Math.max(floorPerSecond, (totalWork * 1000) / (intervalMs * plannedShare));
 }
 

@@ -11,6 +11,7 @@ import { checkEmbedOptions, checkFilesystemOptions } from './embed_options.ts';
 import { UsageError } from './errors.ts';
 import { parseFlags } from './config/flags.ts';
 import { DirectoryLockedError } from '../base/level/lock_holder.ts';
+import { SharedThread } from '../shards/store/disk_pace.ts';
 import { Shutdown } from './process/shutdown.ts';
 import { chooseRoles } from './config/roles.ts';
 import { describeFailure } from './process/start_failure.ts';
@@ -113,6 +114,7 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
       logger,
       shutdown,
       clock: Date.now,
+      sharedThread: new SharedThread(),
       fatal: (error: Error) => {
         logger.error({ err: error }, 'the backend failed');
         options.onFatal?.(error);

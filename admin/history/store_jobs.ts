@@ -63,9 +63,19 @@ function withSharedState(job: StoreJob, own: DescribedJob | undefined): StoreJob
   const left = job.scope === 'store' ? (own.left ?? job.left) : job.left;
   const progress = job.scope === 'store' ? (own.progress ?? job.progress) : job.progress;
   if (paused) return { ...job, paused, state, left, progress, per_s: null, eta_s: null };
-  const byRate = left === null || left === 0 || job.per_s === null ? null : Math.ceil(left / job.per_s);
+  const speed = job.scope === 'store' ? (own.per_s ?? job.per_s) : job.per_s;
+  const byRate = left === null || left === 0 || speed === null ? null : Math.ceil(left / speed);
   const eta = (job.scope === 'store' ? own.eta_s : null) ?? job.eta_s ?? byRate;
-  return { ...job, paused, state, left, progress, eta_s: eta };
+  return {
+    ...job,
+    paused,
+    state,
+    left,
+    progress,
+    per_s: speed,
+    eta_s: eta,
+    ...(job.scope === 'store' && own.late && { late: own.late }),
+  };
 }
 
 function gatherTargets(reports: readonly GatewayReport[], delivery: StoreJob | undefined): EventTarget[] {

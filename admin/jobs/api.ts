@@ -17,7 +17,10 @@ export const jobFields = {
   progress: z.number().nullable().describe('Share of the current pass that is done, from 0 to 1.'),
   left: z.number().nullable(),
   eta_s: z.int().nullable().describe('Estimated time left. Null while the job does not advance.'),
-  per_s: z.number().nullable().describe('Measured over the last minute.'),
+  per_s: z.number().nullable().describe('Measured over the last minute, on all gateways that share the job.'),
+  late: named('JobDelay', { pass_s: z.int(), interval_s: z.int(), remedy: text })
+    .optional()
+    .describe('Only if a whole pass takes longer than the interval of the job.'),
   done: z.int().describe('Since this process started, like errors.'),
   errors: z.int(),
   last_run: time.nullable(),

@@ -20,7 +20,7 @@ export function jobRoutes({ jobs }: AdminOptions): Hono<AdminEnv> {
 }
 
 export function describeJob(job: ListedJob): DescribedJob {
-  const { name, scope, state, unit, done, errors, leftSeconds, lastRunMs, lastError } = job;
+  const { name, scope, state, unit, done, errors, leftSeconds, lastRunMs, lastError, delay } = job;
   return {
     name,
     scope,
@@ -33,6 +33,13 @@ export function describeJob(job: ListedJob): DescribedJob {
     left: job.left ?? null,
     eta_s: leftSeconds === undefined ? null : Math.ceil(leftSeconds),
     per_s: job.perSecond ?? null,
+    ...(delay && {
+      late: {
+        pass_s: Math.ceil(delay.passSeconds),
+        interval_s: Math.ceil(delay.intervalSeconds),
+        remedy: delay.remedy,
+      },
+    }),
     done,
     errors,
     last_run: lastRunMs === undefined ? null : new Date(lastRunMs).toISOString(),

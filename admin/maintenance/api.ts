@@ -62,7 +62,8 @@ const nodeScrub = named('NodeScrub', {
 
 const scrub = named('Scrub', {
   paused: z.boolean(),
-  bytes_per_s: z.number(),
+  bytes_per_s: z.number().describe('With an automatic rate: that of the fullest node while it has clients.'),
+  automatic: z.boolean().optional().describe('Whether the rate follows the load of each disk.'),
   interval_s: z.number(),
   nodes: z.array(nodeScrub),
 });

@@ -75,10 +75,17 @@ function refuseBody(body: unknown): void {
   if (body !== undefined) throw new BackendError('InvalidArgument', 'expected no request body');
 }
 
-function describeScrub({ isPaused, bytesPerSecond, intervalMs, nodes }: ScrubState): Scrub {
+function describeScrub({
+  isPaused,
+  bytesPerSecond,
+  isAutomatic = false,
+  intervalMs,
+  nodes,
+}: ScrubState): Scrub {
   return {
     paused: isPaused,
     bytes_per_s: bytesPerSecond,
+    automatic: isAutomatic,
     interval_s: intervalMs / 1000,
     nodes: nodes.map((node) => ({
       id: node.id,

@@ -40,6 +40,7 @@ export interface HealState {
 export interface ScrubState {
   readonly isPaused: boolean;
   readonly bytesPerSecond: number;
+  readonly isAutomatic?: boolean;
   readonly intervalMs: number;
   readonly nodes: readonly NodeScrub[];
 }

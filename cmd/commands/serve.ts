@@ -24,6 +24,7 @@ import { openIdentity } from '../../server/certificates/cluster_identity.ts';
 import { GatewayThreads } from '../../server/process/gateway_threads.ts';
 import { releaseIdleMemory } from '../../server/process/idle_memory.ts';
 import { Reloads } from '../../server/process/reloads.ts';
+import { SharedThread } from '../../shards/store/disk_pace.ts';
 import { exitWithin, Shutdown } from '../../server/process/shutdown.ts';
 import { LogHistory } from '../../server/process/diagnostics/log_history.ts';
 import { ProcessDiagnostics } from '../../server/process/diagnostics/process_diagnostics.ts';
@@ -88,6 +89,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
         diagnostics: new ProcessDiagnostics({ config, log, tracer }),
         shutdown,
         clock: Date.now,
+        sharedThread: new SharedThread(),
         fatal: ending.resolve,
         onReload: (name, reload) => reloads.add(name, reload),
         threads: flags.shardsOnly ? undefined : GatewayThreads.of(config, roles),

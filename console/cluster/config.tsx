@@ -21,7 +21,7 @@ const meanings: Readonly<Record<string, readonly [string, string]>> = {
   'cache.ttl': ['Time in the cache', 'How long an object stays in the cache.'],
   'compaction.rate': [
     'Speed of compaction',
-    'How fast each node may read to give back the space of deleted data.',
+    'How fast each node may read to give back the space of deleted data. With "auto", it steps back for clients and repair.',
   ],
   'compression.algorithm': [
     'Compression',
@@ -59,9 +59,19 @@ const meanings: Readonly<Record<string, readonly [string, string]>> = {
     'Largest object',
     "Larger uploads are refused. With 0, only S3's own limit applies.",
   ],
-  'repair.rate': ['Speed of repair', 'How fast the whole cluster may read to rebuild and move shards.'],
+  'repair.disk_rate': [
+    'Repair on each disk',
+    'How fast each node may read and write to rebuild and move shards, such as 100MiB/s. With "auto", it steps back for clients.',
+  ],
+  'repair.rate': [
+    'Speed of repair',
+    'How fast the whole cluster may read to rebuild and move shards, such as 50MiB/s. With "auto", only the limit of each disk applies.',
+  ],
   'scrub.interval': ['Time between scrubs', 'How often each node reads all its data to find damage.'],
-  'scrub.rate': ['Speed of scrubbing', 'How fast each node may read for that.'],
+  'scrub.rate': [
+    'Speed of scrubbing',
+    'How fast each node may read for that. With "auto", it is fast enough to end in time, and faster without clients.',
+  ],
 };
 
 /** The keys of the config that can change while the store runs. */

@@ -178,6 +178,12 @@ function Figures({ job }: { readonly job: Job }): VNode {
       <small>
         <Name text={origin.filter(Boolean).join(', ')} />
       </small>
+      {job.late !== undefined && (
+        <p class="notice warn">
+          A pass takes {readableSeconds(job.late.pass_s)}, but should be done every{' '}
+          {readableSeconds(job.late.interval_s)}; {job.late.remedy}.
+        </p>
+      )}
       {job.last_error !== null && (
         <p class={job.state === 'failing' ? 'bad' : 'quiet'}>
           Last error, {readableTime(job.last_error.time)}: <Name text={job.last_error.message} />

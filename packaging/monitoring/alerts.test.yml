@@ -324,6 +324,14 @@ tests:
           exp_samples: [{ labels: '{alertname="S3dLifecycleBehind"}', value: 1 }],
         }
 
+  - name: a job can't keep its interval
+    interval: 1m
+    input_series:
+      - { series: 's3d_job_overrun_ratio{job="s3d", instance="a", name="scrub", node="1"}', values: 3+0x60 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 59m, exp_samples: [] }
+      - { expr: *firing, eval_time: 60m, exp_samples: [{ labels: '{alertname="S3dJobLate"}', value: 1 }] }
+
   - name: access logs are dropped
     interval: 1m
     input_series:

@@ -168,6 +168,14 @@ groups:
           summary: The lifecycle rules of {{ $value }} buckets have not been executed completely for a day.
           action: Search the gateways' logs for "lifecycle", which names the bucket and the error.
 
+      - alert: S3dJobLate
+        expr: max by (job, name, node) (s3d_job_overrun_ratio) > 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: A pass of the job {{ $labels.name }} takes {{ $value | humanize }} times its interval.
+          action: Run "s3d admin health", which says what to do for this job.
+
       - alert: S3dAccessLogsDropped
         expr: sum by (job) (increase(s3d_access_log_records_total{outcome="dropped"}[1h])) > 0
         labels: { severity: warning }

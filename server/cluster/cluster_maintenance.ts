@@ -17,6 +17,8 @@ import { essential } from '../../s3db/database.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { askScrub } from '../../shards/scrub_protocol.ts';
 import { ShardClient } from '../../shards/shard_client.ts';
+import { automaticScrubRate } from '../../shards/store/scrubber.ts';
+import { rateOr } from '../config/units.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { LiveNodes } from './live_nodes.ts';
@@ -82,15 +84,20 @@ export function clusterMaintenance(context: ProcessContext, parts: MaintenancePa
       });
       return nodes.members.map(({ id }) => id).filter((id) => !up.includes(id));
     },
-    scrub: async () => ({
-      isPaused: (await readScrubOrder(state)).isPaused,
-      bytesPerSecond: settings.current.scrub.rate,
-      intervalMs: settings.current.scrub.interval,
+    scrub: async () => {
+      const { isPaused } = await readScrubOrder(state);
       // A drained node may be switched off, and nobody should wait for it.
-      nodes: await Promise.all(
+      const scrubs = await Promise.all(
         nodes.members.filter((node) => node.emptying !== true || node.state() !== 'down').map(scrubOf),
-      ),
-    }),
+      );
+      const { rate, interval: intervalMs } = settings.current.scrub;
+      const totalBytes = Math.max(0, ...scrubs.map((node) => node.totalBytes ?? 0));
+      const bytesPerSecond = rateOr(
+        rate,
+        Math.round(automaticScrubRate('clients', { totalBytes, intervalMs })),
+      );
+      return { isPaused, bytesPerSecond, isAutomatic: rate === 'auto', intervalMs, nodes: scrubs };
+    },
     orderScrub: (order) =>
       writeScrubOrder(state, {
         isPaused: order === 'pause',

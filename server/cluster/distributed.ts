@@ -7,7 +7,8 @@ import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import { openEngine, type Engine } from '../../backend/engine/engine.ts';
-import type { Database } from '../../s3db/database.ts';
+import { busyRepairBytesPerSecond } from '../../shards/store/disk_pace.ts';
+import { rateOr } from '../config/units.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import { StoredSettings } from '../gateway/stored_settings.ts';
 import { garbageOptions } from './garbage_options.ts';
@@ -22,6 +23,7 @@ import { ownDiskReplacer } from '../disks/replace_own_disk.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
 import { connectDatabase, type ConnectedDatabase, type OwnReplica } from '../database/databases.ts';
+import { StoppingDatabase } from '../database/stopping_database.ts';
 import { clusterControl } from './cluster_control.ts';
 import { clusterMaintenance, followScrubOrder } from './cluster_maintenance.ts';
 import { joinEndpoint } from './join_endpoint.ts';
@@ -42,6 +44,9 @@ import { LiveNodes } from './live_nodes.ts';
 import { openMembership } from './membership.ts';
 import { startTolerance } from './tolerance_line.ts';
 import { withWriteObstacle } from './write_readiness.ts';
+
+/** Rate at which a gateway repairs what its reads find wrong, unless `[repair] rate` is set. */
+const healBytesPerSecond = 50 * 1024 ** 2;
 
 /** Distributed backend of this process, without listeners for clients. */
 export interface DistributedParts {
@@ -80,7 +85,9 @@ export async function openDistributed(
     : await connectDatabase(context, databases);
   shutdown.add('database connection', () => database.close());
   const state = new DistributedState(
-    keptOpen(context.tracer === undefined ? database : tracedDatabase(database)),
+    new StoppingDatabase(context.tracer === undefined ? database : tracedDatabase(database), {
+      drained: shutdown.drained,
+    }),
   );
   const jobs = new JobBoard(logger);
   jobs.follow(state);
@@ -106,7 +113,7 @@ export async function openDistributed(
     membersVersion: () => nodes.version,
     refreshMembers: async () => membership.registry?.refresh(),
     epochs: epochTimes(config),
-    healRate: () => settings.current.repair.rate,
+    healRate: () => rateOr(settings.current.repair.rate, healBytesPerSecond),
   });
   const { observing, usages } = changeObservers(settings, { logger, registry: metrics, holder, jobs });
   const backend = await openWithKeys(context, () =>
@@ -142,20 +149,6 @@ export async function openDistributed(
     startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
   watchDamage(context, { state, own });
   return { backend, nodes, own, database, state, registry, usages, storedSettings, jobs };
-}
-
-/**
- * Returns the database with a `close` that does nothing. Otherwise the object engine would close the connection too
- * early: after the engine is closed, the shard nodes still record in the database where their logs end.
- */
-function keptOpen(database: Database): Database {
-  return {
-    get: (...args) => database.get(...args),
-    scan: (...args) => database.scan(...args),
-    batch: (...args) => database.batch(...args),
-    timeMs: (...args) => database.timeMs(...args),
-    close: async () => undefined,
-  };
 }
 
 /** Returns the maximum number of nodes that an object needs. */
@@ -203,7 +196,11 @@ export async function startDistributed(
     storageClasses: config.storage_classes,
     replicas: database.replicas,
     isRepairPaused: () => jobs.isPaused('repair'),
-    repairRate: () => context.settings.current.repair.rate,
+    repairRate: () => {
+      const { rate, disk_rate: diskRate } = context.settings.current.repair;
+      return Math.min(rateOr(rate, Infinity), rateOr(diskRate, rateOr(rate, busyRepairBytesPerSecond)));
+    },
+    repairedPerSecond: () => jobs.speedOf('repair'),
   };
   const cluster = distributedView(sources);
   const view = {

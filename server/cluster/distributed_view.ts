@@ -39,8 +39,10 @@ export interface ViewSources extends LayoutSources {
   readonly nodes: () => readonly ShardNode[];
   readonly databases: () => Promise<readonly DatabaseView[]>;
   readonly state: GlobalState;
-  /** Returns the maximum speed of repairs in bytes per second. */
+  /** Returns the speed of repairs in bytes per second that is expected until one is measured. */
   readonly repairRate: () => number;
+  /** Returns the objects per second that all gateways together repair now. */
+  readonly repairedPerSecond?: () => Promise<number | undefined>;
   readonly isRepairPaused?: () => boolean;
 }
 
@@ -154,10 +156,12 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
       : []),
     ...(row === undefined || row.at === undefined ? [] : reasonsToMove(row)),
   ];
+  const total = objects.reduce((sum, count) => sum + count, 0);
+  const perSecond = total === 0 ? undefined : await sources.repairedPerSecond?.();
   return {
-    objects: objects.reduce((sum, count) => sum + count, 0),
+    objects: total,
     bytes: Math.round(bytes),
-    etaSeconds: Math.ceil(movedBytes / sources.repairRate()),
+    etaSeconds: Math.ceil(perSecond === undefined ? movedBytes / sources.repairRate() : total / perSecond),
     bySpare: objects,
     reasons,
     comparing: stored.comparing,

@@ -19,7 +19,9 @@ import { RetiredSweep } from '../../backend/distributed/repair/retired_sweep.ts'
 import { Spreader } from '../../backend/distributed/repair/spreader.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { Lineage } from '../../backend/lineage.ts';
+import { SharedPace } from '../../backend/shared_pace.ts';
 import type { Config } from '../config/config.ts';
+import { rateOr } from '../config/units.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { LiveNodes } from './live_nodes.ts';
 
@@ -35,7 +37,9 @@ const longestAuditIntervalMs = 5000;
 
 /** Parts of a process that repair needs. The benchmarks have no others. */
 interface RepairContext extends Pick<ProcessContext, 'shutdown' | 'logger'> {
-  readonly settings: { readonly current: Pick<Config, 'repair' | 'gc'> };
+  readonly settings: {
+    readonly current: Pick<Config, 'gc'> & { readonly repair: Omit<Config['repair'], 'disk_rate'> };
+  };
 }
 
 interface KeptParts {
@@ -66,7 +70,12 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
   const scanner = new RepairScanner({ ...ports, pace: rowPace });
   const { repairer, mover } = data.repairTools({
     contents,
-    pace: new Pace({ perSecond: () => settings.current.repair.rate, clock }),
+    pace: new SharedPace({
+      perSecond: () => rateOr(settings.current.repair.rate, Infinity),
+      jobs: ['repair', 'rebalance'],
+      state,
+      clock,
+    }),
   });
   const rebalancer = new Rebalancer({
     ...ports,

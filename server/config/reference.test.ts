@@ -58,7 +58,8 @@ const tableNotes: Readonly<Record<string, string>> = {
   cache:
     "[The cache](../use/buckets.md#cache). Threads divide `size` among them, and Redis also works with `size = 0`. Reads don't extend `ttl`. The default and limit of `location_ttl` is half of `[gc] delay`; the filesystem backend has no limit.",
   integrity: '[Verifying whole objects](../operate/maintain.md#verifying-whole-objects).',
-  repair: '[Repair and rebalancing](../operate/maintain.md#repair-scrubbing-and-rebalancing).',
+  repair:
+    '[Repair and rebalancing](../operate/maintain.md#repair-scrubbing-and-rebalancing). [Rates](../operate/maintain.md#rates) explains `auto`, here and in `[compaction]` and `[scrub]`.',
   lifecycle: '[Lifecycle rules](../use/buckets.md#lifecycle-rules) need no settings.',
   gc: 'Garbage collection of [deleted content](../concepts.md#deleted-content), which is freed before `delay` while space is scarce.\n\n`keep_for_backup` is a share of all disks of the shard nodes, or a size. The oldest content goes first. Nothing is kept before the first backup, or while a node has less than a tenth of its disk free.\n\nBy default, deleted content is searched for every tenth of `delay` (5 s to a minute), and segments to compact every 10 s. With less than 2 GiB free, that is every 2 s, and `ratio` is at most 0.1, or 0.04 while the node refuses writes.',
   compaction: 'Compaction returns the space of deleted shards. With less than 2 GiB free, it has no limit.',

@@ -8,7 +8,7 @@ test("tells a key's default from the file's value, and which keys a backend lack
   const keys = describeRuntimeKeys({ ...config, backend: 'filesystem' });
   const described = Object.fromEntries(keys.map((one) => [one.key, one]));
   expect(described['repair.rate']).toMatchObject({
-    default: '50MiB/s',
+    default: 'auto',
     file_value: '1MiB/s',
     applies: false,
   });

@@ -8,7 +8,7 @@ const byteUnits = [
 ] as const;
 
 const size = (bytes: number): string => (bytes === 0 ? '0' : withUnit(bytes));
-const rate = (bytes: number): string => `${withUnit(bytes)}/s`;
+const rate = (bytes: number | 'auto'): string => (bytes === 'auto' ? bytes : `${withUnit(bytes)}/s`);
 const duration = (ms: number): string => (ms === 0 ? '0s' : durationText(ms));
 
 /**
@@ -28,6 +28,7 @@ export const runtimeKeys: Readonly<Record<string, (config: Config) => unknown>> 
   'logging.rules': ({ logging }) => logging.rules,
   'objects.chunk_size': ({ objects }) => size(objects.chunk_size),
   'objects.max_object_size': ({ objects }) => size(objects.max_object_size),
+  'repair.disk_rate': ({ repair }) => rate(repair.disk_rate),
   'repair.rate': ({ repair }) => rate(repair.rate),
   'scrub.interval': ({ scrub }) => duration(scrub.interval),
   'scrub.rate': ({ scrub }) => rate(scrub.rate),

@@ -6,7 +6,16 @@ import { ldapSchema, oidcSchema } from './identity.ts';
 import { bindSchema, proxySchema, tlsSchema } from './network.ts';
 import { isArchiveTarget } from './archive.ts';
 import { tracingSchema } from './tracing.ts';
-import { backgroundRate, duration, durationFrom, rate, sizeOrZero, smallSize, space } from './units.ts';
+import {
+  backgroundRate,
+  duration,
+  durationFrom,
+  rate,
+  rateFrom,
+  sizeOrZero,
+  smallSize,
+  space,
+} from './units.ts';
 
 /**
  * Schema of the config file. An unknown key is an error, so that a typing error can't silently select the default.
@@ -246,7 +255,9 @@ export const configSchema = z.strictObject({
     .prefault({}),
   repair: z
     .strictObject({
-      rate: rate.default(50 * 1024 * 1024).describe('Read rate in the whole cluster'),
+      rate: rate.default('auto').describe('Read rate in the whole cluster; `auto` sets no limit'),
+      // At a lower rate, the gateways would take a node that waits for one that hangs.
+      disk_rate: rateFrom('8MiB').default('auto').describe('Rate of reads and writes on each shard node'),
       down_after: duration.default(1_800_000).describe('Downtime after which shards are rebuilt elsewhere'),
     })
     .prefault({}),
@@ -271,12 +282,12 @@ export const configSchema = z.strictObject({
     .prefault({}),
   compaction: z
     .strictObject({
-      rate: backgroundRate.default(32 * 1024 ** 2).describe('Read rate of each shard node'),
+      rate: backgroundRate.default('auto').describe('Read rate of each shard node'),
     })
     .prefault({}),
   scrub: z
     .strictObject({
-      rate: backgroundRate.default(8 * 1024 ** 2).describe('Read rate of each shard node'),
+      rate: backgroundRate.default('auto').describe('Read rate of each shard node'),
       interval: durationFrom('1m', '365d')
         .default(7 * 86_400_000)
         .describe('Time between scrubs'),

@@ -13,10 +13,16 @@ const textWithUnit = (pattern: RegExp, message: string) =>
     z.string().regex(pattern, message),
   );
 
+/** A fixed rate, or `auto` for one that follows the load. */
 export const rate = textWithUnit(
-  /^\d+(\.\d+)?\s*(B|KB|MB|GB|KiB|MiB|GiB)\/s$/,
-  'expected a rate such as "50MiB/s"',
-).transform((text) => parseBytes(text.slice(0, -'/s'.length)) ?? Number.NaN);
+  /^(auto|\d+(\.\d+)?\s*(B|KB|MB|GB|KiB|MiB|GiB)\/s)$/,
+  'expected a rate such as "50MiB/s", or "auto"',
+).transform((text) => (text === 'auto' ? text : (parseBytes(text.slice(0, -'/s'.length)) ?? Number.NaN)));
+
+/** Returns the bytes per second of a fixed rate, and `automatic` for `auto`. */
+export function rateOr(value: number | 'auto', automatic: number): number {
+  return value === 'auto' ? automatic : value;
+}
 
 /** Size of small content. */
 export const smallSize = textWithUnit(
@@ -57,8 +63,14 @@ export const durationFrom = (least: string, most: string) =>
     `expected a duration from "${least}" to "${most}"`,
   );
 
+export const rateFrom = (least: string) =>
+  rate.refine(
+    (value) => rateOr(value, Infinity) >= Number(parseBytes(least)),
+    `expected at least "${least}/s", or "auto"`,
+  );
+
 /** Rate of background work. At a lower one, a single segment would take hours. */
-export const backgroundRate = rate.refine((bytes) => bytes >= 65_536, 'expected at least "64KiB/s"');
+export const backgroundRate = rateFrom('64KiB');
 
 /** Converts a duration such as `1h` to milliseconds. */
 function parseDuration(text: string): number {

@@ -70,7 +70,7 @@ export async function startGateway(
     obstacles: () =>
       notice.obstacles(async () => [...(await served.view.obstacles()), ...declared.obstacles()]),
     warnings: async () => [
-      ...((await served.view.warnings?.()) ?? []),
+      ...(await Promise.all([served.view.warnings?.() ?? [], jobs.delays()])).flat(),
       ...expiryWarnings(identity.used(), clock()),
       ...jobs.warnings(),
       ...declared.warnings(),
@@ -203,11 +203,15 @@ export async function startGateway(
     certificateFor,
   });
   s3App = app;
-  shutdown.add('S3 listener', async () => {
-    await notice.announce();
-    s3App = undefined;
-    await Promise.all([server.close(drainMs), threads?.stop()]);
-  });
+  shutdown.add(
+    'S3 listener',
+    async () => {
+      await notice.announce();
+      s3App = undefined;
+      await Promise.all([server.close(drainMs), threads?.stop()]);
+    },
+    { drainsRequests: true },
+  );
   reloadCertificatesOf(config.tls ? [server, admin] : [admin]);
   await threads?.start(context, { port: server.port, certificateHost: host, metrics, health });
 

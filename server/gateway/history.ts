@@ -40,7 +40,7 @@ export function recordHistory(
     },
     totals: () => readTotals(registry),
     work: async () => ({
-      jobs: (await jobs.known({ readsQueues: false })).map(describeJob),
+      jobs: (await jobs.known({ isLocal: true })).map(describeJob),
       eventTargets: await readEventTargets(registry, settings.current.notifications),
     }),
     capacity: async () =>
@@ -50,6 +50,7 @@ export function recordHistory(
       config.backend !== 'filesystem' ||
       !(await view.disks()).some(({ name, isFull }) => name === 'metadata' && isFull),
   });
+  jobs.hear(() => recorder.otherReports());
   recorder.start();
   shutdown.add('history', () => recorder.close());
   return recorder;

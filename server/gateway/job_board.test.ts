@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describeJob } from '../../admin/jobs/routes.ts';
 import type { LeasedRun } from '../../backend/lease.ts';
 import { LeasedLoop, leasedRound } from '../../backend/leased_loop.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -112,4 +113,42 @@ describe('JobBoard', () => {
     expect(whilePausing).toMatchObject([{ state: 'running', isPaused: true }]);
     expect(kept).toEqual([true, false, false]);
   });
+});
+
+it('shows a job that gateways share as a whole on each of them, and warns if it is late', async () => {
+  const clock = new ManualClock();
+  const interval = { ms: () => hourMs, remedy: 'add a host' };
+  const gateways = ['leader', 'helper', 'bystander'].map((name) => {
+    const board = new JobBoard(logger, clock);
+    const job = new Job({ name: 'scan', scope: 'store', unit: 'rows', clock, interval });
+    if (name !== 'leader') job.lease = 'elsewhere';
+    board.add(job);
+    job.setPaused(false);
+    return { name, board, job };
+  });
+  for (const { name, board } of gateways) {
+    const reports = gateways.filter((other) => other.name !== name);
+    board.hear(() =>
+      Promise.all(
+        reports.map(async (other) => ({
+          ...{ name: other.name, adminUrl: '', servesS3: true, eventTargets: [], atMs: clock.nowMs() },
+          jobs: (await other.board.known({ isLocal: true })).map(describeJob),
+        })),
+      ),
+    );
+  }
+  for (let step = 0; step <= 64; step += 1) {
+    if (step > 0) await clock.advance(10_000);
+    gateways[0]!.job.did(10);
+    gateways[1]!.job.did(30);
+    gateways[0]!.job.reached(step / 1024);
+  }
+  for (const { board } of gateways) {
+    expect(await board.known()).toMatchObject([{ perSecond: 4, share: 1 / 16, leftSeconds: 9600 }]);
+    expect(await board.delays()).toEqual([
+      expect.stringMatching(/^the job scan needs 2.* every .*; add a host$/),
+    ]);
+    board.link('scan', { progress: async () => ({ left: 400 }) });
+    expect(await board.known()).toMatchObject([{ leftSeconds: 100, delay: { intervalSeconds: 3600 } }]);
+  }
 });

@@ -1,10 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import type { GatewayReport } from '../../admin/history/source.ts';
 import type { JobControl, JobOrder, ListedJob } from '../../admin/jobs/ports.ts';
+import { describeJob } from '../../admin/jobs/routes.ts';
+import { jobElsewhere, lateWarnings } from '../../admin/jobs/shared_jobs.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { readJobOrders, writeJobPause, writeJobRequest, type JobOrders } from '../../backend/job_rows.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Job, JobProgress } from '../../base/job.ts';
+import { systemClock, type Clock } from '../../base/clock.ts';
+import type { Job, JobElsewhere, JobProgress } from '../../base/job.ts';
 import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
@@ -38,13 +41,16 @@ export class JobBoard implements JobControl {
   readonly #jobs = new Map<Job, { readonly node?: number; readonly progress?: ReadProgress }>();
   readonly #links = new Map<string, JobLink & { readonly isPaused: () => Promise<boolean | undefined> }>();
   readonly #loop: WorkLoop;
+  readonly #clock: Clock;
   #state: GlobalState | undefined;
+  #reports: (() => Promise<readonly GatewayReport[] | undefined>) | undefined;
   /** Undefined until they could be read. */
   #orders: JobOrders | undefined;
   /** Numbers of the last read that began and of the last one that was applied, so that a slow read undoes nothing. */
   readonly #reads = { begun: 0, applied: 0 };
 
-  constructor(logger: Logger, clock?: Clock) {
+  constructor(logger: Logger, clock: Clock = systemClock) {
+    this.#clock = clock;
     this.#logger = logger;
     this.#loop = new WorkLoop({
       name: 'the watch of the orders for jobs',
@@ -53,7 +59,7 @@ export class JobBoard implements JobControl {
         logger.error({ err: error }, 'could not pass an order to a background job');
         return pollMs;
       },
-      ...(clock && { clock }),
+      clock,
     });
   }
 
@@ -70,6 +76,11 @@ export class JobBoard implements JobControl {
     // While the metadata is away, the last order stays in effect.
     let last: boolean | undefined;
     this.#links.set(name, { ...link, isPaused: async () => (last = (await read()) ?? last) });
+  }
+
+  /** Gives the board the reports of the other gateways. They are read only when somebody asks about the jobs. */
+  hear(read: () => Promise<readonly GatewayReport[]>): void {
+    this.#reports = sharedReading(read, { keepMs: () => 1000, waitMs: 1000 });
   }
 
   /** Follows the orders in the metadata until `close`. No job begins before they could be read once. */
@@ -89,21 +100,38 @@ export class JobBoard implements JobControl {
 
   /**
    * Like `list`, by the orders that were last read.
-   * @param options.readsQueues false leaves out the progress that is kept in the metadata, which may take a long scan
+   * @param options.isLocal leaves out what other gateways do, and the progress that is kept in the metadata, which may
+   *   take a long scan
    */
-  async known({ readsQueues = true } = {}): Promise<readonly ListedJob[]> {
+  async known({ isLocal = false } = {}): Promise<readonly ListedJob[]> {
     const listed = [...this.#jobs].map(async ([job, { node, progress }]): Promise<ListedJob> => {
       const link = this.#links.get(job.options.name);
-      const read = progress ?? (readsQueues ? link?.progress : undefined);
-      const [known, isPaused] = await Promise.all([read?.(), link?.isPaused()]);
-      const paused = { state: 'paused', isPaused: true, leftSeconds: undefined } as const;
+      const read = progress ?? (isLocal ? undefined : link?.progress);
+      const [known, isPaused, others] = await Promise.all([
+        read?.(),
+        link?.isPaused(),
+        isLocal ? undefined : this.#elsewhere(job),
+      ]);
+      const paused = { state: 'paused', isPaused: true, leftSeconds: undefined, delay: undefined } as const;
       const { neverPauses, pauseRisk } = job.options;
       const about = { node, isPausable: neverPauses === undefined, pauseRisk };
-      return { ...job.status(known), ...(isPaused === true ? paused : {}), ...about };
+      return { ...job.status(known, others), ...(isPaused === true ? paused : {}), ...about };
     });
     return (await Promise.all(listed)).sort(
       (a, b) => a.name.localeCompare(b.name, 'en') || (a.node ?? 0) - (b.node ?? 0),
     );
+  }
+
+  /** Returns the work per second of a job on all gateways; undefined if it doesn't advance. */
+  async speedOf(name: string): Promise<number | undefined> {
+    const job = [...this.#jobs.keys()].find(({ options }) => options.name === name);
+    return job?.status({}, await this.#elsewhere(job)).perSecond;
+  }
+
+  /** Returns a line for each job of any process that can't keep its interval. */
+  async delays(): Promise<string[]> {
+    const own = [...this.#jobs].map(([job, { node }]) => describeJob({ ...job.status(), node }));
+    return lateWarnings(own, { reports: (await this.#reports?.()) ?? [], nowMs: this.#clock.nowMs() });
   }
 
   /** Returns whether a job without a linked pause is paused, by the orders that were last read. */
@@ -141,6 +169,11 @@ export class JobBoard implements JobControl {
     } else await (pause?.write(order === 'pause') ?? writeJobPause(state, name, order === 'pause'));
     this.#logger.info({ job: name, order }, 'an administrator gave an order to a background job');
     await this.#refresh();
+  }
+
+  async #elsewhere({ options: { name, scope } }: Job): Promise<JobElsewhere> {
+    if (scope !== 'store') return {};
+    return jobElsewhere(name, { reports: (await this.#reports?.()) ?? [], nowMs: this.#clock.nowMs() });
   }
 
   /** Reads the orders and passes them on. While they can't be read, the last ones stay in effect. */

@@ -52,7 +52,14 @@ export function openS3App(
     websiteHosts: new Set(config.website.hosts.map((host) => host.toLowerCase())),
     clock,
     logger,
-    metrics,
+    metrics: {
+      requestStarted: () => {
+        // Also a request that needs no disk waits for this thread.
+        context.sharedThread?.clients.saw();
+        metrics.requestStarted();
+      },
+      requestFinished: (observation) => metrics.requestFinished(observation),
+    },
     health,
     queryApi: gateway.queryApi,
     accessLog,

@@ -131,9 +131,15 @@ export class HistoryRecorder implements HistorySource {
   }
 
   async reports(): ReturnType<HistorySource['reports']> {
-    const stored = await readReports(this.#options.state);
+    const stored = await this.otherReports();
     const own = await this.#report();
-    return [own, ...stored.filter(({ name, atMs }) => name !== own.name && atMs >= own.atMs - keepTrafficMs)];
+    return [own, ...stored.filter(({ atMs }) => atMs >= own.atMs - keepTrafficMs)];
+  }
+
+  /** Returns the last reports of the other gateways. */
+  async otherReports(): Promise<readonly GatewayReport[]> {
+    const { state, gateway } = this.#options;
+    return (await readReports(state)).filter(({ name }) => name !== gateway.name);
   }
 
   async #record(signal: AbortSignal): Promise<void> {
@@ -243,6 +249,7 @@ function digestOf({ atMs, jobs, eventTargets }: GatewayReport): string {
       job.errors,
       job.progress,
       job.per_s === null,
+      job.late === undefined,
     ]),
     eventTargets,
   ]);

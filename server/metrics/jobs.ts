@@ -40,6 +40,11 @@ export function jobMetrics(registry: Registry, list: () => Promise<readonly List
       (job) => job.leftSeconds,
     ),
     metric(
+      's3d_job_overrun_ratio',
+      "Duration of a whole pass divided by the job's interval, only while it can't keep that interval",
+      ({ delay }) => delay && delay.passSeconds / delay.intervalSeconds,
+    ),
+    metric(
       's3d_job_last_run_timestamp_seconds',
       "End of the job's last round in this process",
       ({ lastRunMs }) => lastRunMs && lastRunMs / 1000,

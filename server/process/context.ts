@@ -1,5 +1,6 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Tracer } from '../../base/tracing.ts';
+import type { SharedThread } from '../../shards/store/disk_pace.ts';
 import type { Driver } from '../../transport/driver.ts';
 import type { Config } from '../config/config.ts';
 import type { Settings } from '../config/settings.ts';
@@ -36,6 +37,8 @@ export interface ProcessContext {
   readonly onReload: (name: string, reload: () => Promise<void>) => void;
   /** Metrics of this thread. Absent if s3d runs as a library or for a single command. */
   readonly meters?: Meters;
+  /** Tells the shard nodes of this thread about its clients. Absent: each node knows only its own. */
+  readonly sharedThread?: SharedThread;
   /** Further threads that serve S3. Absent if the main thread is the only one. */
   readonly threads?: GatewayThreads | undefined;
   /**

@@ -48,7 +48,8 @@ export interface OwnNode {
  */
 export async function openOwnNodes(context: ProcessContext, disks: OwnDisks): Promise<InService<OwnNode>> {
   const own = await disks.run(context, { role: 'node', members: context.roles.nodes, open: openOwnNode });
-  const tune = ({ upkeep }: OwnNode): undefined => {
+  const tune = ({ store, upkeep }: OwnNode): undefined => {
+    store.pace.repairRate = context.settings.current.repair.disk_rate;
     upkeep.tune(upkeepTuning(context.settings.current));
   };
   context.settings.onChange(() => own.current.forEach(tune));
@@ -128,6 +129,7 @@ async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardS
   const store = await openStampedStore(node.path, stamp, {
     ...(roles.isWholeStore && !hasOwnDisk ? { maxUnsyncedBytes: sharedUnsyncedBytes } : {}),
     fileSystem: observedFileSystem(fileSystem, disk),
+    ...given({ thread: context.sharedThread }),
     mustExist: !context.isNew,
     canFailAlone: !context.isEssential,
     signal,

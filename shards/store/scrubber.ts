@@ -1,13 +1,29 @@
 import { Job } from '../../base/job.ts';
 import { readSmallFile, writeFileDurably, type FileSystem } from '../../base/files/file_system.ts';
 import { given } from '../../base/given.ts';
+import { passRate } from '../../base/pass_pace.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
 import type { LogPoint } from '../../wal/append_log.ts';
 import type { ScrubReport } from '../../wal/scrub.ts';
+import type { DiskPace, DiskRate } from './disk_pace.ts';
 import type { ShardStore } from './shard_store.ts';
 
 const PROGRESS_FILE = 'scrub.json';
 const longestPauseMs = 60_000;
+const floorPerSecond = 8 * 1024 ** 2;
+
+/**
+ * Returns the bytes per second of a scrub whose rate is `auto`. Beside clients, it takes three quarters of the interval,
+ * which leaves time to wait for the rebuilding of a disk.
+ */
+export function automaticScrubRate(
+  use: DiskPace['use'],
+  { totalBytes, intervalMs }: { readonly totalBytes: number; readonly intervalMs: number },
+): number {
+  if (use === 'idle') return Infinity;
+  if (use === 'repair') return floorPerSecond;
+  return passRate(totalBytes, { intervalMs, floorPerSecond, plannedShare: 0.75 });
+}
 
 /** What operators have asked of all nodes. */
 export interface ScrubOrder {
@@ -34,7 +50,7 @@ export interface ScrubberOptions {
   readonly directory: string;
   readonly fileSystem: FileSystem;
   readonly scrubIntervalMs: number;
-  readonly scrubBytesPerSecond: number;
+  readonly scrubBytesPerSecond: DiskRate;
   /** Whether no scrub runs until `follow` has given the first order, so that a pause outlasts a restart. */
   readonly awaitsScrubOrder: boolean;
   readonly onScrubbed: (report: ScrubReport) => void;
@@ -56,7 +72,16 @@ interface Progress {
 /** Scrubs a store when it is due or requested, and continues after a pause or a restart at the segment where it was. */
 export class Scrubber {
   /** Its pause and its requests are those of the `ScrubOrder`. */
-  readonly job = new Job({ name: 'scrub', scope: 'node', unit: 'bytes' });
+  readonly job = new Job({
+    name: 'scrub',
+    scope: 'node',
+    unit: 'bytes',
+    interval: {
+      ms: () => this.#options().scrubIntervalMs,
+      remedy:
+        "unless it only waits for repair, check the disk, and set scrub.rate to auto or a higher rate, or raise scrub.interval, with 's3d admin config set'",
+    },
+  });
   readonly #store: ShardStore;
   readonly #options: () => ScrubberOptions;
   readonly #loop: WorkLoop;
@@ -166,6 +191,7 @@ export class Scrubber {
         await this.#scrub(resumed, AbortSignal.any([closing, paused]));
       } catch (error) {
         if (error !== paused.reason) throw error;
+        this.job.interrupted();
       } finally {
         this.#at = undefined;
       }
@@ -180,13 +206,20 @@ export class Scrubber {
       this.#writeProgress({ startedAtMs, ...place, damagedRanges, request: this.#order?.request });
     // A full disk must not keep the scrub from reading.
     await save({ next: from }).catch(this.#options().onError);
+    const { starts, totalBytes } = layOut(this.#store.log.segments);
     const report = await this.#store.scrub({
-      bytesPerSecond: () => this.#options().scrubBytesPerSecond,
+      bytesPerSecond: () => {
+        const { scrubBytesPerSecond: rate, scrubIntervalMs: intervalMs } = this.#options();
+        return rate === 'auto' ? automaticScrubRate(this.#store.pace.use, { totalBytes, intervalMs }) : rate;
+      },
       signal,
       from,
       onRecord: (position) => {
         this.job.did(position.offset - (this.#at?.segment === position.segment ? this.#at.offset : 0));
         this.#at = position;
+        this.job.reached(
+          Math.min(((starts.get(position.segment) ?? totalBytes) + position.offset) / totalBytes, 1),
+        );
       },
       onSegment: async ({ next, damaged }) => {
         damagedRanges += damaged.length;
@@ -194,6 +227,7 @@ export class Scrubber {
         await this.#refreshOrder();
       },
     });
+    this.job.reached(undefined);
     await save({ next: undefined, finishedAtMs: now() });
     onScrubbed(report);
   }
@@ -227,6 +261,20 @@ export class Scrubber {
     const bytes = Buffer.from(`${JSON.stringify(progress)}\n`);
     await writeFileDurably(fileSystem, { directory, name: PROGRESS_FILE, bytes });
   }
+}
+
+/** Returns the bytes before each segment. They are fixed for a scrub, so that compaction doesn't move its share. */
+function layOut(segments: ShardStore['log']['segments']): {
+  starts: Map<number, number>;
+  totalBytes: number;
+} {
+  const starts = new Map<number, number>();
+  let totalBytes = 0;
+  for (const { id, sizeBytes } of segments) {
+    starts.set(id, totalBytes);
+    totalBytes += sizeBytes;
+  }
+  return { starts, totalBytes };
 }
 
 function numberOf(value: unknown): number | undefined {

@@ -3,10 +3,13 @@ import { WorkLoop } from '../../base/work_loop.ts';
 import type { FileSystem } from '../../base/files/file_system.ts';
 import type { ScrubReport } from '../../wal/scrub.ts';
 import { CompactionPostponedError, type CompactedSegment } from './compaction.ts';
+import type { DiskRate } from './disk_pace.ts';
 import { Scrubber } from './scrubber.ts';
 import type { ShardStore } from './shard_store.ts';
 
 const MIB = 1024 * 1024;
+/** Automatic rate of compaction, by who else uses the disk. */
+const COMPACTION_RATES = { idle: Infinity, clients: 32 * MIB, repair: 8 * MIB };
 /** Longest interval for checking whether free space is low. */
 const SPACE_CHECK_MS = 2000;
 /**
@@ -24,8 +27,8 @@ export interface UpkeepOptions {
   readonly compactionIntervalMs?: number;
   /** Minimum fraction of dead bytes for a segment to be compacted. Default 0.5. */
   readonly minDeadFraction?: number;
-  /** Bytes per second that compaction reads. Default 32 MiB. */
-  readonly compactionBytesPerSecond?: number;
+  /** Bytes per second that compaction reads. Default `auto`. */
+  readonly compactionBytesPerSecond?: DiskRate;
   /**
    * Free space below which compaction starts within seconds, uses `pressureDeadFraction` and runs at full speed.
    * Default 2 GiB.
@@ -35,8 +38,8 @@ export interface UpkeepOptions {
   readonly pressureDeadFraction?: number;
   /** Interval between the starts of two scrubs. A scrub that takes longer delays the next one. Default 7 days. */
   readonly scrubIntervalMs?: number;
-  /** Bytes per second that a scrub reads. Default 8 MiB. */
-  readonly scrubBytesPerSecond?: number;
+  /** Bytes per second that a scrub reads. Default `auto`. */
+  readonly scrubBytesPerSecond?: DiskRate;
   /** Whether scrubs and regular compaction wait until they are told whether they are paused. Default: false. */
   readonly awaitsScrubOrder?: boolean;
   readonly onCompacted?: (done: readonly CompactedSegment[]) => void;
@@ -96,11 +99,11 @@ export class Upkeep {
       fileSystem: store.fileSystem,
       compactionIntervalMs: 10_000,
       minDeadFraction: 0.5,
-      compactionBytesPerSecond: 32 * MIB,
+      compactionBytesPerSecond: 'auto',
       pressureFreeBytes: 2048 * MIB,
       pressureDeadFraction: 0.1,
       scrubIntervalMs: 7 * 24 * 3600 * 1000,
-      scrubBytesPerSecond: 8 * MIB,
+      scrubBytesPerSecond: 'auto',
       awaitsScrubOrder: false,
       onCompacted: () => undefined,
       onScrubbed: () => undefined,
@@ -136,6 +139,11 @@ export class Upkeep {
     });
   }
 
+  #compactionRate(): number {
+    const rate = this.#options.compactionBytesPerSecond;
+    return rate === 'auto' ? COMPACTION_RATES[this.#store.pace.use] : rate;
+  }
+
   #checkMs(): number {
     return Math.min(this.#options.compactionIntervalMs, SPACE_CHECK_MS);
   }
@@ -166,7 +174,7 @@ export class Upkeep {
         minDeadFraction,
         maxSegments: 1,
         signal,
-        ...(pressure === undefined ? { bytesPerSecond: () => this.#options.compactionBytesPerSecond } : {}),
+        ...(pressure === undefined ? { bytesPerSecond: () => this.#compactionRate() } : {}),
       });
       for (const { freedBytes } of done) this.compaction.did(freedBytes);
       if (done.length > 0) this.#options.onCompacted(done);

@@ -1,4 +1,5 @@
 import type { Answer } from '../../../admin/api.ts';
+import { lateText } from '../../../admin/jobs/late_text.ts';
 import type { JobOrder } from '../../../admin/jobs/ports.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { readableSeconds } from '../../../base/durations.ts';
@@ -72,6 +73,7 @@ export function jobLines(jobs: readonly ReportedJob[], nowMs: number): string[] 
   const isElsewhere = shown.some(({ state }) => state === 'standby');
   return [
     ...columns([header, ...rows]),
+    ...shown.flatMap((job) => lateText(job) ?? []),
     ...errors,
     ...(isElsewhere
       ? ['standby: the job runs on a gateway that was not asked (see -all), or that has just ended']

@@ -28,7 +28,8 @@ export async function scrubRate(call: Call): Promise<void> {
     ? client.call('GET /config')
     : client.call('PUT /config', { body: { 'scrub.rate': rate } }));
   const { value } = answer.settings['scrub.rate'] ?? {};
-  call.output.result({ rate: value }, `each node scrubs at most ${String(value)}`);
+  const speed = value === 'auto' ? 'at an automatic rate' : `at most ${String(value)}`;
+  call.output.result({ rate: value }, `each node scrubs ${speed}`);
 }
 
 function state({ paused, nodes }: Scrub): WorkState {
@@ -47,7 +48,8 @@ function state({ paused, nodes }: Scrub): WorkState {
   };
 }
 
-function lines({ paused, nodes, bytes_per_s: rate, interval_s: interval }: Scrub): string[] {
+function lines({ paused, nodes, bytes_per_s: rate, automatic, interval_s: interval }: Scrub): string[] {
+  const limit = `at most ${readableBytes(rate)}/s${automatic === true ? ' while it has clients' : ''}`;
   const rows = nodes.map((node) => [
     String(node.id),
     node.state,
@@ -64,9 +66,7 @@ function lines({ paused, nodes, bytes_per_s: rate, interval_s: interval }: Scrub
       ...rows,
     ]),
     '',
-    paused
-      ? pausedText
-      : `each node scrubs every ${readableSeconds(interval)}, at most ${readableBytes(rate)}/s`,
+    paused ? pausedText : `each node scrubs every ${readableSeconds(interval)}, ${limit}`,
     ...nodes
       .filter((node) => node.state === 'unsupported')
       .map(({ id }) => `node ${id} runs an earlier version, which scrubs by its schedule alone`),

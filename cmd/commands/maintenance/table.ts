@@ -59,7 +59,7 @@ export const maintenanceCommands: readonly Command[] = [
     shared: accessFlags,
     name: 'admin scrub rate',
     args: '[RATE]',
-    summary: 'show or set how fast each node scrubs, such as 20MiB/s',
+    summary: 'show or set how fast each node scrubs: auto, or a rate such as 20MiB/s',
     load: () => import('./scrub.ts').then(({ scrubRate }) => scrubRate),
   },
   {
