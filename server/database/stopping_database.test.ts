@@ -52,6 +52,7 @@ it('gives up no call while requests drain', async () => {
 
 it('is patient again once the database has answered', async () => {
   const { shutdown, server, outcomes, read, pass } = setUp();
+  shutdown.add('part', () => Promise.resolve());
   await shutdown.close(0);
   for (const answerMs of [60_000, 10, 2000]) {
     server.answerMs = answerMs;

@@ -527,13 +527,21 @@ Job = TypedDict("Job", {
     "left": float | None,
     # Estimated time left. Null while the job does not advance.
     "eta_s": int | None,
-    # Measured over the last minute.
+    # Measured over the last minute, on all gateways that share the job.
     "per_s": float | None,
+    # Only if a whole pass takes longer than the interval of the job.
+    "late": NotRequired["JobDelay"],
     # Since this process started, like errors.
     "done": int,
     "errors": int,
     "last_run": str | None,
     "last_error": "JobError | None",
+})
+
+JobDelay = TypedDict("JobDelay", {
+    "pass_s": int,
+    "interval_s": int,
+    "remedy": str,
 })
 
 JobError = TypedDict("JobError", {
@@ -1028,7 +1036,10 @@ Ring = TypedDict("Ring", {
 
 Scrub = TypedDict("Scrub", {
     "paused": bool,
+    # With an automatic rate: that of the fullest node while it has clients.
     "bytes_per_s": float,
+    # Whether the rate follows the load of each disk.
+    "automatic": NotRequired[bool],
     "interval_s": float,
     "nodes": "list[NodeScrub]",
 })
@@ -1115,8 +1126,10 @@ StoreJob = TypedDict("StoreJob", {
     "left": float | None,
     # Estimated time left. Null while the job does not advance.
     "eta_s": int | None,
-    # Measured over the last minute.
+    # Measured over the last minute, on all gateways that share the job.
     "per_s": float | None,
+    # Only if a whole pass takes longer than the interval of the job.
+    "late": NotRequired["JobDelay"],
     # Since this process started, like errors.
     "done": int,
     "errors": int,

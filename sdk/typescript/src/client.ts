@@ -528,13 +528,21 @@ export interface Job {
   left: number | null;
   /** Estimated time left. Null while the job does not advance. */
   eta_s: number | null;
-  /** Measured over the last minute. */
+  /** Measured over the last minute, on all gateways that share the job. */
   per_s: number | null;
+  /** Only if a whole pass takes longer than the interval of the job. */
+  late?: JobDelay | undefined;
   /** Since this process started, like errors. */
   done: number;
   errors: number;
   last_run: string | null;
   last_error: JobError | null;
+}
+
+export interface JobDelay {
+  pass_s: number;
+  interval_s: number;
+  remedy: string;
 }
 
 export interface JobError {
@@ -1029,7 +1037,10 @@ export interface Ring {
 
 export interface Scrub {
   paused: boolean;
+  /** With an automatic rate: that of the fullest node while it has clients. */
   bytes_per_s: number;
+  /** Whether the rate follows the load of each disk. */
+  automatic?: boolean | undefined;
   interval_s: number;
   nodes: NodeScrub[];
 }
@@ -1116,8 +1127,10 @@ export interface StoreJob {
   left: number | null;
   /** Estimated time left. Null while the job does not advance. */
   eta_s: number | null;
-  /** Measured over the last minute. */
+  /** Measured over the last minute, on all gateways that share the job. */
   per_s: number | null;
+  /** Only if a whole pass takes longer than the interval of the job. */
+  late?: JobDelay | undefined;
   /** Since this process started, like errors. */
   done: number;
   errors: number;
