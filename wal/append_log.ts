@@ -63,6 +63,11 @@ export interface ScanOptions {
    * what it needs for all of them at once.
    */
   readonly prepare?: (records: readonly Pick<StoredRecord, 'type' | 'key'>[]) => Promise<void>;
+  /**
+   * `use`: a sealed segment with a valid summary isn't read. The scan yields only the records in the summary, and no
+   * damage. `renew`: a sealed segment without a valid summary gets one, if it is read completely and has no damage.
+   */
+  readonly summaries?: 'use' | 'renew' | undefined;
 }
 
 export interface LogRecord {
@@ -89,6 +94,7 @@ export interface LogPoint {
 
 export interface SegmentInfo {
   readonly id: number;
+  /** Of an old segment, this is an estimate until the segment is scanned or `Log.checkSegments` has reached it. */
   readonly sizeBytes: number;
   readonly sealed: boolean;
 }

@@ -20,7 +20,13 @@ import {
   SegmentActiveError,
 } from './errors.ts';
 import type { DirectoryLock } from '../base/files/file_system.ts';
-import { ANCHOR_PAYLOAD, SEAL_PAYLOAD, SEGMENT_HEADER_BYTES, type LogIdentity } from './format.ts';
+import {
+  ANCHOR_PAYLOAD,
+  INTERNAL_TYPE,
+  SEAL_PAYLOAD,
+  SEGMENT_HEADER_BYTES,
+  type LogIdentity,
+} from './format.ts';
 import {
   encodeGroup,
   prepareInternal,
@@ -31,9 +37,10 @@ import {
 import { LogDisk } from './log_disk.ts';
 import { openLocked, type OpenParts } from './log_opening.ts';
 import { withDefaults, type LogOptions } from './log_options.ts';
-import { readRecord, readRun, scanSegments } from './log_reader.ts';
+import { readRecord, readRun, scanSegments, type ReadSource } from './log_reader.ts';
 import type { RecoveryReport } from './recovery.ts';
 import type { SegmentFiles } from './segment_files.ts';
+import type { Summaries } from './summaries.ts';
 import { isNoSpace } from '../base/files/system_errors.ts';
 
 const MIB = 1024 * 1024;
@@ -69,6 +76,8 @@ export class Log implements AppendLog {
   readonly #lock: DirectoryLock;
   readonly #identity: LogIdentity;
   readonly #files: SegmentFiles;
+  readonly #summaries: Summaries | undefined;
+  readonly #source: ReadSource;
   #active: ActiveSegment;
   #nextSequence: number;
   #nextSegment: number;
@@ -99,10 +108,14 @@ export class Log implements AppendLog {
     this.#lock = parts.lock;
     this.#identity = parts.identity;
     this.#files = parts.files;
+    this.#summaries = parts.summaries;
+    this.#source = parts;
     this.#active = parts.active;
     this.#nextSequence = parts.sequence;
     this.#nextSegment = parts.active.segment.id + 1;
     this.#end = { segment: parts.active.segment.id, offset: parts.active.segment.sizeBytes };
+    // A segment that has records already gets its summary from a scrub.
+    if (this.#end.offset === SEGMENT_HEADER_BYTES) this.#summaries?.begin(this.#end.segment);
   }
 
   /**
@@ -145,7 +158,21 @@ export class Log implements AppendLog {
   }
 
   get segments(): readonly SegmentInfo[] {
-    return this.#files.list().map(({ id, sizeBytes, sealed }) => ({ id, sizeBytes, sealed }));
+    // Only the active segment still grows, so the others need no copy.
+    return this.#files.list().with(-1, { ...this.#active.segment });
+  }
+
+  /**
+   * Does what `open` leaves out because it takes long in a large log: opens each segment to learn its size, and removes
+   * summaries that belong to no segment.
+   * @throws system errors, and the reason of an aborted `signal`
+   */
+  async checkSegments(signal: AbortSignal): Promise<void> {
+    for (const segment of this.#files.list()) {
+      signal.throwIfAborted();
+      if (this.has(segment.id)) await this.#files.measure(segment);
+    }
+    await this.#summaries?.sweep(signal);
   }
 
   async append(records: readonly LogRecord[], options: AppendOptions = {}): Promise<readonly Position[]> {
@@ -190,27 +217,26 @@ export class Log implements AppendLog {
   }
 
   async read(position: Position): Promise<StoredRecord> {
-    return readRecord({ files: this.#files, identity: this.#identity }, position);
+    return readRecord(this.#source, position);
   }
 
   /** Reads neighbouring records of one segment at once. For those that are undefined, `read` tells the reason. */
   readRun(positions: readonly Position[]): Promise<(StoredRecord | undefined)[]> {
-    return readRun({ files: this.#files, identity: this.#identity }, positions);
+    return readRun(this.#source, positions);
   }
 
   scan(from?: LogPoint, options: ScanOptions = {}): AsyncGenerator<ScanItem> {
-    return scanSegments(
-      { files: this.#files, identity: this.#identity },
-      { ...options, from, end: this.#end },
-    );
+    return scanSegments(this.#source, { ...options, from, end: this.#end });
   }
 
   /** Like `scan`, but reads only one segment. */
   scanSegment(id: number, options: ScanOptions = {}): AsyncGenerator<ScanItem> {
-    return scanSegments(
-      { files: this.#files, identity: this.#identity },
-      { ...options, from: { segment: id, offset: 0 }, end: this.#end, only: id },
-    );
+    return scanSegments(this.#source, {
+      ...options,
+      from: { segment: id, offset: 0 },
+      end: this.#end,
+      only: id,
+    });
   }
 
   /** Whether the segment exists and is not being dropped. */
@@ -242,6 +268,7 @@ export class Log implements AppendLog {
     this.#checkOpen();
     if (id === this.#active.segment.id) throw new SegmentActiveError(id);
     await this.#files.drop(id);
+    await this.#summaries?.remove(id);
   }
 
   /**
@@ -269,6 +296,7 @@ export class Log implements AppendLog {
       if (this.failure === undefined && this.#unproven && !this.#active.segment.sealed)
         await this.#writeAnchor();
     } finally {
+      await this.#summaries?.close();
       this.#released = this.disk.release(this.#lock);
       await Promise.race([this.#released, this.disk.calls.hanging()]);
     }
@@ -436,6 +464,10 @@ export class Log implements AppendLog {
     this.#nextSequence += records.length;
     this.#end = { segment: segment.id, offset: segment.sizeBytes };
     this.#unproven = true;
+    for (const [place, position] of encoded.positions.entries()) {
+      const record = records[place];
+      if (record !== undefined && record.type !== INTERNAL_TYPE) this.#summaries?.add(record, position);
+    }
     return encoded.positions;
   }
 
@@ -443,6 +475,7 @@ export class Log implements AppendLog {
     if (!this.#active.segment.sealed) {
       await this.#commit([prepareInternal(SEAL_PAYLOAD)]);
       this.#active.segment.sealed = true;
+      void this.#summaries?.end(this.#active.segment.id, { isComplete: true });
     }
     const id = this.#nextSegment;
     const created = await createSegment(this.#options, {
@@ -457,6 +490,7 @@ export class Log implements AppendLog {
     await this.#active.file.close();
     this.#active = created;
     this.#files.add(created.segment);
+    this.#summaries?.begin(id);
     this.#end = { segment: id, offset: created.segment.sizeBytes };
     this.#unproven = false;
   }

@@ -10,6 +10,10 @@ import {
   type RecoveryReport,
 } from './recovery.ts';
 import { SegmentFiles } from './segment_files.ts';
+import { Summaries } from './summaries.ts';
+
+/** Number of newest segments whose size is read at once, so that a small log never shows an estimate. */
+const MEASURED_AT_OPENING = 16;
 
 /** State of a log after recovery, from which a `Log` object is created. */
 export interface OpenParts {
@@ -17,6 +21,7 @@ export interface OpenParts {
   readonly lock: DirectoryLock;
   readonly identity: LogIdentity;
   readonly files: SegmentFiles;
+  readonly summaries: Summaries | undefined;
   readonly active: ActiveSegment;
   readonly sequence: number;
   readonly recovery: RecoveryReport;
@@ -38,11 +43,10 @@ export async function openLocked(options: Required<LogOptions>, lock: DirectoryL
     if (id === newest?.segment) {
       files.add({ id, sizeBytes: newest.sizeBytes, sealed: newest.sealed });
     } else {
-      const file = await fileSystem.open(files.pathOf(id), 'read');
-      files.add({ id, sizeBytes: await file.size(), sealed: true });
-      await file.close();
+      files.add({ id, sizeBytes: options.segmentSizeBytes, sealed: true, isEstimated: true });
     }
   }
+  for (const segment of files.list().slice(-MEASURED_AT_OPENING)) await files.measure(segment);
 
   const sequence = newest?.nextSequence ?? (await sequenceBehind(options, { identity, segments: ids }));
   const segment = newest === undefined ? undefined : files.get(newest.segment);
@@ -59,5 +63,16 @@ export async function openLocked(options: Required<LogOptions>, lock: DirectoryL
     cut: newest?.cut ?? [],
     damaged: newest?.damaged ?? [],
   };
-  return { options, lock, identity, files, active, sequence, recovery };
+  const summaries =
+    options.summaries.types.length === 0
+      ? undefined
+      : await Summaries.open({
+          ...options.summaries,
+          fileSystem,
+          directory: `${directory}/summaries`,
+          files,
+          logId: identity.id,
+          reserveBytes: options.reserveBytes,
+        });
+  return { options, lock, identity, files, summaries, active, sequence, recovery };
 }

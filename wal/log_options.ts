@@ -8,6 +8,13 @@ const MIB = 1024 * 1024;
 /** Maximum size of a segment. It must be below 4 GiB, because offsets have 32 bits. */
 const MAX_SEGMENT_BYTES = 2048 * MIB;
 
+export interface SummaryOptions {
+  /** Types of the records that the summary of a segment holds. With none, the log has no summaries. */
+  readonly types: readonly number[];
+  /** Called when a summary can't be written, read or removed. The log goes on without it. */
+  readonly onError: (error: unknown) => void;
+}
+
 export interface LogOptions {
   /** Directory of the log. Created if it does not exist. */
   readonly directory: string;
@@ -34,6 +41,8 @@ export interface LogOptions {
   readonly maxUnreadablePlaces?: number;
   /** Maximum number of idle file descriptors kept for reading. Default 64. */
   readonly maxOpenFiles?: number;
+  /** Default: none. */
+  readonly summaries?: SummaryOptions;
   readonly randomBytes?: (count: number) => Uint8Array;
 }
 
@@ -52,6 +61,7 @@ export function withDefaults(options: LogOptions): Required<LogOptions> {
     stallTimeoutMs: 60_000,
     maxUnreadablePlaces: Infinity,
     maxOpenFiles: 64,
+    summaries: { types: [], onError: () => undefined },
     randomBytes,
     ...options,
   };

@@ -16,21 +16,23 @@ import {
 } from './format.ts';
 import type { Segment, SegmentFiles } from './segment_files.ts';
 import { scanSegment, type ScannedItem } from './segment_scanner.ts';
+import type { Summaries } from './summaries.ts';
 import { hasCode } from '../base/files/system_errors.ts';
 
 /** Maximum number of records for one call of `ScanOptions.prepare`. */
 const PREPARED_RECORDS = 512;
 
-interface Source {
+export interface ReadSource {
   readonly files: SegmentFiles;
   readonly identity: LogIdentity;
+  readonly summaries: Summaries | undefined;
 }
 
 /**
  * Reads one record and checks it completely: its position, its length and both CRCs.
  * @throws RecordDamagedError, SegmentNotFoundError
  */
-export async function readRecord(source: Source, position: Position): Promise<StoredRecord> {
+export async function readRecord(source: ReadSource, position: Position): Promise<StoredRecord> {
   const { segment, offset, lengthBytes } = position;
   if (lengthBytes < RECORD_HEADER_BYTES || lengthBytes > MAX_RECORD_BYTES || offset < SEGMENT_HEADER_BYTES) {
     throw new RecordDamagedError(position, `no record has ${lengthBytes} bytes there`);
@@ -52,7 +54,7 @@ export async function readRecord(source: Source, position: Position): Promise<St
  * record for which `readRecord` would throw RecordDamagedError or SegmentNotFoundError, or whose run can't be read.
  */
 export async function readRun(
-  source: Source,
+  source: ReadSource,
   positions: readonly Position[],
 ): Promise<(StoredRecord | undefined)[]> {
   const [first] = positions;
@@ -78,7 +80,7 @@ export async function readRun(
 }
 
 function checkRecord(
-  source: Source,
+  source: ReadSource,
   { bytes, position }: { readonly bytes: Buffer; readonly position: Position },
 ): StoredRecord {
   const decoded = decodeRecordHeader(source.identity, { bytes, at: 0, place: position });
@@ -101,7 +103,7 @@ function checkRecord(
 
 /** Yields all records and all damage between `from` and `end`. No segment is deleted before it has been read. */
 export async function* scanSegments(
-  source: Source,
+  source: ReadSource,
   range: ScanOptions & {
     readonly from: LogPoint | undefined;
     readonly end: LogPoint;
@@ -109,17 +111,20 @@ export async function* scanSegments(
   },
 ): AsyncGenerator<ScanItem> {
   const { from, end } = range;
-  const segments = source.files
-    .list()
-    .filter(({ id }) => id <= end.segment && (from === undefined || id >= from.segment))
-    .filter(({ id }) => range.only === undefined || id === range.only);
+  const all = range.only === undefined ? source.files.list() : [source.files.get(range.only) ?? []].flat();
+  const segments = all.filter(({ id }) => id <= end.segment && (from === undefined || id >= from.segment));
   const releases = segments.map(({ id }) => source.files.hold(id));
   try {
     for (const [place, segment] of segments.entries()) {
+      await source.files.measure(segment);
       const begin = segment.id === from?.segment ? from.offset : 0;
       const to = segment.id === end.segment ? end.offset : segment.sizeBytes;
       const whole = segment.id !== end.segment;
-      yield* scanOne(source, { ...range, segment, from: begin, to, whole });
+      const part = { ...range, segment, from: begin, to, whole };
+      const { summaries } = source;
+      if (summaries === undefined || range.summaries === undefined || !whole) yield* scanOne(source, part);
+      else if (range.summaries === 'renew') yield* scanAndSummarize({ ...source, summaries }, part);
+      else yield* readSummary({ ...source, summaries }, part);
       releases[place]?.();
     }
   } finally {
@@ -127,15 +132,63 @@ export async function* scanSegments(
   }
 }
 
-async function* scanOne(
-  source: Source,
-  range: ScanOptions & {
-    readonly segment: Segment;
-    readonly from: number;
-    readonly to: number;
-    readonly whole: boolean;
-  },
-): AsyncGenerator<ScanItem> {
+/** The part of one segment that a scan reads. */
+interface SegmentRange extends ScanOptions {
+  readonly segment: Segment;
+  readonly from: number;
+  readonly to: number;
+  /** Whether the segment is sealed, so that a seal must end the range. */
+  readonly whole: boolean;
+}
+
+type SummarizedSource = ReadSource & { readonly summaries: Summaries };
+
+/** Yields the records of a segment's summary. From where that is missing or invalid, it scans the segment. */
+async function* readSummary(source: SummarizedSource, range: SegmentRange): AsyncGenerator<ScanItem> {
+  const chunks = source.summaries.read(range.segment.id);
+  let { from } = range;
+  try {
+    let next = await chunks.next();
+    for (; next.done !== true; next = await chunks.next()) {
+      const items = next.value.filter(({ position }) => position.offset >= range.from);
+      for (const [place, item] of items.entries()) {
+        if (place % PREPARED_RECORDS === 0)
+          await range.prepare?.(items.slice(place, place + PREPARED_RECORDS).map(({ record }) => record));
+        yield item;
+        from = item.position.offset + item.position.lengthBytes;
+      }
+    }
+    if (next.value) return;
+  } finally {
+    await chunks.return(false);
+  }
+  yield* scanOne(source, { ...range, from });
+}
+
+/** Scans a sealed segment, and writes its summary unless it has a valid one. */
+async function* scanAndSummarize(source: SummarizedSource, range: SegmentRange): AsyncGenerator<ScanItem> {
+  const { summaries } = source;
+  const { id } = range.segment;
+  if (range.from > 0 || (await summaries.isValid(id)) || !summaries.begin(id)) {
+    yield* scanOne(source, range);
+    return;
+  }
+  let isComplete = false;
+  try {
+    let isDamaged = false;
+    for await (const item of scanOne(source, range)) {
+      // The disk may read the damaged records another time, and a summary without them would hide them for good.
+      if (item.kind === 'damage') isDamaged = true;
+      else summaries.add({ ...item.record, pieces: [item.record.payload] }, item.position);
+      yield item;
+    }
+    isComplete = !isDamaged;
+  } finally {
+    await summaries.end(id, { isComplete });
+  }
+}
+
+async function* scanOne(source: ReadSource, range: SegmentRange): AsyncGenerator<ScanItem> {
   const { id } = range.segment;
   let { from } = range;
   if (from < SEGMENT_HEADER_BYTES) {
@@ -189,7 +242,7 @@ function recordsAmong(items: readonly ScannedItem[]): Pick<StoredRecord, 'type' 
 
 async function headerDamage(
   file: File,
-  segment: { readonly source: Source; readonly id: number },
+  segment: { readonly source: ReadSource; readonly id: number },
 ): Promise<string | undefined> {
   const bytes = Buffer.alloc(SEGMENT_HEADER_BYTES);
   try {

@@ -33,6 +33,7 @@ const MAX_FINDINGS = 10_000;
 
 /**
  * Reads every record from `from` to the current end and checks its CRCs. Skips segments that are dropped meanwhile.
+ * Writes the summaries that are missing or invalid.
  * @throws the reason of an aborted `signal`
  */
 export async function scrubLog(log: Log, options: ScrubOptions): Promise<ScrubReport> {
@@ -45,7 +46,7 @@ export async function scrubLog(log: Log, options: ScrubOptions): Promise<ScrubRe
   const ids = log.segments.map(({ id }) => id).filter((id) => id >= (options.from ?? 0) && id <= end.segment);
   for (const id of ids) {
     const found: DamagedRange[] = [];
-    for await (const item of log.scanSegment(id, { transient: true })) {
+    for await (const item of log.scanSegment(id, { transient: true, summaries: 'renew' })) {
       // The file of a dropped segment takes up its space for as long as this slow scan reads it.
       if (!log.has(id)) break;
       if (item.kind === 'record') {

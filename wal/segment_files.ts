@@ -7,6 +7,8 @@ export interface Segment {
   readonly id: number;
   sizeBytes: number;
   sealed: boolean;
+  /** Set while `sizeBytes` is an estimate, because the file hasn't been opened yet. */
+  isEstimated?: true;
 }
 
 interface Descriptor {
@@ -23,6 +25,7 @@ export class SegmentFiles {
   readonly #directory: string;
   readonly #maxOpenFiles: number;
   readonly #segments = new Map<number, Segment>();
+  #list: readonly Segment[] | undefined;
   /** Open files by segment ID, the least recently used first. */
   readonly #descriptors = new Map<number, Descriptor>();
   readonly #holders = new Map<number, number>();
@@ -44,11 +47,26 @@ export class SegmentFiles {
 
   add(segment: Segment): void {
     this.#segments.set(segment.id, segment);
+    this.#list = undefined;
   }
 
   /** Returns all segments, oldest first. */
-  list(): Segment[] {
-    return [...this.#segments.values()];
+  list(): readonly Segment[] {
+    return (this.#list ??= [...this.#segments.values()]);
+  }
+
+  /** Replaces the estimated size of a segment by that of its file. The segment must exist or be held. */
+  async measure(segment: Segment): Promise<void> {
+    if (segment.isEstimated !== true) return;
+    const release = this.#segments.has(segment.id) ? this.hold(segment.id) : undefined;
+    try {
+      // A descriptor of its own, so that a pass over all segments doesn't push out those that reads use.
+      const file = await this.#fileSystem.open(this.pathOf(segment.id), 'read');
+      segment.sizeBytes = await file.size().finally(() => file.close());
+      delete segment.isEstimated;
+    } finally {
+      release?.();
+    }
   }
 
   get(id: number): Segment | undefined {
@@ -114,6 +132,7 @@ export class SegmentFiles {
    */
   async drop(id: number): Promise<void> {
     if (!this.#segments.delete(id)) throw new SegmentNotFoundError(id);
+    this.#list = undefined;
     if (this.#holders.has(id)) {
       await new Promise<void>((resolve) => this.#awaitingRelease.set(id, resolve));
       this.#awaitingRelease.delete(id);
