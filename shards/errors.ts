@@ -108,6 +108,9 @@ export class IndexDamagedError extends ShardStoreError {
   }
 }
 
+/** Thrown when the contents of the index are wrong although its disk works. The next opening rebuilds it. */
+export class IndexLostError extends IndexDamagedError {}
+
 export class StoreClosedError extends ShardStoreError {
   constructor() {
     super('store_closed', 'the shard store is closed');

@@ -14,6 +14,11 @@ export class DiskFailedError extends Error {
   override readonly name: string = 'DiskFailedError';
 }
 
+/** A directory has to be opened again, which mends it. That is tried even if the process can't do without it. */
+export class ReopeningNeededError extends DiskFailedError {
+  override readonly name = 'ReopeningNeededError';
+}
+
 /** A probe has found something wrong with a directory. */
 export class ProbeFailedError extends DiskFailedError {
   override readonly name = 'ProbeFailedError';

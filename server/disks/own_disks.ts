@@ -15,7 +15,7 @@ import { noMark, probe } from './probe.ts';
 import { Supervisor, type Session } from './supervisor.ts';
 
 /** Context of a shard node or replica. Its `shutdown` and `fatal` concern only the node or replica. */
-export interface DiskContext extends ProcessContext, Pick<Session, 'isNew'> {
+export interface DiskContext extends ProcessContext, Pick<Session, 'isNew' | 'reportOpening'> {
   /** Aborts when the directory goes out of service, with the failure, or when the process stops. */
   readonly signal: AbortSignal;
   /** Whether the process ends if this directory fails. */

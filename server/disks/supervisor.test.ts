@@ -5,6 +5,7 @@ import { RetiredError } from '../../s3db/cluster/bootstrap.ts';
 import { ReplicaFailedError } from '../../s3db/driver/driver_errors.ts';
 import { LogFailedError } from '../../wal/errors.ts';
 import { UsageError } from '../errors.ts';
+import { ReopeningNeededError } from './disk_errors.ts';
 import { noMark, type Probed } from './probe.ts';
 import { Supervisor, type Session } from './supervisor.ts';
 
@@ -174,4 +175,27 @@ describe('the process ends', () => {
     await pass(1);
     expect(String(fatal.mock.calls[0]?.[0])).toContain('the disk of shard node 3, /mnt/d, is missing');
   });
+});
+
+test('the only directory of a process is opened again to mend it, instead of ending the process', async () => {
+  const { supervisor, pass, sessions, disk, fatal } = rig({ isEssential: true });
+  await supervisor.start();
+  sessions[0]!.fail(new ReopeningNeededError('its index is damaged'));
+  await pass(5);
+  expect([sessions.length, disk.serving, supervisor.problem]).toEqual([2, 1, undefined]);
+  expect(fatal).not.toHaveBeenCalled();
+});
+
+test('the start does not wait for an opening that reports its progress', async () => {
+  const { supervisor, pass, open, disk } = rig({ isEssential: true });
+  const opened = Promise.withResolvers<undefined>();
+  open.mockImplementation(async ({ reportOpening }) => {
+    reportOpening('half done');
+    await opened.promise;
+  });
+  await supervisor.start();
+  expect([supervisor.problem, disk.serving]).toEqual([{ state: 'opening', reason: 'half done' }, 0]);
+  opened.resolve(undefined);
+  await pass(0);
+  expect([supervisor.problem, disk.serving]).toEqual([undefined, 1]);
 });

@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import { abortable } from '../../base/waiting.ts';
 import { Shutdown } from '../process/shutdown.ts';
 import { nameOf, type DataDirectory, type DiskProblem } from './directories.ts';
-import { isDiskError, ProbeFailedError, problemOf } from './disk_errors.ts';
+import { isDiskError, ProbeFailedError, problemOf, ReopeningNeededError } from './disk_errors.ts';
 import { DiskWatch, tickMs } from './disk_watch.ts';
 import { noMark, probe } from './probe.ts';
 
@@ -18,6 +18,8 @@ export interface Session {
   readonly signal: AbortSignal;
   /** Reports that the directory's node or replica can't continue. */
   readonly fail: (error: Error) => void;
+  /** Tells operators how far a long opening has come. The start of the process then no longer waits for it. */
+  readonly reportOpening: (progress: string) => void;
 }
 
 export interface SupervisorOptions<Part> {
@@ -82,7 +84,10 @@ export class Supervisor<Part> {
     return this.#error;
   }
 
-  /** Begins the supervision. Resolves when the directory serves or is out of service, or `fatal` was called. */
+  /**
+   * Begins the supervision. Resolves when the directory serves, is out of service or reports a long opening, or when
+   * `fatal` was called.
+   */
   start(): Promise<void> {
     this.#run().catch((error: unknown) => {
       if (!this.#stop.signal.aborted) this.#options.fatal(asError(error));
@@ -134,6 +139,9 @@ export class Supervisor<Part> {
       shutdown: new Shutdown(logger),
       signal: ended.signal,
       fail: failure.reject,
+      reportOpening: (reason: string) => {
+        if (leave === undefined && !ended.signal.aborted) this.#report({ state: 'opening', reason });
+      },
     };
     let leave: (() => Promise<void>) | undefined;
     const end = async (error?: Error): Promise<boolean> => {
@@ -172,7 +180,7 @@ export class Supervisor<Part> {
   /** @throws the error, if the process can't do without the directory */
   #takeOut(error: Error): void {
     const { directory, isEssential, logger } = this.#options;
-    if (isEssential) throw error;
+    if (isEssential && !(error instanceof ReopeningNeededError)) throw error;
     const problem = problemOf(error);
     if (problem.state !== this.#problem?.state) {
       const message = `${nameOf(directory)} is out of service; it is used again when its disk works`;

@@ -15,7 +15,10 @@ import { Upkeep, type UpkeepTuning } from '../../shards/store/upkeep.ts';
 import { clockHandlers } from './clock_skew.ts';
 import { shardStoreMetrics } from '../metrics/shard_stores.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { DiskFailedError } from '../disks/disk_errors.ts';
+import { systemClock } from '../../base/clock.ts';
+import { isIndexLost } from '../../shards/store/level_index.ts';
+import { reindexReporter } from './reindex_progress.ts';
+import { DiskFailedError, ReopeningNeededError } from '../disks/disk_errors.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { DiskContext, OwnDisks } from '../disks/own_disks.ts';
 import { UsageError } from '../errors.ts';
@@ -28,8 +31,6 @@ import type { NodeConfig } from '../config/roles.ts';
 const watchMs = 500;
 /** Memory limit for data that isn't on disk yet, for each of the stores that share a process and probably a disk. */
 const sharedUnsyncedBytes = 2 * 1024 * 1024;
-/** Interval of progress messages while an index is rebuilt. */
-const reindexReportMs = 10_000;
 
 /** Shard node of this process. */
 export interface OwnNode {
@@ -124,7 +125,6 @@ async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardS
         'no direct I/O on this disk: shards are written through the page cache',
       ),
   });
-  let reportedAt = -Infinity;
   const hasOwnDisk = node.require_mark === true;
   const store = await openStampedStore(node.path, stamp, {
     ...(roles.isWholeStore && !hasOwnDisk ? { maxUnsyncedBytes: sharedUnsyncedBytes } : {}),
@@ -134,14 +134,22 @@ async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardS
     canFailAlone: !context.isEssential,
     signal,
     onDamage: () => disk?.foundDamage(),
-    onReindex: (read) => {
-      if (performance.now() - reportedAt < reindexReportMs) return;
-      reportedAt = performance.now();
-      logger.info(
-        { node: node.id, ...read },
-        'rebuilding the index from all segments; the node serves requests afterwards',
-      );
-    },
+    defersChecks: true,
+    onSummaryError: (error) =>
+      logger.warn(
+        { node: node.id, err: error },
+        'a segment has no usable summary; the next scrub writes one',
+      ),
+    onReindex: reindexReporter({
+      clock: systemClock,
+      report: (text, progress) => {
+        logger.info(
+          { node: node.id, ...progress },
+          'rebuilding the index; the node serves requests afterwards',
+        );
+        context.reportOpening(text);
+      },
+    }),
   }).catch((error: unknown) => {
     // Where disks are mounted, the wrong one in a place is a fault of that place, not of the config.
     const isWrongDisk = error instanceof UsageError && error.cause instanceof StampMismatchError;
@@ -155,13 +163,12 @@ async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardS
   const watch = setInterval(() => {
     if (store.failure === undefined) return;
     clearInterval(watch);
+    const name = `the shard store of node ${node.id} in ${node.path}`;
+    const options = { cause: store.failure };
     fatal(
-      new DiskFailedError(
-        `the shard store of node ${node.id} in ${node.path} failed and is not used any more`,
-        {
-          cause: store.failure,
-        },
-      ),
+      isIndexLost(store.failure)
+        ? new ReopeningNeededError(`${name} is closed to rebuild its index`, options)
+        : new DiskFailedError(`${name} failed and is not used any more`, options),
     );
   }, watchMs);
   watch.unref();

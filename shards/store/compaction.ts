@@ -202,10 +202,7 @@ async function copyAndDrop(
   await log.dropSegment(segment);
   for (const name of closes) index.forgetGhost(Buffer.from(name, 'latin1'), segment);
   // An unreadable close record may have belonged to any shard, so update all entries.
-  if (damaged) {
-    for await (const [shardKey, { ghosts }] of index.entries())
-      if (ghosts.includes(segment)) index.forgetGhost(shardKey, segment);
-  }
+  if (damaged) await index.forgetAllGhosts(segment);
   index.forgetDrop(segment);
   return { segment, movedBytes, freedBytes: sizeBytes - movedBytes, kept: false };
 }

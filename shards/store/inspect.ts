@@ -91,7 +91,7 @@ export async function verifyStore(options: InspectOptions): Promise<VerifyReport
   }
 }
 
-/** Deletes the index and rebuilds it from the segments. */
+/** Deletes the index and rebuilds it from the segments themselves, so that their damage is reported. */
 export async function reindexStore(options: InspectOptions): Promise<StoreRecovery> {
   const open = options.openIndex ?? LevelIndex.open.bind(LevelIndex);
   const store = await openStore(options, async (directory) => {
@@ -130,7 +130,14 @@ async function openStore(
 ): Promise<ShardStore> {
   const { directory } = options;
   const { fileSystem, stamp } = await readOwner(options);
-  return ShardStore.open({ directory, stamp, fileSystem, openIndex: open, flushIntervalMs: 0 });
+  return ShardStore.open({
+    directory,
+    stamp,
+    fileSystem,
+    openIndex: open,
+    flushIntervalMs: 0,
+    usesSummaries: false,
+  });
 }
 
 /**
@@ -151,7 +158,11 @@ async function readOwner(
 async function compareWithLog(store: ShardStore, scratch: IndexStorage): Promise<ShardKey[]> {
   try {
     await scratch.clear();
-    const { index: rebuilt } = await openIndex(scratch, { log: store.log, created: false });
+    const { index: rebuilt } = await openIndex(scratch, {
+      log: store.log,
+      created: false,
+      usesSummaries: false,
+    });
     const expected = rebuilt.entries();
     const found = store.index.entries();
     return await differences(expected, found);

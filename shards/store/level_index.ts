@@ -1,9 +1,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LogFullError } from '../../wal/errors.ts';
+import { causesOf } from '../../base/error_causes.ts';
+import { abortable } from '../../base/waiting.ts';
+import { IndexDamagedError, IndexLostError } from '../errors.ts';
+import type { CheckOptions } from '../../base/level/background_check.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
 import type { IndexOperation, IndexStorage } from '../../base/level/index_storage.ts';
 import { LevelDamagedError } from '../../base/level/damage.ts';
-import { checkLevel } from '../../base/level/level_check.ts';
 import { needsRebuild } from '../../base/level/level_rebuild.ts';
 import { destroyLevel, emptyLevel, hasLevel, LevelStore, isLevelFull } from '../../base/level/level_store.ts';
 
@@ -14,13 +17,29 @@ interface LevelIndexOptions {
   /** Whether a file that the disk can't read is an error. Default: it is damage, and the index is deleted. */
   readonly keepsUnreadable?: boolean;
   readonly signal?: AbortSignal | undefined;
+  /** Size of the tables up to which `open` checks them. Larger ones are checked in the background. Default: no limit. */
+  readonly foregroundBytes?: number;
+}
+
+/** An index that may still check its files when it is open. */
+export interface CheckedLater extends IndexStorage {
+  /**
+   * Resolves when all files have passed.
+   * @throws IndexDamagedError, and the reason of an aborted `signal`
+   */
+  checked?(signal: AbortSignal): Promise<void>;
+}
+
+/** Whether an error means that the contents of the index are wrong, so that the next opening rebuilds it. */
+export function isIndexLost(error: unknown): boolean {
+  return causesOf(error).some((one) => one instanceof IndexLostError || one instanceof LevelDamagedError);
 }
 
 /**
  * `IndexStorage` on a Level database. The database is deleted and created again, empty, if it is damaged or was written
  * by an older version, whose rows may be out of date. The segments of the log contain everything to rebuild the index.
  */
-export class LevelIndex implements IndexStorage {
+export class LevelIndex implements CheckedLater {
   /** Whether the existing index had to be deleted. */
   readonly discarded: boolean;
   #store: LevelStore;
@@ -46,15 +65,24 @@ export class LevelIndex implements IndexStorage {
     try {
       // The store holds the log's lock, so no other process has this index open.
       const mustExist = await hasLevel(directory);
-      await checkLevel(directory, options.signal);
       if (await needsRebuild(directory))
         throw new LevelDamagedError(`${directory}: an older version wrote it`);
-      return new LevelIndex({ store: await openLevel(directory, mustExist), directory, discarded: false });
+      const check = { signal: options.signal, foregroundBytes: options.foregroundBytes ?? Infinity };
+      const store = await openLevel(directory, { mustExist, check });
+      return new LevelIndex({ store, directory, discarded: false });
     } catch (error) {
       if (!isDamage(error)) throw error;
       if (options.keepsUnreadable === true && hasCode(error.cause, 'EIO')) throw error.cause;
     }
     return new LevelIndex({ store: await openEmptied(directory), directory, discarded: true });
+  }
+
+  async checked(signal: AbortSignal): Promise<void> {
+    await abortable(signal, () =>
+      this.#store.checked.catch((error: unknown) => {
+        throw new IndexDamagedError('the check of its files failed', { cause: error });
+      }),
+    );
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
@@ -103,13 +131,16 @@ export class LevelIndex implements IndexStorage {
 /** The directory is neither removed nor created, so that nothing is written below a mount point whose disk is gone. */
 async function openEmptied(directory: string): Promise<LevelStore> {
   await emptyLevel(directory);
-  return openLevel(directory, true);
+  return openLevel(directory, { mustExist: true });
 }
 
 /** @throws LogFullError if the disk is too full to open the database */
-async function openLevel(directory: string, mustExist: boolean): Promise<LevelStore> {
+async function openLevel(
+  directory: string,
+  options: { readonly mustExist: boolean; readonly check?: CheckOptions },
+): Promise<LevelStore> {
   try {
-    return await LevelStore.open(directory, { compression: false, mustExist });
+    return await LevelStore.open(directory, { compression: false, ...options });
   } catch (error) {
     if (isLevelFull(error)) throw new LogFullError(`no space left to open ${directory}`, { cause: error });
     throw error;

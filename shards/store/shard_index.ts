@@ -2,8 +2,8 @@ import { BoundedCache } from '../../base/bounded_cache.ts';
 import type { LogPoint, Position, SegmentInfo } from '../../wal/append_log.ts';
 import { readUInt64, writeUInt64 } from '../../wal/format.ts';
 import type { IndexOperation, IndexStorage } from '../../base/level/index_storage.ts';
-import { IndexDamagedError } from '../errors.ts';
 import { RecentShardList } from './recent_shards.ts';
+import { IndexDamagedError, IndexLostError } from '../errors.ts';
 import {
   blockPosition,
   decodeEntry,
@@ -24,6 +24,7 @@ type ShardEvent =
 export interface IndexedLog {
   readonly id: Uint8Array;
   readonly segments: readonly SegmentInfo[];
+  has(segment: number): boolean;
 }
 
 /** Keeps entries in memory until it is released. */
@@ -300,24 +301,20 @@ export class ShardIndex {
     this.#changed = true;
   }
 
-  /**
-   * Marks the index as being rebuilt from the beginning of the log. If the rebuild is interrupted, the next `settle`
-   * checks all entries.
-   */
+  /** Marks the index as being rebuilt from the beginning of the log, until `settle`. The mark outlasts a restart. */
   noteRebuild(): void {
     this.noteDrop(NO_SEGMENT);
   }
 
+  get isRebuilding(): boolean {
+    return this.#drops.get(NO_SEGMENT) === true;
+  }
+
   /**
-   * Cleans up after a replay: forgets outdated close records in deleted segments, and removes the entries of deleted
-   * shards that have no outdated close record left.
+   * Cleans up after a replay: removes the entries of deleted shards that have no outdated close record left.
+   * @param tombstones shard keys of the replayed tombstones; not needed for a rebuild, which checks all entries
    */
-  async settle(options: {
-    readonly segments: ReadonlySet<number>;
-    /** Shard keys of the replayed tombstones; undefined if the whole index was rebuilt. */
-    readonly tombstones: readonly Uint8Array[] | undefined;
-  }): Promise<void> {
-    const { tombstones = [] } = options;
+  async settle(tombstones: readonly Uint8Array[]): Promise<void> {
     for (let first = 0; first < tombstones.length; first += FLUSH_ENTRIES) {
       await Promise.all(
         tombstones.slice(first, first + FLUSH_ENTRIES).map(async (shardKey) => {
@@ -326,12 +323,30 @@ export class ShardIndex {
         }),
       );
     }
-    const gone = [...this.#drops.keys()].filter((segment) => !options.segments.has(segment));
-    if (gone.length > 0 || options.tombstones === undefined) {
-      // Nothing else changes the index meanwhile, so the iterated entries are current.
-      for await (const [shardKey, entry] of this.entries()) this.#forgetGhosts(shardKey, entry, gone);
+    if (!this.isRebuilding) return;
+    // Nothing else changes the index meanwhile, so the iterated entries are current.
+    for await (const [shardKey, entry] of this.entries()) this.#forgetGhosts(shardKey, entry, []);
+    this.forgetDrop(NO_SEGMENT);
+  }
+
+  /**
+   * Finishes the deletions of segments that a crash interrupted. That may read all entries, so puts and deletes can go
+   * on meanwhile. Compaction must not.
+   */
+  async finishDrops(signal: AbortSignal): Promise<void> {
+    const noted = [...this.#drops].flatMap(([segment, isPending]) => (isPending ? [segment] : []));
+    for (const segment of noted) {
+      if (!this.#log.has(segment)) await this.forgetAllGhosts(segment, signal);
+      this.forgetDrop(segment);
     }
-    for (const segment of this.#drops.keys()) this.forgetDrop(segment);
+  }
+
+  /** Calls `forgetGhost` for every shard with an outdated close record in a deleted segment. Reads all entries. */
+  async forgetAllGhosts(segment: number, signal?: AbortSignal): Promise<void> {
+    for await (const [shardKey, { ghosts }] of this.entries()) {
+      signal?.throwIfAborted();
+      if (ghosts.includes(segment)) this.forgetGhost(shardKey, segment);
+    }
   }
 
   /**
@@ -477,7 +492,7 @@ export class ShardIndex {
 
   /** Returns how many segments up to `segment` have been deleted. */
   #droppedBefore(segment: number): number {
-    return segment - this.#log.segments.filter(({ id }) => id <= segment).length;
+    return segment - (this.#log.segments.findLastIndex(({ id }) => id <= segment) + 1);
   }
 
   /**
@@ -522,11 +537,12 @@ export class ShardIndex {
     // Remove the meta record, so that the next start rebuilds the index. If this write fails too, the same entry fails
     // its checksum again.
     this.#storage.write([{ key: META_KEY, value: undefined }]).catch(() => undefined);
-    throw this.#fail('an entry fails its checksum');
+    this.#failure ??= new IndexLostError('an entry fails its checksum');
+    throw this.#failure;
   }
 
-  #fail(reason: string, cause?: unknown): Error {
-    this.#failure ??= new IndexDamagedError(reason, cause === undefined ? undefined : { cause });
+  #fail(reason: string, cause: unknown): Error {
+    this.#failure ??= new IndexDamagedError(reason, { cause });
     return this.#failure;
   }
 }

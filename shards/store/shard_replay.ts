@@ -8,7 +8,7 @@ import {
   RECORD_TOMBSTONE,
   SHARD_KEY_BYTES,
 } from './shard_format.ts';
-import { ShardIndex, type Hold } from './shard_index.ts';
+import { ShardIndex, type Hold, type IndexedLog } from './shard_index.ts';
 
 /** What was needed to bring the index up to date with the log. */
 export interface ReplayReport {
@@ -19,8 +19,28 @@ export interface ReplayReport {
   readonly damage: readonly DamagedRange[];
 }
 
-/** Reports progress while an index is rebuilt: the segment being read and the last one to read. */
-export type OnReindex = (progress: { readonly segment: number; readonly last: number }) => void;
+/** Progress of a rebuild of the index. */
+export interface ReindexProgress {
+  /** The segment that is being read, and the last one to read. */
+  readonly segment: number;
+  readonly last: number;
+  /** Number of segments before `segment`, and of all. */
+  readonly done: number;
+  readonly total: number;
+}
+
+export type OnReindex = (progress: ReindexProgress) => void;
+
+/** Types of the records that a replay needs. The summaries of the segments hold these. */
+export const REPLAYED_TYPES = [RECORD_CLOSE, RECORD_TOMBSTONE];
+
+interface ReplaySource {
+  readonly log: AppendLog & IndexedLog;
+  /** Whether a rebuild reads the summaries of the segments that have one. Otherwise it reads and checks every byte. */
+  readonly usesSummaries: boolean;
+  readonly signal?: AbortSignal | undefined;
+  readonly onReindex?: OnReindex | undefined;
+}
 
 /** Maximum number of damaged ranges in a report. */
 const MAX_FINDINGS = 10_000;
@@ -28,28 +48,15 @@ const MAX_FINDINGS = 10_000;
 /** Opens the index and brings it up to date with the log, whatever the state of `storage`. */
 export async function openIndex(
   storage: IndexStorage,
-  from: {
-    readonly log: AppendLog & { readonly id: Uint8Array };
-    readonly created: boolean;
-    readonly signal?: AbortSignal | undefined;
-    readonly onReindex?: OnReindex | undefined;
-  },
+  source: ReplaySource & { readonly created: boolean },
 ): Promise<{ readonly index: ShardIndex; readonly replay: ReplayReport }> {
-  const { log, created, onReindex, signal } = from;
-  const stored = await ShardIndex.open(storage, log);
-  if (stored?.position !== undefined) {
-    return {
-      index: stored,
-      replay: await replayInto(stored, { log, rebuilt: false, from: stored.position, signal }),
-    };
-  }
+  const stored = await ShardIndex.open(storage, source.log);
+  if (stored?.position !== undefined) return { index: stored, replay: await replayInto(stored, source) };
   await storage.clear();
-  const fresh = await ShardIndex.open(storage, log);
+  const fresh = await ShardIndex.open(storage, source.log);
   if (fresh === undefined) throw new TypeError('a cleared index is not empty');
-  return {
-    index: fresh,
-    replay: await replayInto(fresh, { log, rebuilt: !created, from: undefined, onReindex, signal }),
-  };
+  if (!source.created) fresh.noteRebuild();
+  return { index: fresh, replay: await replayInto(fresh, source) };
 }
 
 /**
@@ -71,43 +78,35 @@ function replayItem(index: ShardIndex, item: ScanItem & { readonly kind: 'record
   return undefined;
 }
 
-async function replayInto(
-  index: ShardIndex,
-  replay: {
-    readonly log: AppendLog;
-    readonly rebuilt: boolean;
-    readonly from: LogPoint | undefined;
-    readonly signal: AbortSignal | undefined;
-    readonly onReindex?: OnReindex | undefined;
-  },
-): Promise<ReplayReport> {
+async function replayInto(index: ShardIndex, replay: ReplaySource): Promise<ReplayReport> {
+  const { position: from, isRebuilding: rebuilt } = index;
+  const { segments } = replay.log;
   const damage: DamagedRange[] = [];
   const tombstones = new Map<string, Uint8Array>();
   let records = 0;
   let reading = 0;
-  if (replay.rebuilt) index.noteRebuild();
-  const { from } = replay;
+  let done = 0;
   const lost = from === undefined ? undefined : lostTail(from, replay.log);
   if (lost !== undefined) damage.push(lost);
   let hold: Hold | undefined;
   const prepare: ScanOptions['prepare'] = async (next) => {
     replay.signal?.throwIfAborted();
     hold?.release();
-    hold = index.hold(
-      next.filter(({ type }) => type === RECORD_CLOSE || type === RECORD_TOMBSTONE).map(({ key }) => key),
-    );
+    hold = index.hold(next.filter(({ type }) => REPLAYED_TYPES.includes(type)).map(({ key }) => key));
     await hold.loaded;
   };
-  for await (const item of replay.log.scan(from, { transient: true, prepare })) {
+  const summaries = rebuilt && replay.usesSummaries ? 'use' : undefined;
+  for await (const item of replay.log.scan(from, { transient: true, prepare, summaries })) {
     if (item.kind === 'record') {
       records += 1;
       const { position } = item;
-      if (replay.rebuilt && position.segment !== reading) {
+      if (rebuilt && position.segment !== reading) {
         reading = position.segment;
-        replay.onReindex?.({ segment: reading, last: replay.log.end.segment });
+        while ((segments[done]?.id ?? Infinity) < reading) done += 1;
+        replay.onReindex?.({ segment: reading, last: replay.log.end.segment, done, total: segments.length });
       }
       const reason = replayItem(index, item);
-      if (item.record.type === RECORD_TOMBSTONE && !replay.rebuilt) {
+      if (item.record.type === RECORD_TOMBSTONE && !rebuilt) {
         tombstones.set(Buffer.from(item.record.key).toString('latin1'), Buffer.from(item.record.key));
       }
       if (reason !== undefined && damage.length < MAX_FINDINGS) {
@@ -126,13 +125,10 @@ async function replayInto(
     if (damage.length < MAX_FINDINGS) damage.push({ segment, from: item.from, to: item.to, reason });
   }
   hold?.release();
-  await index.settle({
-    segments: new Set(replay.log.segments.map(({ id }) => id)),
-    tombstones: replay.rebuilt ? undefined : [...tombstones.values()],
-  });
+  await index.settle([...tombstones.values()]);
   const { end } = replay.log;
   await index.flush(() => end);
-  return { rebuilt: replay.rebuilt, records, damage };
+  return { rebuilt, records, damage };
 }
 
 /**

@@ -8,12 +8,13 @@ import { DiskPace, type SharedThread } from './disk_pace.ts';
 import type { FileSystem } from '../../base/files/file_system.ts';
 import { MAX_PAYLOAD_BYTES } from '../../wal/format.ts';
 import type { IndexStorage } from '../../base/level/index_storage.ts';
-import { LevelIndex } from './level_index.ts';
+import { isIndexLost, LevelIndex, type CheckedLater } from './level_index.ts';
 import { LineageFile } from '../lineage_file.ts';
 import { Log } from '../../wal/log.ts';
 import type { LogOptions } from '../../wal/log_options.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { Pace, type Rate } from '../../base/pace.ts';
+import { abortable } from '../../base/waiting.ts';
 import type { RecoveryReport } from '../../wal/recovery.ts';
 import { scrubLog, type ScrubOptions, type ScrubReport } from '../../wal/scrub.ts';
 import { ShardInvalidError, ShardNotFoundError, StoreClosedError, type Stamp } from '../errors.ts';
@@ -31,7 +32,7 @@ import {
 import { getMany, putMany, statMany, type BatchSource } from './shard_batches.ts';
 import type { ShardIndex } from './shard_index.ts';
 import { liveEntry, ShardReader } from './shard_reader.ts';
-import { openIndex, type OnReindex, type ReplayReport } from './shard_replay.ts';
+import { openIndex, REPLAYED_TYPES, type OnReindex, type ReplayReport } from './shard_replay.ts';
 import type {
   BackgroundStorage,
   DeleteOptions,
@@ -48,6 +49,7 @@ import type {
 } from '../shard_storage.ts';
 import { writeBody } from './shard_writer.ts';
 import { claimDirectory, whileStamped } from './stamp.ts';
+import { StartCheck } from './start_check.ts';
 import { watchedIndex } from './watched_index.ts';
 
 const MIB = 1024 * 1024;
@@ -71,6 +73,14 @@ export interface ShardStoreOptions {
   readonly thread?: SharedThread;
   /** Opens the index in the store's subdirectory `index`. Default: a Level database. */
   readonly openIndex?: (directory: string) => Promise<IndexStorage>;
+  /**
+   * Whether `open` leaves the checks that take long in a large store to the background; see `checked`. Default false.
+   */
+  readonly defersChecks?: boolean;
+  /** Whether a lost index is rebuilt from the summaries of the segments. Default true. */
+  readonly usesSummaries?: boolean;
+  /** Called when the summary of a segment can't be written, read or removed. The store goes on without it. */
+  readonly onSummaryError?: (error: unknown) => void;
   /** Called for each segment that is read while the index is rebuilt. */
   readonly onReindex?: OnReindex;
   /** Called once for each shard that is found to be damaged. */
@@ -124,6 +134,8 @@ export const RESERVE_BYTES = 512 * MIB;
  */
 const WAITING_BYTES = 8 * MIB;
 const GROUP_BYTES = 4 * MIB;
+/** An index up to this size is checked before the store opens, also with `defersChecks`. */
+const FOREGROUND_CHECK_BYTES = 4 * MIB;
 const MAX_BLOCKS = 1 << 20;
 /** Limits of the log for `canFailAlone`. */
 const FAILING_ALONE = { stallTimeoutMs: 10_000, maxUnreadablePlaces: 16 };
@@ -166,6 +178,7 @@ export class ShardStore implements ShardStorage {
   readonly #reader: ShardReader;
   readonly #lineage: LineageFile;
   readonly #sawClient = (): void => this.pace.clients.saw();
+  readonly #startCheck: StartCheck;
   #compacting = false;
   /** Segments that compaction kept because of damage, with the live bytes that they had then. */
   readonly #kept = new Map<number, number>();
@@ -179,6 +192,7 @@ export class ShardStore implements ShardStorage {
       readonly index: ShardIndex;
       readonly replay: ReplayReport;
       readonly lineage: LineageFile;
+      readonly startCheck: StartCheck;
     },
   ) {
     this.reserveBytes = options.log?.reserveBytes ?? RESERVE_BYTES;
@@ -187,6 +201,7 @@ export class ShardStore implements ShardStorage {
     this.#log = parts.log;
     this.#index = parts.index;
     this.#lineage = parts.lineage;
+    this.#startCheck = parts.startCheck;
     this.#damaged = new DamagedShards(options.onDamage);
     this.#maxUnsyncedBytes = options.maxUnsyncedBytes ?? 8 * MIB;
     this.#reader = new ShardReader({
@@ -213,11 +228,24 @@ export class ShardStore implements ShardStorage {
    * errors, and the reason of an aborted `signal`. Nothing is open then.
    */
   static async open(options: ShardStoreOptions): Promise<ShardStore> {
+    try {
+      return await ShardStore.#open(options);
+    } catch (error) {
+      // The replay has met damage in the index, which the next opening knows of.
+      if (isIndexLost(error)) return ShardStore.#open(options);
+      throw error;
+    }
+  }
+
+  static async #open(options: ShardStoreOptions): Promise<ShardStore> {
     const {
       directory,
       stamp: expected,
       mustExist = false,
       canFailAlone = false,
+      defersChecks = false,
+      usesSummaries = true,
+      onSummaryError = () => undefined,
       signal,
       onReindex,
     } = options;
@@ -231,6 +259,7 @@ export class ShardStore implements ShardStorage {
       maxGroupBytes: GROUP_BYTES,
       ...(canFailAlone ? FAILING_ALONE : {}),
       ...options.log,
+      summaries: { types: REPLAYED_TYPES, onError: onSummaryError },
       directory: path.join(directory, 'log'),
       fileSystem: disk,
     });
@@ -239,14 +268,32 @@ export class ShardStore implements ShardStorage {
       // Check again with the log's lock held: two nodes may have started in the empty directory at the same time.
       await claimDirectory(fileSystem, { directory, expected, mustExist: true });
       const lineage = await LineageFile.open(fileSystem, directory);
-      const open =
-        options.openIndex ?? ((place) => LevelIndex.open(place, { keepsUnreadable: canFailAlone, signal }));
-      const storage = watchedIndex(await open(path.join(directory, 'index')), log.disk.calls);
+      const place = path.join(directory, 'index');
+      const opened: CheckedLater = await (options.openIndex?.(place) ??
+        LevelIndex.open(place, {
+          keepsUnreadable: canFailAlone,
+          signal,
+          ...(defersChecks && { foregroundBytes: FOREGROUND_CHECK_BYTES }),
+        }));
+      const storage = watchedIndex(opened, log.disk.calls);
       try {
         const { created } = log.recovery;
-        const { index, replay } = await openIndex(storage, { log, created, onReindex, signal });
-        const store = new ShardStore(options, { fileSystem, log, index, replay, lineage });
+        const { index, replay } = await openIndex(storage, {
+          log,
+          created,
+          usesSummaries,
+          onReindex,
+          signal,
+        });
+        const startCheck = new StartCheck([
+          async (stop) => opened.checked?.(stop),
+          (stop) => log.checkSegments(stop),
+          (stop) => index.finishDrops(stop),
+        ]);
+        if (!defersChecks) await startCheck.passed();
+        const store = new ShardStore(options, { fileSystem, log, index, replay, lineage, startCheck });
         await store.#damaged.find(index, [...log.recovery.damaged, ...replay.damage]);
+        startCheck.start();
         return store;
       } catch (error) {
         await storage.close();
@@ -263,7 +310,15 @@ export class ShardStore implements ShardStorage {
    * store must be closed; opening it again recovers.
    */
   get failure(): Error | undefined {
-    return this.#log.failure ?? this.#index.failure;
+    return this.#log.failure ?? this.#index.failure ?? this.#startCheck.failure;
+  }
+
+  /**
+   * Resolves when the files of the index and the segments have been checked after the start. Until then, the store
+   * serves, but doesn't compact. If a check fails, so does the store.
+   */
+  checked(): Promise<void> {
+    return this.#startCheck.passed();
   }
 
   /** The index, for inspection. */
@@ -488,6 +543,8 @@ export class ShardStore implements ShardStorage {
     if (this.#compacting) throw new ShardInvalidError('a compaction is running already');
     this.#compacting = true;
     try {
+      // Compaction drops every record that the index doesn't know.
+      await abortable(options.signal, () => this.checked());
       return await this.#compact(options);
     } finally {
       this.#compacting = false;
@@ -566,11 +623,13 @@ export class ShardStore implements ShardStorage {
 
   async #close(): Promise<void> {
     clearInterval(this.#timer);
+    const stopped = this.#startCheck.stop();
     try {
       // Close the log first: the last checkpoint must include everything that the log still acknowledges.
       await this.#log.close();
       if (this.failure === undefined) await this.checkpoint();
     } finally {
+      await stopped;
       await this.#index.close().finally(() => this.#log.released());
     }
   }

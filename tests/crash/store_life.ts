@@ -135,6 +135,7 @@ export const storeSubject: Subject<Ledger> = {
     // Sometimes the index is lost too.
     if (random.chance(0.05)) world.values.clear();
     const store = await openSimulatedStore(disk, world.values);
+    await store.checked();
     const found = await contents(store);
     assert.deepEqual(store.damaged(), []);
     const usage = await store.usage();

@@ -29,6 +29,7 @@ export function openSimulatedStore(
     fileSystem: disk,
     openIndex: async () => new MemoryIndex(values, (apply) => disk.change('/node/index', apply)),
     flushIntervalMs: 0,
+    defersChecks: true,
     log: { segmentSizeBytes: 4096, reserveBytes: 0 },
   });
 }

@@ -1,0 +1,115 @@
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Random, SimulatedDisk } from '../../base/files/testing/simulated_disk.ts';
+import { LevelStore } from '../../base/level/level_store.ts';
+import { MemoryIndex } from '../../base/level/testing/memory_index.ts';
+import { abortable } from '../../base/waiting.ts';
+import { isIndexLost, LevelIndex } from './level_index.ts';
+import { ShardStore } from './shard_store.ts';
+import { bodyOf, numberedShard, openSimulatedStore } from './testing/simulated_files.ts';
+
+const stamp = { clusterId: 'c', nodeId: 1 };
+const options = { epoch: 1n, blockSizeBytes: 1000 };
+
+/** Makes a store with a shard in each of many segments. It is opened with an index whose check the test ends. */
+async function rig(segments: number) {
+  const disk = new SimulatedDisk(new Random(1));
+  const values = new Map<string, Uint8Array>();
+  await using first = await openSimulatedStore(disk, values);
+  for (let name = 0; name < segments; name += 1) {
+    await first.put(numberedShard(name), options, bodyOf('x'.repeat(name + 1)));
+    await first.log.roll();
+  }
+  const check = Promise.withResolvers<undefined>();
+  const checked = (signal: AbortSignal): Promise<void> => abortable(signal, () => check.promise);
+  const open = (): Promise<ShardStore> =>
+    ShardStore.open({
+      directory: '/node',
+      stamp,
+      fileSystem: disk,
+      openIndex: async () => Object.assign(new MemoryIndex(values, async (apply) => apply()), { checked }),
+      flushIntervalMs: 0,
+      defersChecks: true,
+    });
+  return { disk, check, open, sizes: first.log.segments.slice(0, -1) };
+}
+
+it('a store serves before it has opened its old segments, and learns their sizes afterwards', async () => {
+  const { disk, check, open, sizes } = await rig(40);
+  const opened = vi.spyOn(disk, 'open');
+  await using store = await open();
+  expect(new Set(opened.mock.calls.map(([name]) => name).filter((name) => name.endsWith('.seg'))).size).toBe(
+    16,
+  );
+  await store.check(numberedShard(0));
+  check.resolve(undefined);
+  await store.checked();
+  expect(store.log.segments.slice(0, -1)).toEqual(sizes);
+});
+
+it('a segment that cannot be opened fails the store afterwards', async () => {
+  const { disk, check, open } = await rig(20);
+  await using store = await open();
+  await disk.unlink('/node/log/0000000001.seg');
+  check.resolve(undefined);
+  await expect(store.checked()).rejects.toMatchObject({ code: 'ENOENT' });
+  expect(store.failure).toMatchObject({ code: 'ENOENT' });
+});
+
+it('compaction drops nothing before the check has passed', async () => {
+  const { check, open } = await rig(2);
+  await using store = await open();
+  await store.delete(numberedShard(0));
+  const dropped = vi.spyOn(store.log, 'scanSegment');
+  const compacting = store.compact();
+  await store.put(numberedShard(7), options, bodyOf('meanwhile'));
+  expect(dropped).not.toHaveBeenCalled();
+  check.reject(new Error('damaged'));
+  await expect(compacting).rejects.toThrow('damaged');
+  expect(store.log.has(1)).toBe(true);
+});
+
+it('a store closes in the middle of its check', async () => {
+  const { open } = await rig(1);
+  const store = await open();
+  await store.close();
+  await expect(store.checked()).rejects.toMatchObject({ code: 'store_closed' });
+  expect(store.failure).toBeUndefined();
+});
+
+it('an index whose table fails the deferred check is rebuilt', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 's3d-start-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const index = join(directory, 'index');
+  const open = (): Promise<ShardStore> =>
+    ShardStore.open({
+      directory,
+      stamp,
+      defersChecks: true,
+      openIndex: (place) => LevelIndex.open(place, { foregroundBytes: 0 }),
+    });
+  {
+    await using store = await open();
+    await store.put(numberedShard(1), options, bodyOf('content'));
+  }
+  const level = await LevelStore.open(index);
+  await level.compact(Buffer.from([0]), Buffer.from([255]));
+  await level.close();
+  const [table = ''] = (await readdir(index)).filter((name) => name.endsWith('.ldb'));
+  const bytes = await readFile(join(index, table));
+  bytes[20]! ^= 1;
+  await writeFile(join(index, table), bytes);
+  {
+    await using storage = Object.assign(await LevelIndex.open(index, { foregroundBytes: 0 }), {
+      [Symbol.asyncDispose]: (): Promise<void> => storage.close(),
+    });
+    await expect(storage.checked(new AbortController().signal)).rejects.toSatisfy(isIndexLost);
+  }
+  // Without the trace of the failed check, the opening itself meets the damage.
+  for (const name of await readdir(index)) if (name.endsWith('.unchecked')) await rm(join(index, name));
+  await using store = await open();
+  expect(store.recovery.replay.rebuilt).toBe(true);
+  await store.check(numberedShard(1));
+});
