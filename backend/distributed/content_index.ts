@@ -1,5 +1,6 @@
+import { byteString } from '../../base/byte_string.ts';
 import { given } from '../../base/given.ts';
-import { essential, type Condition, type Operation } from '../../s3db/database.ts';
+import { essential, type Batch, type Condition, type Operation } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { ContentId, Locator } from '../data_store.ts';
 import { ARN_PREFIX, deletedKey, deletedPrefix } from '../engine/rows/row_keys.ts';
@@ -8,6 +9,8 @@ import type { GlobalState } from '../global_state.ts';
 import { beforePartition, partitionOf } from '../partitions.ts';
 
 const contentIdBytes = 32;
+/** Number of conditions and operations at which a batch of changes is sent. Requests wait while it is applied. */
+const itemsPerBatch = 400;
 /**
  * Prefixes of the other rows in table `objects`: current versions, whose keys can also have 32 bytes, and marks of
  * deleted content. A content ID is a hash of random bytes, so it begins with neither.
@@ -35,6 +38,11 @@ export interface ContentIndex {
    * moved in the meantime.
    */
   replace(change: LocatorChange): Promise<boolean>;
+  /**
+   * Like `replace` for each change, in few batches. A failed condition drops only the changes that have it, and of
+   * several changes of one content only the first is tried. Resolves with the changes that were made.
+   */
+  replaceMany(changes: readonly LocatorChange[]): Promise<ReadonlySet<LocatorChange>>;
 }
 
 export interface ContentPageRequest {
@@ -96,29 +104,59 @@ export class EngineContentIndex implements ContentIndex {
   }
 
   async replace(change: LocatorChange): Promise<boolean> {
-    const { contentId, from, to, conditions, operations = [] } = change;
-    const row = await this.#state.get('objects', contentId);
-    if (row === undefined) return false;
-    const content = decodeContent(row);
-    if (content.locator === undefined || Buffer.compare(content.locator, from) !== 0) return false;
-    try {
-      await this.#state.batch({
-        conditions: [essential, { table: 'objects', key: contentId, equals: row }, ...conditions],
-        operations: [
-          {
-            type: 'put',
-            table: 'objects',
-            key: contentId,
-            value: encodeContent({ ...content, locator: to }),
-          },
-          ...operations,
-        ],
-      });
-      return true;
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return false;
-      throw error;
+    return (await this.replaceMany([change])).has(change);
+  }
+
+  async replaceMany(changes: readonly LocatorChange[]): Promise<ReadonlySet<LocatorChange>> {
+    // In one batch, two changes of a content would both pass their conditions. The placement of one could then name a
+    // shard that the other has retired.
+    const firsts = new Map(changes.toReversed().map((change) => [byteString(change.contentId), change]));
+    const made = new Set<LocatorChange>();
+    let some: LocatorChange[] = [];
+    let items = 0;
+    for (const [at, change] of [...firsts.values()].reverse().entries()) {
+      some.push(change);
+      items += 2 + change.conditions.length + (change.operations?.length ?? 0);
+      if (items < itemsPerBatch && at < firsts.size - 1) continue;
+      for (const done of await this.#replaceTogether(some)) made.add(done);
+      some = [];
+      items = 0;
     }
+    return made;
+  }
+
+  async #replaceTogether(changes: readonly LocatorChange[]): Promise<readonly LocatorChange[]> {
+    for (let left = changes; ;) {
+      // Reading the rows again drops all contents at once that another process has changed.
+      const parts = (await Promise.all(left.map((change) => this.#prepare(change)))).flat();
+      if (parts.length === 0) return [];
+      const conditions = [essential, ...new Set(parts.flatMap((part) => part.conditions))];
+      try {
+        await this.#state.batch({ conditions, operations: parts.flatMap((part) => part.operations) });
+        return parts.map(({ change }) => change);
+      } catch (error) {
+        const failed = error instanceof ConditionFailedError ? conditions[error.condition] : undefined;
+        if (failed === undefined || failed === essential) throw error;
+        left = parts.filter((part) => !part.conditions.includes(failed)).map(({ change }) => change);
+      }
+    }
+  }
+
+  /** Returns the change with its part of a batch, or nothing if the content no longer has the locator `from`. */
+  async #prepare(change: LocatorChange): Promise<(Batch & { readonly change: LocatorChange })[]> {
+    const { contentId: key, from, to, conditions, operations = [] } = change;
+    const row = await this.#state.get('objects', key);
+    if (row === undefined) return [];
+    const content = decodeContent(row);
+    if (content.locator === undefined || Buffer.compare(content.locator, from) !== 0) return [];
+    const value = encodeContent({ ...content, locator: to });
+    return [
+      {
+        change,
+        conditions: [{ table: 'objects', key, equals: row }, ...conditions],
+        operations: [{ type: 'put', table: 'objects', key, value }, ...operations],
+      },
+    ];
   }
 }
 

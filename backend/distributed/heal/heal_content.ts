@@ -1,8 +1,9 @@
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { ContentDamagedError, type ContentCheck, type ContentId } from '../../data_store.ts';
 import { decodeLocator } from '../locator.ts';
-import { storeShards, surveyShards, type RepairContext } from '../repair/repair_content.ts';
-import { repairContext, type RepairerOptions } from '../repair/repairer.ts';
+import { storeShards, type RepairContext } from '../repair/repair_content.ts';
+import { surveyShards } from '../repair/shard_survey.ts';
+import { repairContext, type RepairerOptions } from '../repair/placing.ts';
 import { stripeCount } from '../stripes.ts';
 import { rankCandidates } from './candidates.ts';
 import { Decoding, fetchBlocks } from './decoding.ts';

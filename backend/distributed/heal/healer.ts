@@ -1,6 +1,6 @@
 import { makeRoom } from '../../../base/make_room.ts';
 import { ContentDamagedError, type ContentCheck, type ContentId } from '../../data_store.ts';
-import type { RepairerOptions } from '../repair/repairer.ts';
+import type { RepairerOptions } from '../repair/placing.ts';
 import { healContent } from './heal_content.ts';
 
 const maxQueued = 1000;

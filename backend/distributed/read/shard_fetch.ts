@@ -5,6 +5,8 @@ import type { ShardNode } from '../ports.ts';
 /** Request for several neighbouring byte ranges (cuts) of one shard. Each cut is what a read needs from one block. */
 interface ShardFetchOptions {
   readonly node: ShardNode;
+  /** Default: the node's storage for clients. */
+  readonly storage?: Pick<ShardNode['storage'], 'get'>;
   readonly contentId: Uint8Array;
   readonly index: number;
   /** Expected size of the shard. */
@@ -96,9 +98,9 @@ export class ShardFetch {
   }
 
   async #receive(): Promise<void> {
-    const { node, contentId, index, offset, cuts, shardBytes, clock } = this.#options;
+    const { node, storage = node.storage, contentId, index, offset, cuts, shardBytes, clock } = this.#options;
     const lengthBytes = cuts.reduce((sum, cut) => sum + cut.lengthBytes, 0);
-    const { stat, body } = await node.storage.get({ contentId, index }, { offset, lengthBytes });
+    const { stat, body } = await storage.get({ contentId, index }, { offset, lengthBytes });
     const iterator = body[Symbol.asyncIterator]();
     if (this.#isOver()) {
       closeIterator(iterator, 'unread');

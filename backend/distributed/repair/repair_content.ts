@@ -1,28 +1,19 @@
-import { ShardDamagedError, ShardNotFoundError } from '../../../shards/errors.ts';
+import { maxBatchBytes } from '../../../shards/shard_storage.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { ContentDamagedError } from '../../data_store.ts';
 import type { Codec, Pieces } from '../erasure/codec.ts';
 import type { ContentLayout } from '../locator.ts';
 import type { ShardNode, Timing } from '../ports.ts';
 import { ShardFetch } from '../read/shard_fetch.ts';
 import { ShardPut } from '../write/shard_put.ts';
 import { blockLength, shardLength, stripeBytes, stripeCount } from '../stripes.ts';
-import { withDeadline } from '../waiting.ts';
+import type { ShardOnNode } from './node_batches.ts';
 import { isDiskFull, NodeFullError } from './room.ts';
 
 /** Amount of content that is fetched at once. A bigger stripe is fetched as a whole. */
 const windowBytes = 4 * 1024 * 1024;
-
-/** Indexes of the shards of some content, grouped by their state. */
-export interface ShardSurvey {
-  /** Indexes of the shards that exist with the right size. */
-  readonly present: readonly number[];
-  /** Indexes of the shards that are missing, damaged, or on a node that is no longer a member. */
-  readonly lost: readonly number[];
-  /** Indexes of the shards on nodes that don't answer. */
-  readonly unknown: readonly number[];
-}
+/** A stream may be silent for so many times `stallMs`, because it shares the rate of its node with others. */
+const pacedStalls = 3;
 
 export interface RepairContext {
   readonly content: ContentLayout;
@@ -38,139 +29,36 @@ export interface RepairContext {
   readonly shardBytes: number;
 }
 
-/**
- * Asks every node whether it has its shard of the content. Shards in `suspected` are also read completely, because a
- * node may not know that its shard is damaged.
- */
-export async function surveyShards(
-  context: RepairContext,
-  suspected: readonly number[],
-): Promise<ShardSurvey> {
-  const findings = await Promise.all(
-    context.nodes.map(async (node, index) => {
-      if (node === undefined) return 'lost';
-      if (node.state() === 'down') return 'unknown';
-      try {
-        return await surveyOne(context, { node, index, read: suspected.includes(index) });
-      } catch (error) {
-        return error instanceof ShardDamagedError || error instanceof ShardNotFoundError ? 'lost' : 'unknown';
-      }
-    }),
-  );
-  const where = (finding: 'present' | 'lost' | 'unknown'): number[] =>
-    findings.flatMap((found, index) => (found === finding ? [index] : []));
-  return { present: where('present'), lost: where('lost'), unknown: where('unknown') };
-}
-
-async function surveyOne(
-  context: RepairContext,
-  shard: { readonly node: ShardNode; readonly index: number; readonly read: boolean },
-): Promise<'present' | 'lost'> {
-  const { content, clock, timing } = context;
-  const { node, index } = shard;
-  const key = { contentId: content.contentId, index };
-  const stat = await withDeadline(node.storage.stat(key), { clock, ms: timing.callMs });
-  if (stat?.sizeBytes !== shardLength(content)) return 'lost';
-  if (shard.read) {
-    for (const window of windows(content)) await fetchCuts(context, { node, index, window });
-  }
-  return 'present';
-}
-
-/**
- * Searches for lost shards on nodes where the metadata doesn't expect them. After metadata was restored from a backup,
- * shards that were moved since the backup are there.
- * @returns the node of each shard that was found, by index
- */
-export async function findMovedShards(
-  context: RepairContext,
-  options: { readonly lost: readonly number[]; readonly members: readonly ShardNode[] },
-): Promise<ReadonlyMap<number, ShardNode>> {
-  const { content, clock, timing, signal } = context;
-  const found = new Map<number, ShardNode>();
-  for (const index of options.lost) {
-    signal.throwIfAborted();
-    const others = options.members.filter((node) => node !== context.nodes[index] && node.state() === 'up');
-    const answers = await Promise.allSettled(
-      others.map(async (node) => {
-        const key = { contentId: content.contentId, index };
-        const stat = await withDeadline(node.storage.stat(key), { clock, ms: timing.callMs });
-        return stat?.sizeBytes === context.shardBytes ? node : undefined;
-      }),
-    );
-    // Nodes that don't answer now are asked again at the next repair of this content.
-    const holder = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
-    const node = holder.find((candidate) => candidate !== undefined);
-    if (node !== undefined) found.set(index, node);
-  }
-  return found;
-}
-
 /** Shard to store, and its target node. */
 export interface ShardTarget {
   readonly index: number;
   readonly node: ShardNode;
 }
 
-/**
- * Rebuilds the shards of `targets` from any K present shards and stores them.
- * @throws ContentDamagedError when fewer than K shards are undamaged; UnavailableError when a target doesn't accept its
- *   shard
- */
-export async function rebuildShards(
-  context: RepairContext,
-  work: {
-    readonly survey: ShardSurvey;
-    readonly targets: readonly ShardTarget[];
-    readonly epoch: bigint;
-  },
-): Promise<void> {
-  const { content, codec } = context;
-  const wanted = work.targets.map((target) => target.index);
-  const sources = new Sources(context, work.survey.present);
-  await storeShards(context, {
-    ...work,
-    blocksOf: async (window) => {
-      const blocks = await sources.fetch(window);
-      // If a wanted shard was found on another node, use its data. Reconstruct only the others.
-      const lacking = wanted.filter((index) => blocks[index] === undefined);
-      return window.stripes.map((stripe, i) => {
-        const present = blocks.map((cuts) => cuts?.[i]);
-        const lengthBytes = blockLength(content, stripe);
-        const rebuilt =
-          lacking.length === 0 ? [] : codec.reconstruct(present, { wanted: lacking, lengthBytes });
-        const built = new Map(lacking.map((index, j) => [index, rebuilt[j]]));
-        return wanted.map((index): Pieces => {
-          const block = built.get(index);
-          return block === undefined ? (present[index] ?? []) : [block];
-        });
-      });
-    },
-  });
+/** Returns the size of all shards of the content together. */
+export function storedBytes(content: ContentLayout): number {
+  return shardLength(content) * content.placement.length;
 }
 
-/**
- * Copies a shard from one node to another. The source node verifies the data.
- * @throws errors of the nodes, and UnavailableError when one of them is too slow
- */
-export async function copyShard(
-  context: RepairContext,
-  copy: {
-    readonly index: number;
-    readonly from: ShardNode;
-    readonly to: ShardNode;
-    readonly epoch: bigint;
-  },
-): Promise<void> {
-  const { index, from, to, epoch } = copy;
-  await storeShards(context, {
-    epoch,
-    targets: [{ index, node: to }],
-    blocksOf: async (window) => {
-      const cuts = await fetchCuts(context, { node: from, index, window });
-      return cuts.map((cut) => [cut]);
-    },
-  });
+/** Returns whether the shards of the content are read and written whole, in batches with those of others. */
+export function isSmall(content: ContentLayout): boolean {
+  return storedBytes(content) <= maxBatchBytes / 2;
+}
+
+/** Returns a shard for `NodeBatches`, together with the work that it belongs to. */
+export function shardOn<Work extends { readonly context: RepairContext }>(
+  node: ShardNode,
+  { of, index }: { readonly of: Work; readonly index: number },
+): ShardOnNode & { readonly of: Work } {
+  const { content, shardBytes } = of.context;
+  return { node, contentId: content.contentId, index, sizeBytes: shardBytes, of };
+}
+
+/** Returns the error for a target that did not store its shard. */
+export function refusalOf({ node, index }: ShardTarget, cause: unknown): Error {
+  return isDiskFull(cause)
+    ? new NodeFullError(node.id, { cause })
+    : new UnavailableError(`node ${node.id} does not take shard ${index}`, { cause });
 }
 
 /** Stores shards window by window. `blocksOf` returns the block of each target for each stripe. */
@@ -183,11 +71,13 @@ export async function storeShards(
   },
 ): Promise<void> {
   const { content, clock } = context;
+  const limits = { ...context.timing, stallMs: pacedStalls * context.timing.stallMs };
   let changed = Promise.withResolvers<undefined>();
   const puts = work.targets.map(
     ({ index, node }) =>
       new ShardPut({
         node,
+        storage: node.storage.background,
         index,
         contentId: content.contentId,
         epoch: work.epoch,
@@ -204,14 +94,9 @@ export async function storeShards(
     for (;;) {
       context.signal.throwIfAborted();
       for (const put of puts) {
-        const why = put.overdue(context.timing);
+        const why = put.overdue(limits);
         if (why !== undefined) put.abandon(new UnavailableError(why));
-        if (put.phase === 'failed') {
-          if (isDiskFull(put.error)) throw new NodeFullError(put.node.id, { cause: put.error });
-          throw new UnavailableError(`node ${put.node.id} does not take shard ${put.index}`, {
-            cause: put.error,
-          });
-        }
+        if (put.phase === 'failed') throw refusalOf(put, put.error);
       }
       if (holds()) return;
       const { promise } = changed;
@@ -241,52 +126,12 @@ export async function storeShards(
   }
 }
 
-/** Reads blocks from K shards. A shard that can't be read is replaced by another one. */
-class Sources {
-  readonly #context: RepairContext;
-  readonly #usable: number[];
-
-  constructor(context: RepairContext, present: readonly number[]) {
-    this.#context = context;
-    const rank = (index: number): number => (context.nodes[index]?.state() === 'up' ? 0 : 1);
-    this.#usable = [...present].sort((a, b) => rank(a) - rank(b) || a - b);
-  }
-
-  /** Returns the blocks of the window's stripes for K shard indexes, and undefined for the others. */
-  async fetch(window: Window): Promise<(Pieces[] | undefined)[]> {
-    const { data } = this.#context.content;
-    const blocks = new Map<number, Pieces[]>();
-    while (blocks.size < data) {
-      this.#context.signal.throwIfAborted();
-      const asked = this.#usable.filter((index) => !blocks.has(index)).slice(0, data - blocks.size);
-      if (asked.length + blocks.size < data) {
-        throw new ContentDamagedError(
-          `${asked.length + blocks.size} undamaged shards are left, ${data} are needed`,
-        );
-      }
-      await Promise.all(
-        asked.map(async (index) => {
-          const node = this.#context.nodes[index];
-          try {
-            if (node === undefined) throw new Error('the shard has no node');
-            blocks.set(index, await fetchCuts(this.#context, { node, index, window }));
-          } catch {
-            // Use other shards, whatever the error is. The next survey finds the cause.
-            this.#usable.splice(this.#usable.indexOf(index), 1);
-          }
-        }),
-      );
-    }
-    return this.#context.nodes.map((_, index) => blocks.get(index));
-  }
-}
-
 /** Neighbouring stripes that are read together. */
-interface Window {
+export interface Window {
   readonly stripes: readonly number[];
 }
 
-function* windows(content: ContentLayout): Generator<Window, void, undefined> {
+export function* windows(content: ContentLayout): Generator<Window, void, undefined> {
   const count = stripeCount(content);
   const perWindow = Math.max(1, Math.floor(windowBytes / stripeBytes(content)));
   for (let first = 0; first < count; first += perWindow) {
@@ -309,6 +154,7 @@ export async function fetchCuts(
   const { promise, resolve, reject } = Promise.withResolvers<undefined>();
   const fetch = new ShardFetch({
     node: from.node,
+    storage: from.node.storage.background,
     contentId: content.contentId,
     index: from.index,
     shardBytes: shardLength(content),
@@ -326,7 +172,7 @@ export async function fetchCuts(
   let stop = (): void => undefined;
   const watch = (): void => {
     if (context.signal.aborted) fetch.fail(new Error('the repair was aborted'));
-    else if (fetch.idleMs() >= timing.stallMs) {
+    else if (fetch.idleMs() >= pacedStalls * timing.stallMs) {
       fetch.fail(new UnavailableError(`node ${from.node.id} sends nothing`));
     } else stop = clock.after(timing.pollMs, watch);
   };

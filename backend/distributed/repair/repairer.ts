@@ -1,40 +1,16 @@
-import type { Logger } from '../../../base/logger.ts';
-import type { Condition } from '../../../s3db/database.ts';
-import type { Clock } from '../../../base/clock.ts';
-import type { ContentId, Locator } from '../../data_store.ts';
-import type { GlobalState } from '../../global_state.ts';
-import type { ContentIndex } from '../content_index.ts';
-import type { Epochs } from '../epochs.ts';
-import type { CodecFactory } from '../erasure/codec_factory.ts';
-import { decodeLocator, encodeLocator } from '../locator.ts';
-import type { ContentLayout } from '../locator.ts';
+import { inSlices } from '../../../base/in_slices.ts';
+import type { ContentId } from '../../data_store.ts';
+import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { domainsFor } from '../members/failure_domains.ts';
-import type { Pace } from '../../../base/pace.ts';
-import type { Membership, NodeState, ShardNode, Timing } from '../ports.ts';
-import { crowdingOperation } from './crowding.ts';
-import { findMovedShards, rebuildShards, surveyShards } from './repair_content.ts';
-import type { RepairContext, ShardSurvey, ShardTarget } from './repair_content.ts';
-import type { RepairRow } from './repair_rows.ts';
-import { findRetired, notRetired, retireOperation, type IsRetired } from './retired_rows.ts';
-import { Room } from './room.ts';
+import type { NodeState, ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
-import { withDeadline } from '../waiting.ts';
-
-/** Dependencies for repairing and moving shards. */
-export interface RepairerOptions {
-  readonly contents: ContentIndex;
-  readonly epochs: Epochs;
-  readonly codecs: CodecFactory;
-  readonly state: GlobalState;
-  /** Returns all members. */
-  readonly nodes: Membership;
-  /** Returns the members that may get rebuilt shards of the content, in order of preference. */
-  readonly order: (content: ContentLayout) => readonly ShardNode[];
-  readonly pace: Pace;
-  readonly clock: Clock;
-  readonly timing: Timing;
-  readonly logger: Logger;
-}
+import { fulfilled, inGroups, onlyOutcome, placeShards } from './placing.ts';
+import type { Plan, RepairerOptions, Task } from './placing.ts';
+import type { ShardTarget } from './repair_content.ts';
+import type { RepairRow } from './repair_rows.ts';
+import type { IsRetired } from './retired_rows.ts';
+import { Room } from './room.ts';
+import { findMovedShards, surveyMany, type ShardSurvey } from './shard_survey.ts';
 
 /**
  * Result of a repair: `whole` (all shards are present), `gone` (the content was deleted) or `waiting` (some shards are
@@ -47,6 +23,12 @@ export interface RepairRequest {
   readonly contentId: ContentId;
   readonly suspected: readonly number[];
 }
+
+type RepairTask = Task<RepairRequest, RepairOutcome>;
+type SurveyedTask = RepairTask & { survey: ShardSurvey };
+
+/** Number of contents for whose shards all members are searched at a time. */
+const searchesAtOnce = 4;
 
 /**
  * Repairs content. It finds the missing shards itself, rebuilds them from any K others and stores them on their node,
@@ -62,118 +44,65 @@ export class Repairer {
     this.room = new Room('repair', options);
   }
 
-  /** Repairs many contents like `repair`. Resolves with the outcome or the error of each, in their order. */
-  async repairMany(
+  /**
+   * Repairs many contents, the small ones in batches. Resolves with the outcome or the error of each, in their order. The
+   * errors are ContentDamagedError when fewer than K undamaged shards are left, UnavailableError and those of the state.
+   */
+  repairMany(
     requests: readonly RepairRequest[],
     { signal }: { readonly signal: AbortSignal },
   ): Promise<PromiseSettledResult<RepairOutcome>[]> {
-    const results: PromiseSettledResult<RepairOutcome>[] = [];
-    for (const { contentId, suspected } of requests) {
-      results.push(...(await Promise.allSettled([this.repair(contentId, { suspected, signal })])));
-    }
-    return results;
+    const work = (group: readonly RepairTask[]): Promise<void> => this.#repairGroup(group);
+    return inGroups(this.#options, { requests, signal, gone: 'gone', empty: 'whole', work });
   }
 
-  /**
-   * Repairs the content with this ID. `suspected` are indexes of shards that may be damaged although their nodes have
-   * them.
-   * @throws ContentDamagedError when fewer than K undamaged shards are left; UnavailableError and errors of the state
-   */
+  /** Repairs one content like `repairMany`, and throws its error. */
   async repair(
     contentId: ContentId,
-    options: { readonly suspected: readonly number[]; readonly signal: AbortSignal },
+    { suspected, signal }: { readonly suspected: readonly number[]; readonly signal: AbortSignal },
   ): Promise<RepairOutcome> {
-    const locator = await this.#options.contents.find(contentId);
-    if (locator === undefined) return 'gone';
-    const content = decodeLocator(locator);
-    if (content.sizeBytes === 0) return 'whole';
-    const members = new Map(this.#options.nodes().map((node) => [node.id, node]));
-    const nodes = content.placement.map((id) => (id === null ? undefined : members.get(id)));
-    const context = repairContext(this.#options, { content, nodes, signal: options.signal });
-    const survey = await surveyShards(context, options.suspected);
-    if (survey.lost.length === 0) return survey.unknown.length === 0 ? 'whole' : 'waiting';
-    return this.room.passingOver(() => this.#replaceLost(context, { locator, survey }));
+    return onlyOutcome(await this.repairMany([{ contentId, suspected }], { signal }));
   }
 
-  async #replaceLost(
-    context: RepairContext,
-    { locator, survey }: { readonly locator: Locator; readonly survey: ShardSurvey },
-  ): Promise<RepairOutcome> {
-    const { contents, epochs } = this.#options;
-    const { content } = context;
-    const { contentId } = content;
-    const use = await epochs.acquire();
-    try {
-      // Choose the targets after acquiring the epoch, because the epoch is valid for the current members, not for those
-      // read above.
-      const isRetired = await findRetired(this.#options.state, contentId);
-      const targets = this.#targets(content, { lost: survey.lost, isRetired });
-      if (targets.length === 0) return 'waiting';
-      await this.#rebuild(context, { survey, targets, epoch: use.epoch });
-      if (!(await this.#name({ locator, content }, { targets, condition: use.condition }))) {
-        // The content was deleted or moved, perhaps to the same nodes as these targets. Delete the shards only if the
-        // content is gone; otherwise the audit deletes those that no metadata references.
-        const gone = (await contents.find(contentId)) === undefined;
-        if (gone) await this.#remove(contentId, targets);
-        return gone ? 'gone' : 'waiting';
-      }
-      return survey.unknown.length === 0 && targets.length === survey.lost.length ? 'whole' : 'waiting';
-    } finally {
-      use.release();
-    }
-  }
-
-  async #rebuild(context: RepairContext, work: Parameters<typeof rebuildShards>[1]): Promise<void> {
-    const { survey } = work;
-    if (survey.present.length >= context.content.data) {
-      await rebuildShards(context, work);
-      return;
-    }
-    const moved = await findMovedShards(context, { lost: survey.lost, members: this.#options.nodes() });
-    const nodes = context.nodes.map((node, index) => moved.get(index) ?? node);
-    const present = [...survey.present, ...moved.keys()];
-    await rebuildShards({ ...context, nodes }, { ...work, survey: { ...survey, present } });
-  }
-
-  /**
-   * Updates the metadata to reference the rebuilt shards. Returns false if the content was moved or deleted in the
-   * meantime.
-   */
-  async #name(
-    before: { readonly locator: Locator; readonly content: ContentLayout },
-    rebuilt: { readonly targets: readonly ShardTarget[]; readonly condition: Condition },
-  ): Promise<boolean> {
-    const { contents, nodes, clock } = this.#options;
-    const { locator, content } = before;
-    const { contentId } = content;
-    const moved = rebuilt.targets.filter((target) => target.node.id !== content.placement[target.index]);
-    if (moved.length === 0) {
-      const now = await contents.find(contentId);
-      return now !== undefined && Buffer.compare(now, locator) === 0;
-    }
-    const members = nodes();
-    const after = movedContent(content, moved);
-    // A full node may still have a damaged copy of its shard.
-    const left = moved.flatMap(({ index }) =>
-      members
-        .filter(({ id }) => id === content.placement[index])
-        .map(({ id }) => ({ contentId, index, node: id })),
+  async #repairGroup(group: readonly RepairTask[]): Promise<void> {
+    const surveys = await surveyMany(
+      group.map(({ context, request }) => ({ context, suspected: request.suspected })),
     );
-    return contents.replace({
-      contentId,
-      from: locator,
-      to: encodeLocator(after),
-      // A target may still have an old copy of the shard that waits for deletion. Until that is deleted, the metadata
-      // must not reference this place.
-      conditions: [
-        rebuilt.condition,
-        ...moved.map(({ index, node }) => notRetired({ contentId, index, node: node.id })),
-      ],
-      operations: [
-        crowdingOperation(members, after),
-        ...left.map((shard) => retireOperation(shard, { retiredMs: clock.nowMs(), epoch: undefined })),
-      ],
+    let tasks = group.flatMap((task, at): SurveyedTask[] => {
+      const survey = surveys[at];
+      if (survey !== undefined && survey.lost.length > 0) return [Object.assign(task, { survey })];
+      task.result = fulfilled(survey?.unknown.length === 0 ? 'whole' : 'waiting');
+      return [];
     });
+    const short = tasks.filter(({ survey, context }) => survey.present.length < context.content.data);
+    await inSlices(short, searchesAtOnce, (task) => this.#searchElsewhere(task));
+    // Each further round passes over the nodes that have turned out to be full.
+    for (let left = this.#options.nodes().length; left >= 0 && tasks.length > 0; left -= 1) {
+      for (const task of tasks) task.result = undefined;
+      await placeShards<RepairOutcome, SurveyedTask>(this.#options, {
+        tasks,
+        plan: (task, isRetired) => this.#plan(task, isRetired),
+        gone: 'gone',
+        waiting: 'waiting',
+      });
+      tasks = tasks.filter(
+        ({ result }) => result?.status === 'rejected' && this.room.noteFull(result.reason),
+      );
+    }
+  }
+
+  /** Adds shards that are on other nodes than the metadata says to the sources of the task. */
+  async #searchElsewhere(task: SurveyedTask): Promise<void> {
+    const { context, survey } = task;
+    const moved = await findMovedShards(context, { lost: survey.lost, members: this.#options.nodes() });
+    task.context = { ...context, nodes: context.nodes.map((node, index) => moved.get(index) ?? node) };
+    task.survey = { ...survey, present: [...survey.present, ...moved.keys()] };
+  }
+
+  #plan({ context, survey }: SurveyedTask, isRetired: IsRetired): Plan<RepairOutcome> {
+    const targets = this.#targets(context.content, { lost: survey.lost, isRetired });
+    const isWhole = survey.unknown.length === 0 && targets.length === survey.lost.length;
+    return { sources: survey.present, targets, outcome: isWhole ? 'whole' : 'waiting' };
   }
 
   /**
@@ -231,47 +160,4 @@ export class Repairer {
     }
     return targets;
   }
-
-  async #remove(contentId: ContentId, shards: readonly ShardTarget[]): Promise<void> {
-    const { clock, timing, logger } = this.#options;
-    for (const { index, node } of shards) {
-      try {
-        await withDeadline(node.storage.delete({ contentId, index }), { clock, ms: timing.callMs });
-      } catch (error) {
-        logger.warn(
-          { err: error, node: node.id },
-          'could not delete a rebuilt shard that is not needed; an audit will delete it',
-        );
-      }
-    }
-  }
-}
-
-/** Returns the context for repairing or moving the shards of some content. */
-export function repairContext(
-  options: RepairerOptions,
-  of: {
-    readonly content: ContentLayout;
-    readonly nodes: readonly (ShardNode | undefined)[];
-    readonly signal: AbortSignal;
-  },
-): RepairContext {
-  const { codecs, clock, timing, pace } = options;
-  return {
-    content: of.content,
-    codec: codecs.codec(of.content),
-    nodes: of.nodes,
-    clock,
-    timing,
-    pace: (bytes) => pace.take(bytes, of.signal),
-    signal: of.signal,
-    shardBytes: shardLength(of.content),
-  };
-}
-
-function movedContent(content: ContentLayout, moved: readonly ShardTarget[]): ContentLayout {
-  const placement = content.placement.map(
-    (id, index) => moved.find((target) => target.index === index)?.node.id ?? id,
-  );
-  return { ...content, placement, layout: content.layout + 1 };
 }

@@ -1,4 +1,5 @@
 import { encode } from 'cborg';
+import { byteString } from '../../../base/byte_string.ts';
 import { decodeList } from '../../../base/cbor_record.ts';
 
 import type { Condition, Operation } from '../../../s3db/database.ts';
@@ -6,6 +7,7 @@ import type { GlobalState } from '../../global_state.ts';
 
 const version = 1;
 const contentIdBytes = 32;
+const rowsPerScan = 64;
 
 /**
  * Key prefix in table `state` of the rows of retired shards: old copies of moved shards that wait for deletion.
@@ -48,10 +50,26 @@ export function retiredPrefixOf(contentId: Uint8Array): Uint8Array {
  * places the shard needs `notRetired` as well, because a copy may have been retired in the meantime.
  */
 export async function findRetired(state: GlobalState, contentId: Uint8Array): Promise<IsRetired> {
-  const prefix = retiredPrefixOf(contentId);
-  const page = await state.scan({ table: 'state', prefix, limit: 1000 });
-  const places = new Set(page.items.map(({ key }) => Buffer.from(key).toString('hex')));
-  return (index, node) => places.has(retiredKey({ contentId, index, node }).toString('hex'));
+  return (await findRetiredOfMany(state, [contentId]))(contentId);
+}
+
+/** Like `findRetired` for each of the contents. One scan is enough for all of them if few rows lie between theirs. */
+export async function findRetiredOfMany(
+  state: GlobalState,
+  contentIds: readonly Uint8Array[],
+): Promise<(contentId: Uint8Array) => IsRetired> {
+  const prefixes = contentIds.map(retiredPrefixOf).sort((a, b) => Buffer.compare(a, b));
+  const prefix = prefixes.length === 1 ? (prefixes[0] ?? retiredPrefix) : retiredPrefix;
+  const places = new Set<string>();
+  for (let startAfter = prefixes[0]; startAfter !== undefined;) {
+    const { items, next } = await state.scan({ table: 'state', prefix, startAfter, limit: rowsPerScan });
+    for (const { key } of items) places.add(byteString(key));
+    if (next === undefined) break;
+    const unfinished = prefixes.find((of) => Buffer.compare(of, next.subarray(0, of.length)) >= 0);
+    startAfter = unfinished !== undefined && Buffer.compare(unfinished, next) < 0 ? next : unfinished;
+  }
+  return (contentId) => (index, node) =>
+    places.size > 0 && places.has(byteString(retiredKey({ contentId, index, node })));
 }
 
 /** Returns whether this copy of a shard waits for deletion. */

@@ -65,15 +65,19 @@ export class Room {
       try {
         return await attempt();
       } catch (error) {
-        if (!(error instanceof NodeFullError) || left === 0) throw error;
-        if (!this.#usage.has(error.node))
-          this.#options.logger.info(
-            { node: error.node, job: this.#job },
-            'a node is full; it is passed over',
-          );
-        this.#usage.set(error.node, undefined);
+        if (!this.noteFull(error) || left === 0) throw error;
       }
     }
+  }
+
+  /** Returns whether the error says that a node is full. `fits` then passes over that node. */
+  noteFull(error: unknown): boolean {
+    if (!(error instanceof NodeFullError)) return false;
+    if (!this.#usage.has(error.node)) {
+      this.#options.logger.info({ node: error.node, job: this.#job }, 'a node is full; it is passed over');
+    }
+    this.#usage.set(error.node, undefined);
+    return true;
   }
 
   /** Asks the nodes that were full for their free space. Never rejects. */

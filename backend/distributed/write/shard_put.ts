@@ -7,6 +7,8 @@ import type { ShardNode } from '../ports.ts';
 /** Options for one attempt to store a shard. */
 interface ShardPutOptions {
   readonly node: ShardNode;
+  /** Default: the node's storage for clients. */
+  readonly storage?: Pick<ShardNode['storage'], 'put'>;
   readonly contentId: Uint8Array;
   readonly index: number;
   readonly epoch: bigint;
@@ -111,12 +113,12 @@ export class ShardPut {
   }
 
   async #run(): Promise<boolean> {
-    const { node, contentId, index, epoch, blockSizeBytes } = this.#options;
+    const { node, storage = node.storage, contentId, index, epoch, blockSizeBytes } = this.#options;
     // Don't start before the constructor has returned: the caller must have the attempt before it can fail.
     await Promise.resolve();
     try {
       const { signal } = this.#call;
-      await node.storage.put({ contentId, index }, { epoch, blockSizeBytes }, this.#body(), signal);
+      await storage.put({ contentId, index }, { epoch, blockSizeBytes }, this.#body(), signal);
     } catch (error) {
       if (this.#phase === 'running') this.#fail(error);
       return this.#drained;
