@@ -484,10 +484,10 @@ describe('ShardMover', () => {
     await expect(mover.place(id, { goal, signal })).rejects.toThrow('does not take');
     await whole();
     node.resume();
-    cluster.nodes[0]!.onGet = { kind: 'fail', afterBytes: 100 };
+    for (const source of cluster.nodes.slice(0, 3)) source.onGet = { kind: 'fail', afterBytes: 100 };
     await expect(mover.place(id, { goal, signal })).rejects.toThrow();
     await whole();
-    cluster.nodes[0]!.resume();
+    for (const source of cluster.nodes) source.resume();
     expect(await mover.place(id, { goal, signal })).toEqual({ state: 'placed', movedBytes: 300_000 });
     await whole();
     expect(await mover.place(id, { goal, signal })).toEqual({ state: 'placed', movedBytes: 0 });
