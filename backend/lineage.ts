@@ -171,6 +171,11 @@ export class Lineage {
     throw new UnavailableError('the lineage row is being changed by others; try again');
   }
 
+  /** Returns a text that changes with each `resume`. What was found before that may be true only of other metadata. */
+  async lastDecision(): Promise<string> {
+    return (await this.#read()).row.former.at(-1) ?? '';
+  }
+
   async #read(): Promise<FoundRow> {
     const bytes = await this.#options.state.get('state', lineageKey);
     if (bytes !== undefined) return { row: decodeRow(bytes), bytes };

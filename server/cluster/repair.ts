@@ -27,7 +27,7 @@ import type { LiveNodes } from './live_nodes.ts';
 
 /** Number of metadata rows per second that the scan for unnoticed damage reads, in the whole cluster. */
 const scannedRowsPerSecond = 2000;
-/** Number of shards per second that the audit checks, in the whole cluster. */
+/** Lowest number of shards per second that the audit checks, in the whole cluster. */
 const auditedShardsPerSecond = 5000;
 /**
  * Maximum pause between two runs of the audit worker. While something is written, also the interval at which the nodes
@@ -121,7 +121,7 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
   const audit = new OrphanAudit({
     ...ports,
     lineage,
-    pace: new Pace({ perSecond: auditedShardsPerSecond, clock }),
+    shardsPerSecond: auditedShardsPerSecond,
     everyMs: 24 * 3_600_000,
   });
   const sweep = new RetiredSweep({ ...ports, lineage, delayMs: () => settings.current.gc.delay });

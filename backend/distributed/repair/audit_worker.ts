@@ -2,6 +2,7 @@ import type { Job } from '../../../base/job.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { GlobalState } from '../../global_state.ts';
+import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
 import type { NodeLineage } from './node_lineage.ts';
 import type { OrphanAudit } from './orphan_audit.ts';
@@ -28,14 +29,17 @@ export interface AuditWorkerOptions {
 }
 
 const leaseKey = Buffer.from('audit-lease');
+const turnMs = 5000;
 
 /**
  * Keeps the nodes' lineage marks up to date and deletes shards of deleted content, old copies of moved shards, and
- * orphans. Only one process of
- * the cluster does this at a time.
+ * orphans. Only one process of the cluster does this at a time. The three jobs run side by side in short turns, so that
+ * none waits for the backlog of another.
  */
 export class AuditWorker {
   readonly #loop: LeasedLoop;
+  /** Whether the last turn of a job has ended before its work. */
+  #hasMore = false;
 
   private constructor(options: AuditWorkerOptions) {
     const { audit, sweep, removals, lineage, leaseMs = 30_000, intervalMs = 15_000 } = options;
@@ -47,21 +51,20 @@ export class AuditWorker {
       name: 'the audit worker',
       key: leaseKey,
       leaseMs,
-      pauseMs: intervalMs,
+      pauseMs: () => (this.#hasMore ? 0 : intervalMs),
+      heldElsewhereMs: intervalMs,
+      retryMs: intervalMs,
       failure: 'the search for unneeded shards failed; will retry',
-      turn: async ({ signal, keep }) => {
-        // An audit may take hours, so update the marks while it runs.
-        const run = {
-          signal,
-          keep: async (): Promise<boolean> => {
-            await lineage.follow();
-            return keep();
-          },
-        };
+      turn: async (run) => {
+        this.#hasMore = false;
         await lineage.follow();
-        await leasedRound(removals.job, run, (round) => removals.drain(round));
-        await leasedRound(sweep.job, run, (round) => sweep.sweep(round));
-        await audit.auditIfDue(run);
+        const turn = (): LeasedRun => this.#turnOf(run, options);
+        const outcomes = await Promise.allSettled([
+          leasedRound(removals.job, turn(), (round) => removals.drain(round)),
+          leasedRound(sweep.job, turn(), (round) => sweep.sweep(round)),
+          audit.auditIfDue(turn()),
+        ]);
+        for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
       },
     });
   }
@@ -76,5 +79,22 @@ export class AuditWorker {
   /** Stops after the current step and releases the lease. */
   close(): Promise<void> {
     return this.#loop.close();
+  }
+
+  /** Returns a run that ends `turnMs` after its first step, so that each turn achieves something. */
+  #turnOf({ signal, keep }: LeasedRun, { clock, lineage }: AuditWorkerOptions): LeasedRun {
+    let untilMs: number | undefined;
+    return {
+      signal,
+      keep: async () => {
+        untilMs ??= clock.monotonicMs() + turnMs;
+        if (clock.monotonicMs() >= untilMs) {
+          this.#hasMore = true;
+          return false;
+        }
+        await lineage.follow();
+        return keep();
+      },
+    };
   }
 }

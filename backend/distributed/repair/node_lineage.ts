@@ -79,6 +79,11 @@ export class NodeLineage {
     }
   }
 
+  /** See `Lineage.lastDecision`. */
+  lastDecision(): Promise<string> {
+    return this.#options.lineage.lastDecision();
+  }
+
   /** Returns the nodes that are up. */
   stores(): readonly MarkedStore[] {
     return this.#options

@@ -1,7 +1,7 @@
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { randomBytes } from 'node:crypto';
 
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { auditApprovedKey, decodeReport, type AuditReport } from '../../audit_report.ts';
@@ -9,12 +9,13 @@ import { systemClock } from '../../../base/clock.ts';
 import { encodeContent } from '../../engine/rows/rows.ts';
 import { auditHaltedKey, auditReportKey, Lineage } from '../../lineage.ts';
 import { EngineContentIndex } from '../content_index.ts';
-import { epochPrefix, Epochs } from '../epochs.ts';
-import { decodeLocator } from '../locator.ts';
+import { epochKey, epochPrefix, Epochs } from '../epochs.ts';
+import { decodeLocator, encodeLocator } from '../locator.ts';
+import type { LeasedRun } from '../../lease.ts';
+import { auditProgressKey, decodeProgress, encodeProgress } from './audit_progress.ts';
 import { NodeLineage } from './node_lineage.ts';
-import { OrphanAudit } from './orphan_audit.ts';
+import { OrphanAudit, type OrphanAuditOptions } from './orphan_audit.ts';
 import { retireOperation } from './retired_rows.ts';
-import { Pace } from '../../../base/pace.ts';
 import { defaultTiming } from '../ports.ts';
 import { chunks, openCluster, quickTiming, shardCount, type TestCluster } from '../testing/cluster.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
@@ -49,7 +50,7 @@ afterEach(async () => {
   await cluster.store.close();
 });
 
-function openAudit(options: { readonly maxOrphans?: number; readonly everyMs?: number } = {}): OrphanAudit {
+function openAudit(options: Partial<OrphanAuditOptions> = {}): OrphanAudit {
   return new OrphanAudit({
     contents,
     state: cluster.state,
@@ -58,7 +59,7 @@ function openAudit(options: { readonly maxOrphans?: number; readonly everyMs?: n
     timing: { ...defaultTiming, ...quickTiming },
     logger: quietLogger,
     lineage,
-    pace: new Pace({ perSecond: 1e9, clock: systemClock }),
+    shardsPerSecond: Infinity,
     everyMs: 24 * 60 * minute,
     ...options,
   });
@@ -113,6 +114,12 @@ async function endEpochs(): Promise<void> {
 
 async function report(): Promise<AuditReport> {
   return decodeReport((await cluster.state.get('state', auditReportKey))!);
+}
+
+/** Returns a run that ends after so many steps. */
+function turnOf(steps: number): LeasedRun {
+  let left = steps;
+  return { signal, keep: () => Promise.resolve(left-- > 0) };
 }
 
 describe('OrphanAudit', () => {
@@ -379,16 +386,17 @@ describe('OrphanAudit', () => {
     expect(shardCount(cluster)).toBe(2);
   });
 
-  it('deletes all that was approved, in several passes where there is much of it', async () => {
+  it('deletes all that was approved, in several turns where there is much of it', async () => {
     for (let i = 0; i < 2500; i += 1) {
       const shard = { contentId: randomBytes(32), index: 0 };
       await cluster.nodes[0]!.put(shard, { epoch: 1n, blockSizeBytes: 10 }, chunks(randomBytes(1)));
     }
     const audit = openAudit({ maxOrphans: 100 });
     await approve();
-    await audit.auditIfDue({ signal, keep });
+    await audit.auditIfDue(turnOf(21));
     expect(shardCount(cluster)).toBe(500);
-    await audit.auditIfDue({ signal, keep });
+    expect(await cluster.state.exists('state', auditApprovedKey)).toBe(true);
+    await openAudit().auditIfDue({ signal, keep });
     expect(shardCount(cluster)).toBe(0);
     expect(await cluster.state.exists('state', auditApprovedKey)).toBe(false);
   });
@@ -404,6 +412,179 @@ describe('OrphanAudit', () => {
     await approve();
     await audit.auditIfDue({ signal, keep });
     expect(shardCount(cluster)).toBe(5);
+  });
+});
+
+describe('an audit that takes many turns', () => {
+  const count = 3000;
+  const run = { signal, keep };
+  const idOf = (number: number): Buffer => {
+    const id = Buffer.alloc(32, 1);
+    id.writeUInt32BE(Math.floor((number / count) * 2 ** 32));
+    return id;
+  };
+  const store = (node: number, contentId: Uint8Array, epoch = 1n): Promise<unknown> =>
+    cluster.nodes[node]!.put({ contentId, index: node }, { epoch, blockSizeBytes: 1 }, chunks(Buffer.of(1)));
+  const name = (contentId: Uint8Array): Promise<void> => {
+    const layout = { sizeBytes: 1, data: 1, parity: 1, blockSizeBytes: 1, layout: 0, placement: [0, 1] };
+    const locator = encodeLocator({ ...layout, contentId });
+    return cluster.state.set('objects', contentId, encodeContent({ sizeBytes: 1, locator }));
+  };
+  /** Gives node 0 orphans that are spread evenly over the IDs from this share on. */
+  const addOrphans = async (orphans: number, from = 0): Promise<void> => {
+    for (let i = 0; i < orphans; i += 1) {
+      await store(0, idOf(count * (from + ((1 - from) * i) / orphans)).fill(2 + from * 10, 4));
+    }
+  };
+  const audits = async () => decodeProgress((await cluster.state.get('state', auditProgressKey))!).audits;
+  /** Has each step done by a new process. */
+  const finishByOthers = async (): Promise<void> => {
+    for (let turns = 0; turns === 0 || (await audits()).length > 0; turns += 1) {
+      expect(turns).toBeLessThan(50);
+      await openAudit().auditIfDue(turnOf(3));
+    }
+  };
+
+  beforeEach(async () => {
+    for (let i = 0; i < count; i += 1)
+      await Promise.all([store(0, idOf(i)), store(1, idOf(i)), name(idOf(i))]);
+  });
+
+  it('reads each row once for all nodes, also when another process continues', async () => {
+    const list = vi.spyOn(contents, 'list');
+    await openAudit().auditIfDue(turnOf(2));
+    expect(await cluster.state.exists('state', auditReportKey)).toBe(false);
+    await openAudit().auditIfDue(run);
+    expect(await report()).toMatchObject({ shards: 2 * count, orphans: 0 });
+    expect(list).toHaveBeenCalledTimes(count / 1000);
+  });
+
+  it('judges by the orphans of all turns, and deletes none before', async () => {
+    await addOrphans(31);
+    await finishByOthers();
+    expect((await report()).awaitingApproval).toEqual([{ node: 0, orphans: 31, shards: count + 31 }]);
+    expect(shardCount(cluster)).toBe(2 * count + 31);
+  });
+
+  it('judges by all orphans, also where they are more than it keeps in memory', async () => {
+    await addOrphans(31);
+    expect(await openAudit({ maxOrphans: 5 }).audit({ ...run, approved: false })).toMatchObject({
+      deleted: 0,
+      awaitingApproval: [{ orphans: 31 }],
+    });
+  });
+
+  it('finds the orphans again that another process has counted', async () => {
+    await addOrphans(30);
+    await finishByOthers();
+    expect(await report()).toMatchObject({ shards: 2 * count + 30, orphans: 30, deleted: 30 });
+    expect(shardCount(cluster)).toBe(2 * count);
+  });
+
+  it('deletes no more than it has counted when it searches again', async () => {
+    await addOrphans(10);
+    const audit = openAudit({ maxOrphans: 5 });
+    do await audit.auditIfDue(turnOf(1));
+    while ((await audits())[0]?.stage !== 'deleting');
+    await addOrphans(500, 0.1);
+    await audit.auditIfDue(run);
+    expect(shardCount(cluster)).toBe(2 * count + 500);
+  });
+
+  it('counts again after an operator has resumed with other metadata', async () => {
+    await addOrphans(5, 0.9);
+    const audit = openAudit();
+    await audit.auditIfDue(turnOf(5));
+    // The restored metadata lacks rows in the range that was passed.
+    for (let i = 0; i < 100; i += 1) await cluster.state.delete('objects', idOf(i));
+    await cluster.state.set('state', auditHaltedKey, Buffer.from('restored'));
+    await new Lineage({ state: cluster.state, clock, randomBytes, logger: quietLogger }).resume(
+      lineage.stores(),
+    );
+    await audit.auditIfDue(run);
+    expect((await report()).awaitingApproval.map(({ orphans }) => orphans)).toEqual([105, 100]);
+    expect(shardCount(cluster)).toBe(2 * count + 5);
+  });
+
+  it('stops deleting when the approval is gone, and begins again when an earlier version has audited', async () => {
+    await addOrphans(300);
+    await approve();
+    const audit = openAudit();
+    await audit.auditIfDue(turnOf(5));
+    const left = shardCount(cluster);
+    expect(left).toBeLessThan(2 * count + 300);
+    await cluster.state.delete('state', auditApprovedKey);
+    await audit.auditIfDue(turnOf(5));
+    await cluster.state.set('state', auditProgressKey, encodeProgress({ nodes: [], audits: [] }));
+    await openAudit().auditIfDue(run);
+    expect((await report()).awaitingApproval).toMatchObject([{ node: 0, orphans: left - 2 * count }]);
+    expect(shardCount(cluster)).toBe(left);
+  });
+
+  it('lets a node catch up that was away for some turns', async () => {
+    await addOrphans(10);
+    const audit = openAudit();
+    await audit.auditIfDue(turnOf(4));
+    cluster.nodes[0]!.current = 'down';
+    await audit.auditIfDue(turnOf(1));
+    cluster.nodes[0]!.current = 'up';
+    await audit.auditIfDue(run);
+    expect(await report()).toMatchObject({ shards: 2 * count + 10, orphans: 10, deleted: 10 });
+  });
+
+  it('looks up each new content once, while the audit of all shards is under way', async () => {
+    const audit = openAudit();
+    await audit.auditIfDue(run);
+    await clock.advance(24 * 60 * minute);
+    await audit.auditIfDue(turnOf(4));
+    const epoch = BigInt(clock.nowMs()) << 22n;
+    const ids = [0xfe, 0xfd, 0xfc].map((byte) => Buffer.alloc(32, byte));
+    for (const id of ids) await Promise.all([store(0, id, epoch), store(1, id, epoch), name(id)]);
+    const locate = vi.spyOn(contents, 'locate');
+    // Only the audit of recent epochs can go on.
+    vi.spyOn(contents, 'list').mockRejectedValue(new UnavailableError('slow'));
+    const auditRecent = async (): Promise<void> => {
+      await cluster.state.set('state', epochKey(1n), Buffer.of());
+      await expect(audit.auditIfDue(run)).rejects.toThrow('slow');
+      await endEpochs();
+      await expect(audit.auditIfDue(run)).rejects.toThrow('slow');
+    };
+    await auditRecent();
+    expect(await report()).toMatchObject({ shards: 6, orphans: 0 });
+    expect(locate).toHaveBeenCalledTimes(3);
+    await store(0, Buffer.alloc(32, 0xfb), epoch + 1n);
+    await auditRecent();
+    expect(await report()).toMatchObject({ shards: 7, deleted: 1 });
+    // The orphan is looked up a second time before it is deleted.
+    expect(locate).toHaveBeenCalledTimes(5);
+    expect(await audits()).toHaveLength(5);
+  });
+
+  it('keeps the warning about one node while it audits the others', async () => {
+    await addOrphans(40);
+    const audit = openAudit();
+    await audit.auditIfDue(run);
+    cluster.nodes[0]!.scan = () => Promise.reject(new Error('busy'));
+    expect(await audit.audit({ ...run, approved: false })).toMatchObject({ awaitingApproval: [{ node: 0 }] });
+  });
+
+  it('does not count shards that were deleted with their rows after they were listed', async () => {
+    const audit = openAudit();
+    await audit.auditIfDue(turnOf(1));
+    for (let i = 1500; i < 1600; i += 1) {
+      for (const index of [0, 1]) await cluster.nodes[index]!.delete({ contentId: idOf(i), index });
+      await cluster.state.delete('objects', idOf(i));
+    }
+    await audit.auditIfDue(run);
+    expect(await report()).toMatchObject({ orphans: 0, awaitingApproval: [] });
+  });
+
+  it('goes faster than its lowest rate where that would miss the interval', async () => {
+    // At that rate, the 6,000 shards would take 50 minutes.
+    const auditing = openAudit({ shardsPerSecond: 2, everyMs: 40 * minute }).auditIfDue(run);
+    for (let minutes = 0; minutes < 30; minutes += 1) await clock.advance(minute);
+    expect((await report()).finishedMs - clock.startMs).toBeGreaterThan(10 * minute);
+    await auditing;
   });
 });
 

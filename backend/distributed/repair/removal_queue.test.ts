@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 
 import { systemClock } from '../../../base/clock.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
@@ -7,7 +7,9 @@ import { auditHaltedKey } from '../../lineage.ts';
 import { EngineContentIndex } from '../content_index.ts';
 import { defaultTiming } from '../ports.ts';
 import { openCluster, put, quickTiming, shardCount } from '../testing/cluster.ts';
-import { RemovalQueue } from './removal_queue.ts';
+import { MemoryState } from '../../testing/memory_state.ts';
+import { MemoryNode } from '../testing/memory_node.ts';
+import { removalOperation, RemovalQueue } from './removal_queue.ts';
 
 const run = { signal: new AbortController().signal, keep: () => Promise.resolve(true) };
 
@@ -65,4 +67,28 @@ it('deletes what is left on a node once it is back, and forgets nodes that never
   await queue.drain(run);
   expect(await rows()).toBe(0);
   await cluster.store.close();
+});
+
+it('reads one row of a node that is down, and goes on behind a node that refuses and over turns', async () => {
+  const state = new MemoryState();
+  const nodes = [0, 1, 2].map((id) => new MemoryNode(id));
+  nodes[0]!.current = 'down';
+  const operations = nodes.flatMap(({ id }) =>
+    Array.from({ length: 1500 }, () => removalOperation({ node: id, contentId: randomBytes(32), index: 0 })),
+  );
+  await state.batch({ conditions: [], operations });
+  const queue = new RemovalQueue({
+    ...{ state, clock: systemClock, timing: defaultTiming, logger: quietLogger },
+    contents: new EngineContentIndex(state),
+    nodes: () => nodes,
+    lineage: { confirms: ({ id }) => Promise.resolve(id !== 1) },
+  });
+  const scan = vi.spyOn(state, 'scan');
+  for (let turn = 0; turn < 3; turn += 1) {
+    let steps = 3;
+    await queue.drain({ ...run, keep: () => Promise.resolve(steps-- > 0) });
+  }
+  expect(nodes.map(({ deletes }) => deletes)).toEqual([0, 0, 1500]);
+  expect(state.rows.size).toBe(3000);
+  expect(scan.mock.calls.map(([{ limit }]) => limit)).toEqual([1, 1, 1000, 1, 1000, 1000, 1]);
 });

@@ -1,4 +1,4 @@
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { auditHaltedKey } from '../../lineage.ts';
@@ -117,4 +117,72 @@ it('keeps the row of a copy that was retired since', async () => {
     return isRemoved;
   };
   expect(await sweep()).toEqual({ copies: 1, rows: 1 });
+});
+
+describe('with many rows', () => {
+  const count = 2500;
+  const run = { signal: new AbortController().signal, keep: () => Promise.resolve(true) };
+  let members: MemoryNode[];
+  let sweeper: RetiredSweep;
+
+  beforeEach(async () => {
+    members = [node];
+    const operations = Array.from({ length: count - 1 }, (_, number) => {
+      const id = Buffer.alloc(32);
+      id.writeUInt32BE(number);
+      return retireOperation({ ...shard, contentId: id }, { retiredMs: clock.nowMs(), epoch: undefined });
+    });
+    await state.batch({ conditions: [], operations });
+    await retire({ retiredMs: clock.nowMs(), epoch });
+    sweeper = new RetiredSweep({
+      ...{ state, clock, delayMs, timing: defaultTiming, logger: quietLogger },
+      contents: new EngineContentIndex(state),
+      nodes: () => members,
+      lineage: { confirms: () => Promise.resolve(true) },
+    });
+  });
+
+  /** Sweeps after this time, and returns the calls to the metadata. */
+  async function callsAfter(ms: number, turn = run): Promise<readonly number[]> {
+    await clock.advance(ms);
+    const spies = (['scan', 'batch'] as const).map((method) => vi.spyOn(state, method));
+    await sweeper.sweep(turn);
+    const calls = spies.map((spy) => spy.mock.calls.length);
+    vi.restoreAllMocks();
+    return calls;
+  }
+
+  it('reads them again only when one is due, and deletes them in batches over several turns', async () => {
+    expect(await callsAfter(0)).toEqual([3, 0]);
+    expect(await callsAfter(delayMs - 1)).toEqual([0, 0]);
+    let steps = 1;
+    expect(await callsAfter(1, { ...run, keep: () => Promise.resolve(steps-- > 0) })).toEqual([1, 1]);
+    expect(await callsAfter(0)).toEqual([2, 2]);
+    expect([state.rows.size, node.shards.size]).toEqual([0, 0]);
+  });
+
+  it('waits with those of a node that is down until it is back', async () => {
+    node.current = 'down';
+    expect(await callsAfter(delayMs)).toEqual([3, 0]);
+    expect(await callsAfter(5000)).toEqual([0, 0]);
+    node.current = 'up';
+    expect(await callsAfter(0)).toEqual([3, 3]);
+    expect(node.shards.size).toBe(0);
+  });
+
+  it('drops those of a former member without looking up any', async () => {
+    members = [];
+    await clock.advance(delayMs);
+    const get = vi.spyOn(state, 'get');
+    await sweeper.sweep(run);
+    expect(get.mock.calls.filter(([table]) => table === 'objects')).toEqual([]);
+    expect(state.rows.size).toBe(0);
+  });
+
+  it('tries again after a failure, the later the more rows were left', async () => {
+    node.stat = () => Promise.reject(new Error('busy'));
+    await callsAfter(delayMs);
+    expect(await callsAfter(count - 1)).toEqual([0, 0]);
+    expect(await callsAfter(1)).toEqual([3, 0]);
+  });
 });
