@@ -57,7 +57,7 @@ groups:
           summary: '{{ $value }} objects lack shards, and their number has not fallen for an hour.'
           action: >-
             "s3d admin node status" says what the shards wait for. Start that node, add a node or space, or raise
-            repair.rate with "s3d admin config set".
+            repair.rate and repair.disk_rate with "s3d admin config set".
 
       - alert: S3dObjectsAtRisk
         expr: max by (job) (s3d_repair_objects{spare="0"}) > 0

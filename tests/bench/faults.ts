@@ -26,7 +26,7 @@ await wipedNode(fast);
 await sixthNode(fast);
 await fast.cluster.stop();
 await fast.remove();
-const usual = await prepare('50MiB/s');
+const usual = await prepare('auto');
 await pacedRepair(usual);
 await usual.cluster.stop();
 await usual.remove();
