@@ -59,11 +59,13 @@ async function open(first = seedMembers(range(0, 10).map(address), 5)): Promise<
   const { mover } = cluster.store.repairTools({ contents, pace });
   rebalancer = new Rebalancer({
     mover: {
-      place: async (id, options) => {
+      placeMany: async (...batch) => {
         firstProgress ??= await progress();
-        return mover.place(id, options);
+        return mover.placeMany(...batch);
       },
     },
+    holder: 'test',
+    randomBytes,
     contents,
     clock,
     pace,
@@ -163,7 +165,11 @@ describe('a third set', () => {
     expect((await progress()).movedObjects).toBe(moved);
     const { transfers, objects } = firstProgress!.ahead!;
     expect(transfers!.filter(({ from, to }) => from! >= 10 || to < 10)).toEqual([]);
-    expect(transfers!.reduce((sum, { shards }) => sum + shards, 0)).toBe(5 * objects);
+    // The transfers are those of the content that was read so far, and the objects are estimated from it.
+    expect(transfers!.reduce((sum, { shards }) => sum + shards, 0) / 5).toSatisfy(
+      (read: number) => Number.isInteger(read) && read > 0 && read <= objects,
+    );
+    expect(Math.abs(objects / moved - 1)).toBeLessThan(0.25);
     kill([0, 1, 6, 8, 13, 14]);
     await expectAllReadable();
   });

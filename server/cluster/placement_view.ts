@@ -4,8 +4,8 @@ import { BalancedRing } from '../../backend/distributed/members/balanced_ring.ts
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import { ringPartitions, setPartitions } from '../../backend/distributed/members/partitions.ts';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import { passedShare } from '../../backend/distributed/repair/rebalance_lap.ts';
 import type { RebalanceRow } from '../../backend/distributed/repair/rebalance_row.ts';
-import { positionOf } from '../../backend/distributed/repair/repair_sample.ts';
 
 /** Returns a function that describes the ring. It calculates the partitions once for each member set. */
 export function ringViewer(sources: {
@@ -38,7 +38,7 @@ export function viewMoving(row: RebalanceRow | undefined, { members }: MemberSet
   const emptying = members.filter(isEmptying).map(({ id, state }) => ({ node: id, why: state }));
   if (row === undefined) return { position: 0, leaving: emptying, transfers: [] };
   return {
-    position: row.at === undefined ? 1 : positionOf(row.at),
+    position: passedShare(row.lap?.cursors ?? [row.at]),
     leaving: [...emptying, ...row.reasons.filter(({ why }) => why === 'down')],
     transfers: row.ahead?.transfers ?? [],
   };

@@ -97,6 +97,8 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     },
     pace: rowPace,
     downMs: config.repair.down_after,
+    holder,
+    randomBytes,
   });
   const spreader = new Spreader({ ...ports, mover, pace: rowPace });
   const worker = RepairWorker.open({

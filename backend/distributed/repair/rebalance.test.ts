@@ -27,6 +27,7 @@ import { Rebalancer, type RebalancerOptions } from './rebalancer.ts';
 import { retiredPrefix, retireOperation } from './retired_rows.ts';
 import { RetiredSweep } from './retired_sweep.ts';
 import type { ShardMover } from './shard_mover.ts';
+import { oneByOne } from './testing/one_by_one.ts';
 import { chunks, get, openCluster, quickTiming, shardCount, type TestCluster } from '../testing/cluster.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { MemoryNode } from '../testing/memory_node.ts';
@@ -86,6 +87,8 @@ function rebalancer(options: Partial<RebalancerOptions> = {}): Rebalancer {
     logger: quietLogger,
     pace,
     downMs: 60_000,
+    holder: 'test',
+    randomBytes,
     ...options,
   });
 }
@@ -179,12 +182,10 @@ describe('a node that joins', () => {
     for (let i = 0; i < 450; i += 1) await commit(randomBytes(10));
     join(5);
     const looked: number[] = [];
-    const spy: Pick<ShardMover, 'place'> = {
-      place: (contentId, options) => {
-        looked.push(contentId[0] ?? 0);
-        return mover.place(contentId, options);
-      },
-    };
+    const spy = oneByOne((contentId, options) => {
+      looked.push(contentId[0] ?? 0);
+      return mover.place(contentId, options);
+    });
     // The process dies after each run.
     expect(await rebalancer({ mover: spy }).turn({ signal, keep, turnMs: 0 })).toBe('more');
     const row = decodeRebalanceRow((await cluster.state.get('state', rebalanceKey))!);
@@ -202,13 +203,11 @@ describe('a node that is drained', () => {
     for (let i = 0; i < 28; i += 1) await commit(randomBytes(5000));
     follow(emptyMember(members, { id: 2, remove: false, shards: 5 }));
     const left: number[] = [];
-    const spy: Pick<ShardMover, 'place'> = {
-      place: async (contentId, options) => {
-        const row = decodeRebalanceRow((await cluster.state.get('state', rebalanceKey))!);
-        left.push(rebalanceLeft(row, clock.nowMs()).objects);
-        return mover.place(contentId, options);
-      },
-    };
+    const spy = oneByOne(async (contentId, options) => {
+      const row = decodeRebalanceRow((await cluster.state.get('state', rebalanceKey))!);
+      left.push(rebalanceLeft(row, clock.nowMs()).objects);
+      return mover.place(contentId, options);
+    });
     await settle(rebalancer({ mover: spy }));
     expect(left.length).toBeGreaterThan(0);
     expect(left[0]).toBe(left.length);
@@ -372,13 +371,11 @@ describe('rebalancing that is stopped', () => {
     let moves = 0;
     const worker = rebalancer({
       atOnce: 1,
-      mover: {
-        place: async (...args) => {
-          if (++moves === 3) await setRebalanceStopped(cluster.state, true);
-          await clock.advance(2000);
-          return mover.place(...args);
-        },
-      },
+      mover: oneByOne(async (...args) => {
+        if (++moves === 3) await setRebalanceStopped(cluster.state, true);
+        await clock.advance(2000);
+        return mover.place(...args);
+      }),
     });
     expect([await worker.turn(run), await worker.turn(run)]).toEqual(['more', 'waiting']);
     expect([await holding(ids, 0), emptied]).toEqual([37, []]);

@@ -1,5 +1,8 @@
 import { encode } from 'cborg';
-import { decodeList, type ListFields } from '../../../base/cbor_record.ts';
+import { decodeList, type ListFields, type RecordFields } from '../../../base/cbor_record.ts';
+import { essential } from '../../../s3db/database.ts';
+import { ConditionFailedError } from '../../../s3db/errors.ts';
+import type { GlobalState } from '../../global_state.ts';
 import { positionOf } from './repair_sample.ts';
 import type { Transfer } from './transfers.ts';
 
@@ -32,9 +35,9 @@ export interface RebalanceRow {
    * record it.
    */
   readonly membersVersion?: number;
-  /** Whether all writes that used older member sets had ended when this pass began. */
+  /** Whether all writes that used older member sets had ended when the last lap of this pass began. */
   readonly fenced: boolean;
-  /** ID of the last content that this pass has processed. Undefined once the pass has ended. */
+  /** The last lap of this pass has processed all content up to this ID. Undefined once the pass has ended. */
   readonly at: Uint8Array | undefined;
   readonly startedMs: number;
   /** Time when the pass ended, in milliseconds since 1970. 0 while it is running. */
@@ -51,22 +54,46 @@ export interface RebalanceRow {
   readonly movedBytes: number;
   /** Full nodes that did not get their shards in this pass, each with the largest such shard. */
   readonly passedOver?: readonly { readonly node: number; readonly shardBytes: number }[];
-  /** Objects after `at` that were found and must still be moved. Absent between two pages of content. */
+  /** Objects that must still be moved. */
   readonly ahead?: RebalanceAhead | undefined;
+  /** Absent once the pass has ended. Earlier versions drop it. */
+  readonly lap?: RebalanceLap | undefined;
 }
 
-/** Findings of the rebalancing in the page of content that it processes. */
-export interface RebalanceAhead {
+/** Number of objects (or parts of multipart objects), and the bytes of their shards that move. */
+export interface Amount {
   readonly objects: number;
   readonly bytes: number;
-  /** Last content ID of the page. Undefined for the last page of the pass. */
+}
+
+/** One reading of all content in a pass. See urgency.ts. */
+export interface RebalanceLap {
+  /** Random, so that no progress of another lap is taken for that of this one. */
+  readonly id: string;
+  /** Least urgency of the content that this lap moves. */
+  readonly number: number;
+  /** Highest urgency that this lap has left out so far. */
+  readonly next: number;
+  /** Position in all content, or one in each partition if the lap is shared. Undefined where the end is reached. */
+  readonly cursors: readonly (Uint8Array | undefined)[];
+  /** Members that are down for the process that leads. */
+  readonly down: readonly number[];
+  /** Full nodes for which shards wait. */
+  readonly awaited: readonly number[];
+  /** What was found before the cursors: for this lap, and for later ones. */
+  readonly found: Amount;
+  readonly later: Amount;
+}
+
+export interface RebalanceAhead extends Amount {
+  /** Earlier versions count only the objects up to this content ID. Undefined if the figures are for the whole pass. */
   readonly until: Uint8Array | undefined;
-  /** Nodes between which these objects move. Earlier versions don't record them. */
+  /** Nodes between which the next objects move. Earlier versions don't record them. */
   readonly transfers?: readonly Transfer[] | undefined;
 }
 
 export function encodeRebalanceRow(row: RebalanceRow): Uint8Array {
-  const { at, reasons, ahead, passedOver = [], ...rest } = row;
+  const { at, reasons, ahead, lap, passedOver = [], ...rest } = row;
   return encode([
     version,
     {
@@ -74,6 +101,14 @@ export function encodeRebalanceRow(row: RebalanceRow): Uint8Array {
       at: at ?? null,
       reasons: reasons.map((reason) => [reason.node, reason.why]),
       passedOver: passedOver.map(({ node, shardBytes }) => [node, shardBytes]),
+      ...(lap && {
+        lap: {
+          ...lap,
+          cursors: lap.cursors.map((cursor) => [cursor ?? null]),
+          down: lap.down.map((node) => [node]),
+          awaited: lap.awaited.map((node) => [node]),
+        },
+      }),
       ...(ahead === undefined
         ? {}
         : {
@@ -115,6 +150,53 @@ export function decodeRebalanceRow(value: Uint8Array): RebalanceRow {
           transfers: fields.has('transfers') ? fields.lists('transfers', readTransfer) : undefined,
         }
       : undefined,
+    lap: fields.has('lap') ? readLap(fields.map('lap')) : undefined,
+  };
+}
+
+/** Reads the row. `stored` are its bytes, for `replaceRebalanceRow`. */
+export async function readRebalanceRow(
+  state: Pick<GlobalState, 'get'>,
+): Promise<{ readonly row: RebalanceRow | undefined; readonly stored: Uint8Array | undefined }> {
+  const stored = await state.get('state', rebalanceKey);
+  return { row: stored && decodeRebalanceRow(stored), stored };
+}
+
+/** Writes the row if it is still as it was read. Resolves with whether it was. */
+export async function replaceRebalanceRow(
+  state: Pick<GlobalState, 'batch'>,
+  { stored, row }: { readonly stored: Uint8Array | undefined; readonly row: RebalanceRow },
+): Promise<boolean> {
+  const place = { table: 'state', key: rebalanceKey } as const;
+  try {
+    await state.batch({
+      conditions: [
+        essential,
+        stored === undefined ? { ...place, exists: false } : { ...place, equals: stored },
+      ],
+      operations: [{ type: 'put', ...place, value: encodeRebalanceRow(row) }],
+    });
+    return true;
+  } catch (error) {
+    if (error instanceof ConditionFailedError) return false;
+    throw error;
+  }
+}
+
+function readLap(fields: RecordFields): RebalanceLap {
+  const amount = (name: string): Amount => ({
+    objects: fields.map(name).number('objects'),
+    bytes: fields.map(name).number('bytes'),
+  });
+  return {
+    id: fields.text('id'),
+    number: fields.number('number'),
+    next: fields.number('next'),
+    cursors: fields.lists('cursors', (cursor) => cursor.optionalBytes()),
+    down: fields.lists('down', (node) => node.number()),
+    awaited: fields.lists('awaited', (node) => node.number()),
+    found: amount('found'),
+    later: amount('later'),
   };
 }
 

@@ -1,60 +1,74 @@
 import { Job } from '../../../base/job.ts';
-import type { Logger } from '../../../base/logger.ts';
-import type { Clock } from '../../../base/clock.ts';
+import type { Pace } from '../../../base/pace.ts';
 import type { GlobalState } from '../../global_state.ts';
 import type { LeasedRun } from '../../lease.ts';
+import { PartitionLeases } from '../../partitions.ts';
 import { scanPages } from '../../state_rows.ts';
-import type { ContentIndex } from '../content_index.ts';
 import { decodeEpochRow, epochPrefix } from '../epochs.ts';
-import { decodeLocator, type ContentLayout } from '../locator.ts';
 import type { Member, MemberSet } from '../members/members.ts';
 import { Placer } from '../members/placer.ts';
-import type { Pace } from '../../../base/pace.ts';
-import type { Membership, ShardNode } from '../ports.ts';
-import { shardLength } from '../stripes.ts';
-import { LimitedLog } from './limited_log.ts';
 import { isRebalanceStopped } from './operator_rows.ts';
 import { goalOf, repairOnly, type Goal } from './rebalance_goal.ts';
-import { decodeRebalanceRow, encodeRebalanceRow, rebalanceKey, type RebalanceRow } from './rebalance_row.ts';
+import { isRunning, isShared, nothing, type RunningRow } from './rebalance_lap.ts';
+import { RebalanceMoves, type MovesOptions } from './rebalance_moves.ts';
+import {
+  readRebalanceRow,
+  replaceRebalanceRow,
+  type RebalanceLap,
+  type RebalanceRow,
+} from './rebalance_row.ts';
+import { RebalanceWalk } from './rebalance_walk.ts';
 import { Room } from './room.ts';
-import { wantedPlacement, type MoveOutcome, type ShardMover } from './shard_mover.ts';
-import { largestTransfers, type PlacementChange } from './transfers.ts';
+import { firstLap, lastLap, rebuilds, type Outage } from './urgency.ts';
 
-export interface RebalancerOptions {
-  readonly mover: Pick<ShardMover, 'place'>;
-  readonly contents: ContentIndex;
+export interface RebalancerOptions extends MovesOptions {
   readonly state: GlobalState;
-  readonly nodes: Membership;
   readonly members: () => MemberSet;
   /**
    * Called when no metadata references these members any more. A member whose `sinceVersion` has changed in the
    * meantime may be in use again.
    */
   readonly onEmptied: (members: readonly Member[]) => Promise<void>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Limits the number of metadata rows read per second. */
+  /** Limits the number of metadata rows read per second, unless a member is lost or being emptied. */
   readonly pace: Pace;
   /** Time after which the shards of a member that is down are rebuilt elsewhere. */
   readonly downMs: number;
-  /** Number of objects (or parts of multipart objects) moved in parallel (default 4). */
-  readonly atOnce?: number;
+  /** Name of this process in the leases of partitions. */
+  readonly holder: string;
+  readonly randomBytes: (count: number) => Uint8Array;
 }
 
-/** Result of a run: `settled` (nothing to do), `more` (out of time) or `waiting` (for nodes, or for uploads to end). */
-export type RebalanceOutcome = 'settled' | 'more' | 'waiting';
+/**
+ * Result of a run: `settled` (nothing to do), `more` (out of time), `helped` (other processes have all partitions that
+ * are left) or `waiting` (for nodes, or for uploads to end).
+ */
+export type RebalanceOutcome = 'settled' | 'more' | 'helped' | 'waiting';
 
-const contentsPerPage = 200;
-/** Minimum time between two updates of the progress inside a page. */
-const showMs = 2000;
+type Turn = LeasedRun & { readonly turnMs: number };
+
+/** What a process works on in one turn. */
+interface Work {
+  readonly run: LeasedRun;
+  readonly endMs: number;
+  readonly goal: Goal;
+  readonly isStopped: boolean;
+  /** Returns the goal that would be chosen now, without regard to a stop. */
+  readonly currentGoal: () => Goal;
+}
+
+/** A pass that could move nothing is repeated after this many times its duration, or when a node comes or goes. */
+const restFactor = 4;
+const longestRestMs = 3_600_000;
 
 /**
  * Moves content to the nodes that the hash ring of the current members selects. This is needed after a member has
- * joined, is being removed, changed its weight or was down for long. It processes all content in order of ID, starting
- * where the last run (in any process) ended. Repeating a step does no harm, so it is enough to store this position.
+ * joined, is being removed, changed its weight or was down for long. A pass reads all content in laps, the most urgent
+ * content first (see urgency.ts). The process that leads begins and ends passes and laps. In a large store, all
+ * processes share a lap by partitions. All progress is in one row, which changes only by compare-and-set. Repeating a
+ * step does no harm.
  *
- * A member counts as empty after a pass that left no shard on it and that began when no write by an older member set
- * could be committed any more (see `Epochs`).
+ * A member counts as empty after a last lap that left no shard on it in any partition, and that began when no write by
+ * an older member set could be committed any more (see `Epochs`).
  *
  * Full nodes keep their shards and are passed over for further ones. When one of them has ample room again, another pass
  * brings it the shards that belong there.
@@ -68,78 +82,185 @@ export class Rebalancer {
   readonly #options: RebalancerOptions;
   readonly #placer: Placer;
   readonly #room: Room;
-  readonly #log: LimitedLog;
+  readonly #moves: RebalanceMoves;
+  readonly #leases: PartitionLeases;
   readonly #downSinceMs = new Map<number, number>();
-  /** Number of objects (or parts of multipart objects) whose shards were rebuilt because their nodes are down. */
-  #rebuilt = 0;
-  /** Value of `#rebuilt` when rebuilding was last seen to have ended. */
-  #rebuiltBefore = 0;
+  /** Lap that this process leads. Undefined while none runs. */
+  #lap: RebalanceLap | undefined;
+  #rest: { readonly untilMs: number; readonly down: string } | undefined;
   /** Name of the last goal whose empty members this process has reported. */
   #reportedGoal: string | undefined;
 
   constructor(options: RebalancerOptions) {
-    this.job = new Job({ name: 'rebalance', scope: 'store', unit: 'objects', clock: options.clock });
+    this.job = new Job({
+      name: 'rebalance',
+      scope: 'store',
+      unit: 'objects',
+      makeDue: () => (this.#rest = undefined),
+      clock: options.clock,
+    });
     this.#options = options;
     this.#placer = new Placer(options);
     this.#room = new Room('rebalance', options);
-    this.#log = new LimitedLog(options);
+    this.#moves = new RebalanceMoves({ ...options, job: this.job, room: this.#room });
+    this.#leases = new PartitionLeases({ ...options, job: 'rebalance' });
   }
 
-  /** Whether the current or the last turn has rebuilt shards of nodes that are down, and the pass goes on. */
+  /** Whether this process leads a lap that rebuilds the shards of lost nodes. */
   get isRebuilding(): boolean {
-    return this.#rebuilt > this.#rebuiltBefore;
+    return this.#lap !== undefined && rebuilds(this.#lap.number);
   }
 
-  /** Rebalances for about `turnMs` milliseconds. */
-  async turn(run: LeasedRun & { readonly turnMs: number }): Promise<RebalanceOutcome> {
-    const rebuilt = this.#rebuilt;
+  /** Whether this process leads a lap that other processes should `help` with. */
+  get wantsHelp(): boolean {
+    return this.#lap !== undefined && isShared(this.#lap);
+  }
+
+  /** Leads rebalancing for about `turnMs` milliseconds. */
+  async turn(run: Turn): Promise<RebalanceOutcome> {
     let outcome: RebalanceOutcome | undefined;
     try {
       outcome = await this.job.round(() => this.#turn(run));
       return outcome;
     } finally {
-      this.#rebuiltBefore = outcome === 'more' ? rebuilt : this.#rebuilt;
+      if (outcome !== 'more' && outcome !== 'helped') this.#lap = undefined;
     }
   }
 
-  async #turn(run: LeasedRun & { readonly turnMs: number }): Promise<RebalanceOutcome> {
+  /** Works for about `turnMs` milliseconds on a lap that another process leads. Resolves with whether there was work. */
+  async help(run: Turn): Promise<boolean> {
+    const { state, clock } = this.#options;
+    const { row } = await readRebalanceRow(state);
+    if (!isRunning(row) || !isShared(row.lap)) return false;
+    // A process that can't reach a node would leave the content of its partitions to another pass.
+    const reachesAll = (): boolean => this.#downNodes().every((id) => row.lap.down.includes(id));
+    // The leader decides which members are lost. All else must be the same here, or the goal has another name.
+    const lost = row.reasons.flatMap(({ node, why }) => (why === 'down' ? [node] : []));
+    const currentGoal = (): Goal => this.#goal(lost);
+    const isStopped = await isRebalanceStopped(state);
+    const goal = isStopped ? repairOnly(currentGoal()) : currentGoal();
+    if (goal.name !== row.goal || !reachesAll()) return false;
+    const work = {
+      run: { signal: run.signal, keep: async () => reachesAll() && run.keep() },
+      endMs: clock.monotonicMs() + run.turnMs,
+      goal,
+      isStopped,
+      currentGoal,
+    };
+    return this.job.round(() => this.#walkPartitions(row, work));
+  }
+
+  async #turn(run: Turn): Promise<RebalanceOutcome> {
     const { clock, state } = this.#options;
     const endMs = clock.monotonicMs() + run.turnMs;
     let goal = this.#goal();
-    const found = await state.get('state', rebalanceKey);
-    let row = found === undefined ? undefined : decodeRebalanceRow(found);
+    const { row, stored } = await readRebalanceRow(state);
     const isSettled = row?.goal === goal.name && row.at === undefined && isDone(row);
-    if (row !== undefined && isSettled && !(await this.#hasRoomAgain(row))) return this.#settled(row, goal);
+    if (isSettled && !(await this.#hasRoomAgain(row))) return this.#settled({ row, stored }, goal);
     const isStopped = await isRebalanceStopped(state);
-    if (row !== undefined && isSettled && isStopped) return this.#settled(row, goal);
+    if (isSettled && isStopped) return this.#settled({ row, stored }, goal);
     if (isStopped) {
       if (goal.lost.length === 0) {
         // Operators see from the row that something waits.
-        if (row?.goal !== goal.name) await this.#show(await this.#begin(goal, row));
+        if (row?.goal !== goal.name)
+          await replaceRebalanceRow(state, { stored, row: await this.#begin(goal) });
         return 'waiting';
       }
       goal = repairOnly(goal);
     }
-    if (isSettled || row?.goal !== goal.name) row = await this.#begin(goal, undefined);
+    let begun: RunningRow | undefined;
+    if (isSettled || row?.goal !== goal.name) begun = await this.#begin(goal);
     else if (row.at === undefined) {
-      if (isDone(row)) return 'waiting';
-      if (row.waiting === 0 && !(await this.#isFenced(goal.version))) return 'waiting';
-      row = await this.#begin(goal, row);
+      const gainsFence = !row.fenced && (await this.#isFenced(goal.version));
+      if (!gainsFence && (row.waiting === 0 || this.#isResting())) return 'waiting';
+      begun = await this.#begin(goal, row);
+    } else if (row.lap === undefined) {
+      // An earlier version has worked on the pass. It knows only the last lap.
+      const found = { objects: row.passMoved, bytes: row.passMovedBytes };
+      begun = { ...row, at: row.at, lap: { ...this.#newLap(lastLap), cursors: [row.at], found } };
     }
-    for (;;) {
-      if (run.signal.aborted || !(await run.keep())) return 'waiting';
-      row = await this.#page(row, { goal, signal: run.signal });
-      await state.set('state', rebalanceKey, encodeRebalanceRow(row));
-      await this.#room.publish({ isPassOver: row.at === undefined });
-      if (row.at === undefined) return isStopped ? 'waiting' : this.#finish(row);
-      if (clock.monotonicMs() >= endMs) return 'more';
-      if (this.#isOutdated(goal)) return 'more';
-      if ((await isRebalanceStopped(state)) !== isStopped) return 'more';
+    if (begun !== undefined && !(await replaceRebalanceRow(state, { stored, row: begun }))) return 'more';
+    return this.#lead({ run, endMs, goal, isStopped, currentGoal: () => this.#goal() });
+  }
+
+  /** Works on the running pass, and begins its next lap when one is complete. */
+  async #lead(work: Work): Promise<RebalanceOutcome> {
+    const { state, clock } = this.#options;
+    for (let hasWorked = false; ;) {
+      const { row, stored } = await readRebalanceRow(state);
+      if (!isRunning(row) || row.goal !== work.goal.name) return 'more';
+      const { lap } = row;
+      this.#lap = lap;
+      if (work.run.signal.aborted || !(await work.run.keep())) return 'waiting';
+      this.#room.waitFor(lap.awaited.map((id) => ({ id })));
+      const down = this.#downNodes();
+      if (lap.cursors.every((cursor) => cursor === undefined)) {
+        const next = await this.#afterLap(row, work.goal);
+        if (!(await replaceRebalanceRow(state, { stored, row: next }))) return 'more';
+        if (next.at === undefined) return this.#finish(next, work);
+        continue;
+      }
+      if (isShared(lap) && down.join() !== lap.down.join()) {
+        await replaceRebalanceRow(state, { stored, row: { ...row, lap: { ...lap, down } } });
+      }
+      await this.#room.publish({ isPassOver: false });
+      if (hasWorked && (clock.monotonicMs() >= work.endMs || !(await this.#isWanted(work)))) return 'more';
+      hasWorked = true;
+      if (!isShared(lap)) await this.#walk(row, { ...work, partition: undefined });
+      else if (!(await this.#walkPartitions(row, work))) return 'helped';
     }
   }
 
-  #isOutdated({ name, isRepairOnly }: Goal): boolean {
-    return (isRepairOnly ? repairOnly(this.#goal()) : this.#goal()).name !== name;
+  /** Works on the partitions that no other process has, until the turn is over. Resolves with whether there were any. */
+  async #walkPartitions(row: RunningRow, work: Work): Promise<boolean> {
+    let { cursors } = row.lap;
+    let hasWorked = false;
+    const unfinished = [...cursors.keys()].filter((partition) => cursors[partition] !== undefined);
+    for (const partition of this.#leases.rotated(unfinished)) {
+      if (cursors[partition] === undefined) continue;
+      const after = await this.#leases.work({ partition, run: work.run }, (run) =>
+        this.#walk(row, { ...work, run, partition }),
+      );
+      if (after === 'held') continue;
+      hasWorked = true;
+      if (after === undefined || this.#options.clock.monotonicMs() >= work.endMs) break;
+      if (!(await this.#mayGoOn(work))) break;
+      ({ cursors } = after.lap);
+    }
+    return hasWorked;
+  }
+
+  #walk(
+    row: RunningRow,
+    work: Work & { readonly partition: number | undefined },
+  ): Promise<RunningRow | undefined> {
+    const { goal, run, endMs, partition } = work;
+    return RebalanceWalk.run({
+      ...this.#options,
+      moves: this.#moves,
+      goal,
+      outage: this.#outage(goal),
+      lapId: row.lap.id,
+      partition,
+      signal: run.signal,
+      endMs,
+      mayGoOn: () => this.#mayGoOn(work),
+      refresh: () => Promise.all([this.#placer.refreshSpace(this.#options.nodes()), this.#room.refresh()]),
+    });
+  }
+
+  async #mayGoOn(work: Work): Promise<boolean> {
+    return !work.run.signal.aborted && (await work.run.keep()) && this.#isWanted(work);
+  }
+
+  async #isWanted({ goal, currentGoal, isStopped }: Work): Promise<boolean> {
+    const { name } = goal.isRepairOnly ? repairOnly(currentGoal()) : currentGoal();
+    return name === goal.name && (await isRebalanceStopped(this.#options.state)) === isStopped;
+  }
+
+  #isResting(): boolean {
+    const rest = this.#rest;
+    return rest?.down === this.#downNodes().join() && this.#options.clock.monotonicMs() < rest.untilMs;
   }
 
   async #hasRoomAgain({ passedOver = [] }: RebalanceRow): Promise<boolean> {
@@ -148,214 +269,82 @@ export class Rebalancer {
   }
 
   /** Records that the current members need no moves, for those who wait for that. */
-  async #settled(row: RebalanceRow, { membersVersion }: Goal): Promise<RebalanceOutcome> {
+  async #settled(
+    { row, stored }: { readonly row: RebalanceRow; readonly stored: Uint8Array | undefined },
+    { membersVersion }: Goal,
+  ): Promise<RebalanceOutcome> {
     // The report at the end of the pass may have failed, or its process may have ended before it.
     await this.#reportEmptied(row);
-    if ((row.membersVersion ?? 0) < membersVersion) await this.#show({ ...row, membersVersion });
+    if ((row.membersVersion ?? 0) < membersVersion) {
+      await replaceRebalanceRow(this.#options.state, { stored, row: { ...row, membersVersion } });
+    }
     await this.#room.publish({ isPassOver: true });
     return 'settled';
   }
 
-  async #begin(goal: Goal, before: RebalanceRow | undefined): Promise<RebalanceRow> {
-    const { clock } = this.#options;
-    const again = before?.goal === goal.name;
-    if (!again) this.#options.logger.info({ reasons: goal.reasons }, 'rebalancing started');
+  /** Returns the row of a new pass. `before` is the previous pass, if that had the same goal. */
+  async #begin(goal: Goal, before?: RebalanceRow): Promise<RunningRow> {
+    const { clock, logger } = this.#options;
+    if (before === undefined) logger.info({ reasons: goal.reasons }, 'rebalancing started');
+    this.#rest = undefined;
     return {
       goal: goal.name,
       reasons: goal.reasons,
       membersVersion: goal.membersVersion,
       fenced: await this.#isFenced(goal.version),
       at: new Uint8Array(32),
-      startedMs: again ? before.startedMs : clock.nowMs(),
+      lap: this.#newLap(firstLap(this.#outage(goal))),
+      startedMs: before?.startedMs ?? clock.nowMs(),
       finishedMs: 0,
       passStartedMs: clock.nowMs(),
       waiting: 0,
       holding: 0,
       passMoved: 0,
       passMovedBytes: 0,
-      movedObjects: again ? before.movedObjects : 0,
-      movedBytes: again ? before.movedBytes : 0,
+      movedObjects: before?.movedObjects ?? 0,
+      movedBytes: before?.movedBytes ?? 0,
     };
   }
 
-  async #page(
-    row: RebalanceRow,
-    work: { readonly goal: Goal; readonly signal: AbortSignal },
-  ): Promise<RebalanceRow> {
-    const { contents, pace } = this.#options;
-    await pace.take(contentsPerPage, work.signal);
-    const page = await contents.list({ startAfter: row.at, limit: contentsPerPage });
-    await Promise.all([this.#placer.refreshSpace(this.#options.nodes()), this.#room.refresh()]);
-    const passedOver = new Map(row.passedOver?.map(({ node, shardBytes }) => [node, shardBytes]));
-    const plan: Plan = (content, avoided = []) =>
-      this.#plan(content, { goal: work.goal, passedOver, avoided });
-    const queue: PlannedMove[] = [];
-    // If an earlier version began the pass, any content that waits may hold a member.
-    const counted = { waiting: row.waiting, holding: row.holding ?? row.waiting };
-    const counts = { ...counted };
-    const countWaiting = ({ before }: PlannedMove): void => {
-      counts.waiting += 1;
-      if (before.some((id) => id !== null && work.goal.leaving.has(id))) counts.holding += 1;
-    };
-    for (const { locator } of page.contents) {
-      const content = decodeLocator(locator);
-      if (content.sizeBytes === 0) continue;
-      if (work.goal.isRepairOnly && !work.goal.lost.some((id) => content.placement.includes(id))) continue;
-      const planned = plan(content);
-      if (planned.bytes > 0) queue.push(planned);
-      else if (planned.isStuck) countWaiting(planned);
-    }
-    queue.reverse();
-    const unfinished = new Set(queue);
-    let moved = 0;
-    let movedBytes = 0;
-    const left = { objects: queue.length, bytes: queue.reduce((sum, { bytes }) => sum + bytes, 0) };
-    const progress = (): RebalanceRow => ({
-      ...row,
-      ...counts,
-      passedOver: [...passedOver].map(([node, shardBytes]) => ({ node, shardBytes })),
-      passMoved: row.passMoved + moved,
-      passMovedBytes: row.passMovedBytes + movedBytes,
-      movedObjects: row.movedObjects + moved,
-      movedBytes: row.movedBytes + movedBytes,
-      ahead: { ...left, until: page.next, transfers: largestTransfers(unfinished) },
-    });
-    if (queue.length > 0) await this.#show(progress());
-    let shownMs = this.#options.clock.monotonicMs();
-    const stop = { isOrdered: false };
-    const lanes = Array.from({ length: this.#options.atOnce ?? 4 }, async () => {
-      for (let next = queue.pop(); next !== undefined && !stop.isOrdered; next = queue.pop()) {
-        const outcome = await this.#move(next.content, { plan, signal: work.signal });
-        if (outcome.state === 'waiting') countWaiting(next);
-        if (outcome.movedBytes > 0) {
-          moved += 1;
-          this.job.did(1);
-        }
-        movedBytes += outcome.movedBytes;
-        unfinished.delete(next);
-        left.objects -= 1;
-        left.bytes -= next.bytes;
-        const nowMs = this.#options.clock.monotonicMs();
-        if (nowMs - shownMs < showMs) continue;
-        // Other moves go on meanwhile, but none of them shows an older progress after this one.
-        shownMs = Infinity;
-        await this.#show(progress());
-        // The objects of one page can take hours, and a node may be lost meanwhile.
-        stop.isOrdered =
-          this.#isOutdated(work.goal) || (!work.goal.isRepairOnly && (await this.#isStopKnown()));
-        shownMs = nowMs;
-      }
-    });
-    await Promise.all(lanes);
-    work.signal.throwIfAborted();
-    // The page is gone through again when rebalancing goes on.
-    if (unfinished.size > 0) return { ...progress(), ...counted };
+  #newLap(number: number): RebalanceLap {
     return {
-      ...progress(),
-      at: page.next,
-      ahead: undefined,
-      finishedMs: page.next === undefined ? this.#options.clock.nowMs() : 0,
+      id: Buffer.from(this.#options.randomBytes(16)).toString('hex'),
+      number,
+      next: lastLap,
+      cursors: [new Uint8Array(32)],
+      down: this.#downNodes(),
+      awaited: [],
+      found: nothing,
+      later: nothing,
     };
   }
 
-  /** Plans the move of one object, and notes in `passedOver` the full nodes that it should have had a shard on. */
-  #plan(
-    content: ContentLayout,
-    of: {
-      readonly goal: Goal;
-      readonly passedOver: Map<number, number>;
-      readonly avoided: readonly number[];
-    },
-  ): PlannedMove {
-    const { goal, passedOver, avoided } = of;
-    const before = content.placement;
-    const shardBytes = shardLength(content);
-    const fits = ({ id }: ShardNode): boolean => before.includes(id) || this.#room.fits(id, shardBytes);
-    const ideal = goal.choose(content, () => true);
-    const full = ideal.filter((node) => !fits(node));
-    const isUsable = (node: ShardNode): boolean => fits(node) && !avoided.includes(node.id);
-    const nodes = ideal.every(isUsable) ? ideal : goal.choose(content, isUsable);
-    for (const { id } of full) passedOver.set(id, Math.max(passedOver.get(id) ?? 0, shardBytes));
-    const lacksNodes = nodes.length < ideal.length;
-    if (lacksNodes) this.#room.waitFor(full);
-    const after = wantedPlacement(content, nodes);
-    const shards = after.filter((id, index) => id !== before[index]).length;
-    const isStuck = lacksNodes || after.some((id) => id !== null && goal.leaving.has(id));
-    return {
-      content,
-      nodes,
-      before,
-      after,
-      isStuck,
-      isForced: before.some((id) => id !== null && (goal.leaving.has(id) || goal.lost.includes(id))),
-      bytes: Math.ceil(content.sizeBytes / content.data) * shards,
-    };
-  }
-
-  /** Stores the progress inside a page, for operators alone: a run that continues goes through the whole page again. */
-  async #show(row: RebalanceRow): Promise<void> {
-    try {
-      await this.#options.state.set('state', rebalanceKey, encodeRebalanceRow(row));
-    } catch (error) {
-      this.#options.logger.warn({ err: error }, 'the progress of rebalancing could not be stored');
+  /** Returns the row with the next lap, or that of the pass's end. */
+  async #afterLap(row: RunningRow, goal: Goal): Promise<RebalanceRow> {
+    if (row.lap.number === lastLap) {
+      return {
+        ...row,
+        at: undefined,
+        lap: undefined,
+        ahead: undefined,
+        finishedMs: this.#options.clock.nowMs(),
+      };
     }
+    const ahead = row.ahead && { ...row.ahead, transfers: undefined };
+    // Only the last lap shows that a member is empty, so uploads that have ended by now need no further pass.
+    return { ...row, ahead, lap: this.#newLap(row.lap.next), fenced: await this.#isFenced(goal.version) };
   }
 
-  /** Never rejects, because a lane that failed would leave the others running after the turn. */
-  async #isStopKnown(): Promise<boolean> {
-    try {
-      return await isRebalanceStopped(this.#options.state);
-    } catch (error) {
-      this.#options.logger.warn({ err: error }, 'could not read whether rebalancing is stopped');
-      return false;
+  async #finish(row: RebalanceRow, { isStopped }: Work): Promise<RebalanceOutcome> {
+    const { clock, logger } = this.#options;
+    if (row.passMoved === 0) {
+      const restMs = Math.min(restFactor * (row.finishedMs - row.passStartedMs), longestRestMs);
+      this.#rest = { untilMs: clock.monotonicMs() + restMs, down: this.#downNodes().join() };
     }
-  }
-
-  /** Moves one object. Each retry chooses its targets again, so that it skips nodes that were full. */
-  async #move(
-    content: ContentLayout,
-    { plan, signal }: { readonly plan: Plan; readonly signal: AbortSignal },
-  ): Promise<MoveOutcome> {
-    const avoided: number[] = [];
-    let movedBytes = 0;
-    try {
-      for (;;) {
-        const { state, ...outcome } = await this.#room.passingOver(() =>
-          this.#place(plan(content, avoided), signal),
-        );
-        movedBytes += outcome.movedBytes;
-        const blocked = outcome.blocked?.filter((id) => !avoided.includes(id)) ?? [];
-        // A shard that must leave its node doesn't wait for the deletion of an old copy if another node can take it.
-        if (blocked.length === 0 || !plan(content).isForced) {
-          // A later pass takes such a shard to where it belongs.
-          return { state: avoided.length > 0 && state === 'placed' ? 'waiting' : state, movedBytes };
-        }
-        avoided.push(...blocked);
-      }
-    } catch (error) {
-      signal.throwIfAborted();
-      this.job.failed(error);
-      this.#log.warn(
-        { err: error, contentId: Buffer.from(content.contentId).toString('hex') },
-        'could not move content; will retry',
-      );
-      return { state: 'waiting', movedBytes };
-    }
-  }
-
-  async #place(planned: PlannedMove, signal: AbortSignal): Promise<MoveOutcome> {
-    const { mover, nodes } = this.#options;
-    const { content, before, after } = planned;
-    const outcome = await mover.place(content.contentId, { goal: () => planned.nodes, signal });
-    const isRebuilt = (node: ShardNode): boolean =>
-      node.state() === 'down' && before.includes(node.id) && !after.includes(node.id);
-    if (outcome.movedBytes > 0 && nodes().some(isRebuilt)) this.#rebuilt += 1;
-    return planned.isStuck ? { ...outcome, state: 'waiting' } : outcome;
-  }
-
-  async #finish(row: RebalanceRow): Promise<RebalanceOutcome> {
+    await this.#room.publish({ isPassOver: true });
+    if (isStopped) return 'waiting';
     if (isDone(row)) {
-      this.#options.logger.info(
+      logger.info(
         { objects: row.movedObjects, bytes: row.movedBytes },
         'rebalancing finished: all content is on the right nodes',
       );
@@ -387,9 +376,18 @@ export class Rebalancer {
   }
 
   /** Returns the placement that content should have now. */
-  #goal(): Goal {
+  #goal(lost = this.lostNodes()): Goal {
     const { nodes, members } = this.#options;
-    return goalOf(members(), { all: nodes(), lost: this.lostNodes(), placer: this.#placer });
+    return goalOf(members(), { all: nodes(), lost, placer: this.#placer });
+  }
+
+  #downNodes(): number[] {
+    return this.#options.nodes().flatMap((node) => (node.state() === 'down' ? [node.id] : []));
+  }
+
+  #outage({ lost, leaving }: Goal): Outage {
+    const down = new Set([...this.#downNodes(), ...lost]);
+    return { down, lost: new Set([...lost, ...[...leaving].filter((id) => down.has(id))]), leaving };
   }
 
   /** Returns the members that this process has seen down for too long. It sees their states only when this is called. */
@@ -408,22 +406,6 @@ export class Rebalancer {
     return lost;
   }
 }
-
-/** Move of one object (or part of a multipart object) to the right nodes. */
-interface PlannedMove extends PlacementChange {
-  readonly content: ContentLayout;
-  /** Nodes that it should be on. */
-  readonly nodes: readonly ShardNode[];
-  /** Whether a shard stays on a node that it should leave, because no other node is available. */
-  readonly isStuck: boolean;
-  /** Whether a shard is on a member that is lost or being emptied. */
-  readonly isForced: boolean;
-  /** Bytes of the shards that change their node. */
-  readonly bytes: number;
-}
-
-/** Plans the move of content, without the `avoided` nodes. */
-type Plan = (content: ContentLayout, avoided?: readonly number[]) => PlannedMove;
 
 /** Returns whether the finished pass found nothing more to do. */
 function isDone(row: RebalanceRow): boolean {

@@ -6,6 +6,7 @@ import { systemClock } from '../../../base/clock.ts';
 import { RepairCleanup } from './repair_cleanup.ts';
 import { hasRepairs } from './repair_rows.ts';
 import { RepairWorker, type RepairWorkerOptions } from './repair_worker.ts';
+import { oneByOne } from './testing/one_by_one.ts';
 import { downMs, RepairCluster, run } from './testing/repair_cluster.ts';
 
 let cluster: RepairCluster;
@@ -95,7 +96,7 @@ it('pauses a comparison until the shards of a lost node are rebuilt', async () =
     events.push('rebuilt');
     return outcome;
   };
-  work({ scanner, rebalancer: cluster.rebalancer({ downMs: 0, atOnce: 1, mover: { place } }) });
+  work({ scanner, rebalancer: cluster.rebalancer({ downMs: 0, atOnce: 1, mover: oneByOne(place) }) });
   await expect.poll(() => holding(0)).toBe(0);
   await expect.poll(() => events.at(-1)).toBe('scan');
   const during = events.slice(events.indexOf('rebuilt'), events.lastIndexOf('rebuilt') + 1);
@@ -119,7 +120,7 @@ it('interrupts a page of slow moves when a node is lost', async () => {
     await cluster.clock.advance(2000);
     return cluster.tools.mover.place(...args);
   });
-  const rebalancer = cluster.rebalancer({ downMs: 0, atOnce: 1, mover: { place } });
+  const rebalancer = cluster.rebalancer({ downMs: 0, atOnce: 1, mover: oneByOne(place) });
   expect([await rebalancer.turn(run), place.mock.calls.length]).toEqual(['more', 1]);
 });
 

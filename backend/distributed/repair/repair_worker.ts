@@ -16,7 +16,9 @@ export interface RepairWorkerOptions extends RepairQueueOptions {
   /** Regularly searches for missing shards that nobody has noticed. */
   readonly scanner?: RepairScanner;
   /** Rebuilds the shards of lost nodes elsewhere, and moves content to the right nodes. */
-  readonly rebalancer?: Pick<Rebalancer, 'turn' | 'isRebuilding' | 'lostNodes'> & { readonly job?: Job };
+  readonly rebalancer?: Pick<Rebalancer, 'turn' | 'help' | 'wantsHelp' | 'isRebuilding' | 'lostNodes'> & {
+    readonly job?: Job;
+  };
   /** Moves shards out of failure domains that have too many. */
   readonly spreader?: Pick<Spreader, 'turn'> & { readonly job?: Job };
   /** Called with each job before it starts. */
@@ -37,6 +39,10 @@ export interface RepairWorkerOptions extends RepairQueueOptions {
 const turnMs = 5000;
 /** Interval at which the worker looks for changed nodes and for repairs that the scan has queued. */
 const pollMs = 250;
+/** The spreader has shorter turns, because the rebuilding of a lost node waits for the end of one. */
+const spreadMs = 2000;
+/** Number of polls after a change of the nodes at which a process looks whether the leader asks for help. */
+const eagerPolls = 12;
 const defaultIdleMs = 5000;
 const leaseKey = Buffer.from('repair-lease');
 
@@ -69,6 +75,7 @@ export class RepairWorker {
   #stopPolling: (() => void) | undefined;
   /** States of all members at the last look. */
   #nodeStates = '';
+  #eagerPollsLeft = 0;
   /** Aborted when the state of a node has changed since the last pass began. */
   #outdated = new AbortController();
 
@@ -91,6 +98,7 @@ export class RepairWorker {
       randomBytes: options.randomBytes,
       name: 'the repair worker',
       turn: (run) => this.#repair(run),
+      help: (run) => this.#help(run),
       pauseMs: () => this.#nextPauseMs(),
       heldElsewhereMs: this.#idleMs,
       failure: 'a pass over the repair queue failed; will retry',
@@ -149,11 +157,15 @@ export class RepairWorker {
     // Every process counts how long nodes are down, so that the time doesn't start again when the lease changes hands.
     const lost = rebalancer?.lostNodes() ?? [];
     const states = (nodes?.() ?? [])
-      .map((node) => `${node.id} ${node.state()} ${lost.includes(node.id)}`)
+      .map((node) => `${node.id} ${node.state()} ${node.emptying} ${lost.includes(node.id)}`)
       .join();
     if (this.#nodeStates !== '' && states !== this.#nodeStates) {
       this.#outdated.abort();
       for (const loop of [this.#repairs, this.#moves, this.#scans]) loop.wake();
+      this.#eagerPollsLeft = eagerPolls;
+    } else if (this.#eagerPollsLeft > 0) {
+      this.#eagerPollsLeft -= 1;
+      if (this.#queue.job.lease === 'elsewhere') this.#repairs.wake();
     }
     this.#nodeStates = states;
     if (scanner !== undefined && scanner.queued !== this.#queuedBefore) {
@@ -175,9 +187,15 @@ export class RepairWorker {
     if (!(await pass) && !run.signal.aborted) this.#repairs.wake();
   }
 
-  /** Shares the lease with the other loops. */
+  /** Does a part of the work of the process that leads. Resolves with whether there was any. */
+  async #help(run: LeasedRun): Promise<boolean> {
+    return (await this.#options.rebalancer?.help({ ...run, turnMs })) === true;
+  }
+
+  /** Shares the lease with the other loops, and lets it ask for help while one of them has a backlog. */
   #beginToLead(leased: LeasedRun): LeasedRun {
     const keep = async (): Promise<boolean> => {
+      this.#repairs.askForHelp(this.#options.rebalancer?.wantsHelp === true);
       const isMine = await leased.keep();
       if (!isMine) this.#run = undefined;
       return isMine;
@@ -191,9 +209,9 @@ export class RepairWorker {
   async #move(run: LeasedRun): Promise<number> {
     const { rebalancer, spreader } = this.#options;
     const outcome = await rebalancer?.turn({ ...run, turnMs });
-    if (rebalancer?.isRebuilding === true) return 0;
-    const hasMore = (await spreader?.turn({ ...run, turnMs })) === true || outcome === 'more';
-    return this.#pauseAfter(hasMore);
+    if (rebalancer?.isRebuilding === true) return outcome === 'helped' ? pollMs : 0;
+    const hasMore = (await spreader?.turn({ ...run, turnMs: spreadMs })) === true || outcome === 'more';
+    return !hasMore && outcome === 'helped' ? pollMs : this.#pauseAfter(hasMore);
   }
 
   async #scan(run: LeasedRun): Promise<number> {

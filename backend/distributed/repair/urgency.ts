@@ -40,3 +40,8 @@ export function firstLap({ down, lost, leaving }: Outage): number {
   if (lost.size > 0) return Math.min(onLeavingMember + down.size, withoutSpare);
   return leaving.size > 0 ? onLeavingMember : lastLap;
 }
+
+/** Returns whether a lap takes only content with a lost shard. */
+export function rebuilds(lap: number): boolean {
+  return lap > onLeavingMember;
+}

@@ -105,6 +105,8 @@ export class RepairCluster {
       members: () => this.#members.current,
       onEmptied: async (members) => void this.emptied.push(...members.map(({ id }) => id)),
       downMs,
+      holder: 'test',
+      randomBytes,
       ...options,
     });
   }
