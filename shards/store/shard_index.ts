@@ -95,8 +95,10 @@ export class ShardIndex {
   );
   /** Calls of `forgetGhost` that wait for their entry. */
   readonly #forgetting = new Set<Promise<void>>();
-  /** Bytes of live records per segment. */
+  /** Bytes of live records per segment. Until `loadSegments` is done, only their changes since the start. */
   readonly #segments = new Map<number, number>();
+  #segmentsLoaded: Promise<void> | undefined;
+  #hasSegments = false;
   readonly #dirtySegments = new Set<number>();
   /**
    * Segments about to be deleted, which the stored index lists. True: the list contains the segment, or will after the
@@ -156,6 +158,15 @@ export class ShardIndex {
     return this.#nextId++;
   }
 
+  /**
+   * Reads the live bytes of all segments. `open` leaves that out, because a large disk has many.
+   * @throws IndexDamagedError
+   */
+  loadSegments(): Promise<void> {
+    return (this.#segmentsLoaded ??= this.#loadSegments());
+  }
+
+  /** Returns the live bytes in a segment. The result is right only after `loadSegments`. */
   liveBytesOf(segment: number): number {
     return this.#segments.get(segment) ?? 0;
   }
@@ -312,9 +323,10 @@ export class ShardIndex {
 
   /**
    * Cleans up after a replay: removes the entries of deleted shards that have no outdated close record left.
-   * @param tombstones shard keys of the replayed tombstones; not needed for a rebuild, which checks all entries
+   * @param shardKeys the shards that may be such; undefined to check all entries
    */
-  async settle(tombstones: readonly Uint8Array[]): Promise<void> {
+  async settle(shardKeys: readonly Uint8Array[] | undefined): Promise<void> {
+    const tombstones = shardKeys ?? [];
     for (let first = 0; first < tombstones.length; first += FLUSH_ENTRIES) {
       await Promise.all(
         tombstones.slice(first, first + FLUSH_ENTRIES).map(async (shardKey) => {
@@ -323,10 +335,16 @@ export class ShardIndex {
         }),
       );
     }
-    if (!this.isRebuilding) return;
-    // Nothing else changes the index meanwhile, so the iterated entries are current.
-    for await (const [shardKey, entry] of this.entries()) this.#forgetGhosts(shardKey, entry, []);
-    this.forgetDrop(NO_SEGMENT);
+    if (shardKeys === undefined) {
+      // Nothing else changes the index meanwhile, so the iterated entries are current.
+      for await (const [shardKey, entry] of this.entries()) this.#forgetGhosts(shardKey, entry, []);
+    }
+    if (this.isRebuilding) this.forgetDrop(NO_SEGMENT);
+  }
+
+  /** Makes the next flush write its position, because the stored one lies behind the end of the log. */
+  noteLostTail(): void {
+    this.#changed = true;
   }
 
   /**
@@ -391,6 +409,7 @@ export class ShardIndex {
    * @throws IndexDamagedError; the index is then unusable, but the log is not affected.
    */
   async flush(position: () => LogPoint): Promise<void> {
+    if (!this.#hasSegments) await this.loadSegments();
     while (this.#flush !== undefined || this.#forgetting.size > 0)
       await (this.#flush ?? Promise.all(this.#forgetting));
     if (!this.#changed && !this.recent.hasChanges) return;
@@ -470,15 +489,23 @@ export class ShardIndex {
     this.#batch = at(5);
     if (body.length >= 80) this.recent.completeFrom = at(9);
     if (newest !== this.#batch || markers !== Math.min(this.#batch, BATCH_MARKERS)) return false;
-    for await (const [key, value] of this.#storage.entries(prefixRange(SEGMENT_PREFIX))) {
-      const bytes = unsealValue(key, value);
-      if (bytes?.length !== 8) return false;
-      this.#segments.set(Buffer.from(key).readUInt32BE(1), readUInt64(bytes, 0));
-    }
     for await (const [key] of this.#storage.entries(prefixRange(DROP_PREFIX))) {
       this.#drops.set(Buffer.from(key).readUInt32BE(1), true);
     }
     return body.length < 72 || !this.#isBehindDrops(readUInt64(body, 64));
+  }
+
+  async #loadSegments(): Promise<void> {
+    try {
+      for await (const [key, value] of this.#storage.entries(prefixRange(SEGMENT_PREFIX))) {
+        const bytes = unsealValue(key, value);
+        if (bytes?.length !== 8) throw this.#lose('the size of a segment fails its checksum');
+        this.#addLiveBytes(Buffer.from(key).readUInt32BE(1), readUInt64(bytes, 0));
+      }
+    } catch (error) {
+      throw this.#fail('a read failed', error);
+    }
+    this.#hasSegments = true;
   }
 
   /**
@@ -524,21 +551,29 @@ export class ShardIndex {
   }
 
   #countRecord(position: Position, sign: 1 | -1): void {
-    const bytes = (this.#segments.get(position.segment) ?? 0) + sign * position.lengthBytes;
-    if (bytes === 0) this.#segments.delete(position.segment);
-    else this.#segments.set(position.segment, bytes);
+    this.#addLiveBytes(position.segment, sign * position.lengthBytes);
     this.#dirtySegments.add(position.segment);
+  }
+
+  #addLiveBytes(segment: number, change: number): void {
+    const bytes = this.liveBytesOf(segment) + change;
+    if (bytes === 0) this.#segments.delete(segment);
+    else this.#segments.set(segment, bytes);
   }
 
   #decode(key: Uint8Array, value: Uint8Array): Entry {
     const body = unsealValue(key, value);
     const entry = body === undefined ? undefined : decodeEntry(body);
     if (entry !== undefined) return entry;
-    // Remove the meta record, so that the next start rebuilds the index. If this write fails too, the same entry fails
+    throw this.#lose('an entry fails its checksum');
+  }
+
+  #lose(reason: string): Error {
+    // Remove the meta record, so that the next start rebuilds the index. If this write fails too, the same value fails
     // its checksum again.
     this.#storage.write([{ key: META_KEY, value: undefined }]).catch(() => undefined);
-    this.#failure ??= new IndexLostError('an entry fails its checksum');
-    throw this.#failure;
+    this.#failure ??= new IndexLostError(reason);
+    return this.#failure;
   }
 
   #fail(reason: string, cause: unknown): Error {

@@ -44,6 +44,8 @@ interface ReplaySource {
 
 /** Maximum number of damaged ranges in a report. */
 const MAX_FINDINGS = 10_000;
+/** Number of deleted shards from which a replay reads the whole index at its end, instead of remembering them. */
+const MAX_UNNEEDED = 200_000;
 
 /** Opens the index and brings it up to date with the log, whatever the state of `storage`. */
 export async function openIndex(
@@ -82,12 +84,16 @@ async function replayInto(index: ShardIndex, replay: ReplaySource): Promise<Repl
   const { position: from, isRebuilding: rebuilt } = index;
   const { segments } = replay.log;
   const damage: DamagedRange[] = [];
-  const tombstones = new Map<string, Uint8Array>();
+  // Deleted shards that may need no entry. Undefined if not all of them are known, as in a rebuild that was interrupted.
+  let unneeded = rebuilt && from !== undefined ? undefined : new Set<string>();
   let records = 0;
   let reading = 0;
   let done = 0;
   const lost = from === undefined ? undefined : lostTail(from, replay.log);
-  if (lost !== undefined) damage.push(lost);
+  if (lost !== undefined) {
+    damage.push(lost);
+    index.noteLostTail();
+  }
   let hold: Hold | undefined;
   const prepare: ScanOptions['prepare'] = async (next) => {
     replay.signal?.throwIfAborted();
@@ -106,8 +112,9 @@ async function replayInto(index: ShardIndex, replay: ReplaySource): Promise<Repl
         replay.onReindex?.({ segment: reading, last: replay.log.end.segment, done, total: segments.length });
       }
       const reason = replayItem(index, item);
-      if (item.record.type === RECORD_TOMBSTONE && !rebuilt) {
-        tombstones.set(Buffer.from(item.record.key).toString('latin1'), Buffer.from(item.record.key));
+      const { type, key } = item.record;
+      if (type === RECORD_TOMBSTONE && index.get(key)?.ghosts.length === 0) {
+        if (unneeded?.add(Buffer.from(key).toString('latin1')).size === MAX_UNNEEDED) unneeded = undefined;
       }
       if (reason !== undefined && damage.length < MAX_FINDINGS) {
         const { segment, offset, lengthBytes } = position;
@@ -125,9 +132,11 @@ async function replayInto(index: ShardIndex, replay: ReplaySource): Promise<Repl
     if (damage.length < MAX_FINDINGS) damage.push({ segment, from: item.from, to: item.to, reason });
   }
   hold?.release();
-  await index.settle([...tombstones.values()]);
+  await index.settle(unneeded && [...unneeded].map((name) => Buffer.from(name, 'latin1')));
   const { end } = replay.log;
-  await index.flush(() => end);
+  // A write waits for `loadSegments`, so an ordinary start leaves it to the first checkpoint. After a lost tail, new
+  // records would lie before the stored position, and a replay would miss them.
+  if (from === undefined || rebuilt || lost !== undefined) await index.flush(() => end);
   return { rebuilt, records, damage };
 }
 

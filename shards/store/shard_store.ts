@@ -286,6 +286,7 @@ export class ShardStore implements ShardStorage {
           signal,
         });
         const startCheck = new StartCheck([
+          () => index.loadSegments(),
           async (stop) => opened.checked?.(stop),
           (stop) => log.checkSegments(stop),
           (stop) => index.finishDrops(stop),

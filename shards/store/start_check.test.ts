@@ -33,7 +33,7 @@ async function rig(segments: number) {
       flushIntervalMs: 0,
       defersChecks: true,
     });
-  return { disk, check, open, sizes: first.log.segments.slice(0, -1) };
+  return { disk, values, check, open, sizes: first.log.segments.slice(0, -1) };
 }
 
 it('a store serves before it has opened its old segments, and learns their sizes afterwards', async () => {
@@ -112,4 +112,31 @@ it('an index whose table fails the deferred check is rebuilt', async () => {
   await using store = await open();
   expect(store.recovery.replay.rebuilt).toBe(true);
   await store.check(numberedShard(1));
+});
+
+it('a wrong count of live bytes is found after the start, and the next one rebuilds the index', async () => {
+  const { values, check, open } = await rig(2);
+  check.resolve(undefined);
+  values.get('s\0\0\0\x01')![2]! ^= 1;
+  {
+    await using store = await open();
+    await expect(store.compact()).rejects.toSatisfy(isIndexLost);
+  }
+  await using store = await open();
+  expect(store.recovery.replay.rebuilt).toBe(true);
+  await store.check(numberedShard(0));
+});
+
+it('a put survives a crash directly after a start that found the end of the log lost', async () => {
+  const disk = new SimulatedDisk(new Random(1));
+  const values = new Map<string, Uint8Array>();
+  {
+    await using store = await openSimulatedStore(disk, values);
+    await store.put(numberedShard(1), options, bodyOf('x'.repeat(900)));
+  }
+  await (await disk.open('/node/log/0000000001.seg', 'write')).truncate(64);
+  await using crashing = await openSimulatedStore(disk, values);
+  await crashing.put(numberedShard(2), options, bodyOf('acknowledged'));
+  await using store = await openSimulatedStore(disk.copy(new Random(2)).afterCrash(), new Map(values));
+  expect(await store.stat(numberedShard(2))).toMatchObject({ sizeBytes: 12 });
 });

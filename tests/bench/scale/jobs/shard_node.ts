@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,7 +12,6 @@ import {
   encodePutKey,
   RECORD_BLOCK,
   RECORD_CLOSE,
-  SHARD_KEY_BYTES,
 } from '../../../../shards/store/shard_format.ts';
 import { LevelIndex } from '../../../../shards/store/level_index.ts';
 import { ShardIndex } from '../../../../shards/store/shard_index.ts';
@@ -73,7 +72,7 @@ function recordsOf(
   putId: number,
   payload: Buffer,
 ): [block: LogRecord, close: LogRecord & { payload: Buffer }] {
-  const shardKey = randomBytes(SHARD_KEY_BYTES);
+  const shardKey = Buffer.concat([hash('sha256', String(putId), 'buffer'), Buffer.of(0)]);
   const sizes = { sizeBytes: payload.length, blockSizeBytes: 1024 * 1024, checksum: crc32(payload) };
   const close = { putId, order: putId, revision: 0, epoch: 1n, blocks: [], ...sizes };
   return [
@@ -143,9 +142,7 @@ async function start(directory: string): Promise<Omit<Figure, 'name'>> {
     times.push(await cpuMsOf(() => (opening = open(directory, { defersChecks: true }))));
     await using store = await opening!;
     if (store.recovery.replay.rebuilt) throw new Error('the start has rebuilt the index');
-    if (round > 0) continue;
-    const checkMs = await cpuMsOf(() => store.checked());
-    note = `${store.log.segments.length} segments; ${checkMs.toFixed(0)} ms of CPU follow in the background`;
+    note = `${store.log.segments.length} segments`;
   }
   return { cpuMs: times.sort((a, b) => a - b)[2]!, note };
 }
