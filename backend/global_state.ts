@@ -24,6 +24,12 @@ export interface GlobalState {
    * linearizable read or a batch.
    */
   timeMs(): number | undefined;
+  /**
+   * Waits for the check of the store's files that began at its start. Resolves with whether it has passed; otherwise a
+   * missing row may be a damaged one. Absent in a store that refuses a read unless the files behind the answer have
+   * passed, as each replica of s3db does.
+   */
+  isChecked?(): Promise<boolean>;
   close(): Promise<void>;
 }
 

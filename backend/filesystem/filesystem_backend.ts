@@ -136,7 +136,7 @@ export async function openAuditedBackend(
       observers: options.observers ?? [],
       workers: [
         ...(options.workers ?? []),
-        ...(metadata === undefined ? [] : [() => metadataReclaim(state, metadata, logger)]),
+        () => metadataReclaim(state, { disk: metadata ?? space, isOwnDisk: metadata !== undefined, logger }),
       ],
       ...given({ clock: options.clock, lifecycle: options.lifecycle }),
     });

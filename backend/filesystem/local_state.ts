@@ -10,9 +10,10 @@ import {
   ValueDamagedError,
   type BytesLevel,
 } from '../../s3db/tables/level_tables.ts';
-import { openRebuiltTables, type RebuiltTablesOptions } from '../../s3db/tables/rebuilt_tables.ts';
+import { DeletedRanges } from '../../s3db/tables/deleted_ranges.ts';
+import { failureOf, openRebuiltTables, type RebuiltTablesOptions } from '../../s3db/tables/rebuilt_tables.ts';
 import { scanLevel } from '../../s3db/tables/scan.ts';
-import { compactTables, deletesRows } from '../../s3db/tables/space_reclaim.ts';
+import { compactTables } from '../../s3db/tables/space_reclaim.ts';
 import type { GlobalState, Table } from '../global_state.ts';
 import { scanPages } from '../state_rows.ts';
 import { storedTimeKey, StoredClock, type MachineClocks } from './stored_clock.ts';
@@ -44,11 +45,16 @@ export class LocalState implements GlobalState {
   #running: Promise<void> | undefined;
   #dead: Error | undefined;
   #closed = false;
-  #deletions = 0;
+  readonly #deleted = new DeletedRanges();
+  readonly #isChecked: Promise<boolean>;
 
-  private constructor(level: BytesLevel, clock: StoredClock) {
+  private constructor(level: BytesLevel, parts: { readonly directory: string; readonly clock: StoredClock }) {
     this.#level = level;
-    this.#clock = clock;
+    this.#clock = parts.clock;
+    this.#isChecked = level.checked.catch((error: unknown) => {
+      this.#dead ??= failureOf(parts.directory, error);
+      return false;
+    });
   }
 
   /**
@@ -61,7 +67,7 @@ export class LocalState implements GlobalState {
     const level = await openRebuiltTables(directory, options);
     try {
       const clock = new StoredClock(await readStoredTime(level), options.clocks ?? machineClocks);
-      return new LocalState(level, clock);
+      return new LocalState(level, { directory, clock });
     } catch (error) {
       await level.close();
       throw error;
@@ -73,15 +79,24 @@ export class LocalState implements GlobalState {
     return this.#dead;
   }
 
-  /** Number of rounds of batches since the start that have deleted rows. */
+  /** Number of deletions since the start. */
   get deletions(): number {
-    return this.#deletions;
+    return this.#deleted.deletions;
   }
 
   /** Frees the disk space of deleted rows, for as long as `isWanted` says. No row changes. */
   async compact(isWanted: () => Promise<boolean>): Promise<void> {
     this.#assertUsable();
     await compactTables(this.#level, isWanted);
+  }
+
+  /** Compacts the ranges in which most rows were deleted, if that is due. No row changes. */
+  async compactDeleted(isWanted: () => Promise<boolean>): Promise<void> {
+    if (this.#dead === undefined) await this.#deleted.compact(this.#level, isWanted);
+  }
+
+  isChecked(): Promise<boolean> {
+    return this.#isChecked;
   }
 
   timeMs(): number {
@@ -166,7 +181,7 @@ export class LocalState implements GlobalState {
         ...round.map(({ batch }) => batch),
         ...(time === undefined ? [] : [{ conditions: [], operations: [time] }]),
       ]);
-      if (round.some(({ batch }) => deletesRows(batch))) this.#deletions++;
+      for (const { batch } of round) this.#deleted.note(batch);
       round.forEach(({ resolve, reject }, i) => {
         const failed: ConditionFailedError | undefined = answers[i];
         if (failed === undefined) resolve();

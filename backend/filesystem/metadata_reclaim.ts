@@ -9,15 +9,23 @@ const checkMs = 1000;
 const reserveBytes = 128 * 1024 * 1024;
 
 /**
- * Returns the worker that frees the space of deleted rows when the metadata has a disk of its own. No file of content is
- * removed there, so nothing else makes room.
+ * Returns the worker that compacts deleted ranges of rows. If the metadata has a disk of its own, it also frees the space
+ * of all deleted rows when that is nearly full. No file of content is removed there, so nothing else makes room.
  */
-export function metadataReclaim(state: LocalState, disk: DiskSpace, logger: Logger): EngineWorker {
+export function metadataReclaim(
+  state: LocalState,
+  {
+    disk,
+    isOwnDisk,
+    logger,
+  }: { readonly disk: DiskSpace; readonly isOwnDisk: boolean; readonly logger: Logger },
+): EngineWorker {
   const closing = new AbortController();
   const reclaim = new SpaceReclaim({
     space: async () => ({ freeBytes: await disk.freeBytes(), reserveBytes }),
     deletions: () => state.deletions,
-    compact: (isWanted) => state.compact(isWanted),
+    compact: isOwnDisk ? (isWanted) => state.compact(isWanted) : undefined,
+    compactDeleted: (isWanted) => state.compactDeleted(isWanted),
     signal: closing.signal,
     logger,
   });

@@ -336,6 +336,7 @@ export class ClusterReplica {
         reserveBytes: this.replica.reserveBytes,
       }),
       deletions: () => this.state.deletions,
+      compactDeleted: (isWanted) => this.state.compactDeleted(isWanted),
       compact: async (isWanted) => {
         await files.storage.seal();
         await this.state.compact(isWanted);

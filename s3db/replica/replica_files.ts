@@ -100,10 +100,19 @@ export async function openUndamaged(directory: string, slot: number): Promise<Re
   if (noted !== undefined)
     throw new UsageOfDirectoryError(`${directory} is to be set aside: ${noted.reason}`);
   await loadIdentity(directory, slot, { mint: false });
-  return openWhole({ directory, slot });
+  const files = await openWhole({ directory, slot });
+  try {
+    await files.state.checked();
+    return files;
+  } catch (error) {
+    await files.state.close();
+    await files.storage.close();
+    throw error;
+  }
 }
 
-function onlyCopy(directory: string, reason: string, cause?: unknown): OnlyCopyDamagedError {
+/** Returns the error for damage that no other replica can repair. */
+export function onlyCopy(directory: string, reason: string, cause?: unknown): OnlyCopyDamagedError {
   return new OnlyCopyDamagedError(
     `${directory} is damaged (${reason}), and the configuration names no other [[db]] to rebuild it from. Nothing ` +
       "was changed. Keep a copy of it; then 's3d admin db restore' into an empty directory brings back a backup",

@@ -35,6 +35,7 @@ import { diskContents, type LogEnd, type PeerAnswer } from '../raft/return_check
 import type { ReplicaId } from '../raft/types.ts';
 import {
   enterCluster,
+  onlyCopy,
   openReplicaFiles,
   type ReplicaFiles,
   type StartingPoint,
@@ -252,6 +253,7 @@ export class S3dbServer {
     const { host, bind, raftPort, id, tls, transport, logger } = this.#options;
     const { driver, clusterId, secret, tracer } = transport;
     const self = peerIdOf(id);
+    this.#watchCheck();
     this.#transport = await listenTransport({
       tracer,
       driver,
@@ -308,6 +310,17 @@ export class S3dbServer {
           service: 's3db',
           ...given({ bodySha256 }),
         }),
+    });
+  }
+
+  /** Stops the replica if the check of its state fails. The next opening then finds the damage before it serves. */
+  #watchCheck(): void {
+    const files = this.#files;
+    files.state.checked().catch((error: unknown) => {
+      if (this.#closing.signal.aborted || this.#files !== files) return;
+      const isLost = needsQuarantine(error, this.#options) && !canBeRebuilt(this.#options);
+      const reason = error instanceof Error ? error.message : String(error);
+      this.#service.fail(isLost ? onlyCopy(this.#options.directory, reason, error) : error);
     });
   }
 
@@ -389,6 +402,7 @@ export class S3dbServer {
     await this.#files.state.close();
     await this.#files.storage.close();
     this.#files = await openFiles(this.#options);
+    this.#watchCheck();
     this.#peerMemory = await openPeerMemory(this.#options);
     this.#identity = this.#files.identity;
     this.#members = new SlotHolders([this.#identity]);

@@ -43,7 +43,8 @@ import {
   type Outcome,
 } from '../tables/request_memory.ts';
 import { scanLevel } from '../tables/scan.ts';
-import { compactTables, deletesRows } from '../tables/space_reclaim.ts';
+import { DeletedRanges } from '../tables/deleted_ranges.ts';
+import { compactTables } from '../tables/space_reclaim.ts';
 import type { ComparisonRequest } from './state_comparison.ts';
 import {
   currentStateDirectory,
@@ -106,7 +107,7 @@ export class StateMachine implements AppliedState {
   #applied: AppliedPoint;
   #rememberedRequests: number;
   #applying = false;
-  #deletions = 0;
+  readonly #deleted = new DeletedRanges();
   #onComparison: OnComparison | undefined;
 
   private constructor(directory: string, opened: OpenedState, options: KeptOptions) {
@@ -123,15 +124,17 @@ export class StateMachine implements AppliedState {
   }
 
   /**
-   * Opens the state in a directory, after checking all its files. An empty directory gives a state at index 0.
+   * Opens the state in a directory, and begins the check of its files (`checked`). An empty directory gives a state at index 0.
    * @throws LevelDamagedError, ValueDamagedError
    */
   static async open(directory: string, options: StateMachineOptions = {}): Promise<StateMachine> {
     const kept = { forms: commandForms, ...options };
     const current = await currentStateDirectory(directory);
     const path = await rebuiltState(directory, current, options);
-    await checkLevel(path);
-    const opened = await openState(path, kept);
+    const opened = await readState(await openBytesLevel(path, { ...options.memory, check: {} }), {
+      path,
+      ...kept,
+    });
     // The old state is kept until the rebuilt one is open.
     await removeOldStates(directory);
     return new StateMachine(directory, opened, kept);
@@ -145,6 +148,15 @@ export class StateMachine implements AppliedState {
     return this.#isRebuilt;
   }
 
+  /**
+   * Resolves when the check that `open` began has ended, or doesn't matter any more. No read and no condition sees a file
+   * before it has passed.
+   * @throws LevelDamagedError, and errors of the file system; the replica must then stop
+   */
+  async checked(): Promise<void> {
+    await this.#read((level) => level.checked);
+  }
+
   /** The last applied entry whose effect is durable. */
   get applied(): AppliedPoint {
     return this.#applied;
@@ -155,9 +167,9 @@ export class StateMachine implements AppliedState {
     return this.#rememberedRequests;
   }
 
-  /** Number of rounds since the start that have deleted rows. */
+  /** Number of deletions since the start. */
   get deletions(): number {
-    return this.#deletions;
+    return this.#deleted.deletions;
   }
 
   get cacheUse(): CacheUse {
@@ -240,7 +252,7 @@ export class StateMachine implements AppliedState {
     for (const [entry, outcome] of outcomes) onOutcome(entry, outcome);
     await this.#level.batch(operations, { sync: true });
     if (reserved.length > 0) this.#cluster = await readClusterRows(this.#level);
-    if (present.some(({ batch }) => deletesRows(batch))) this.#deletions++;
+    for (const { batch } of present) this.#deleted.note(batch);
     this.#applied = applied;
     this.#rememberedRequests = rememberedRequests;
   }
@@ -363,7 +375,11 @@ export class StateMachine implements AppliedState {
     // Another snapshot may be staged during the installation. That must not delete this directory.
     this.#staged = this.#staged.filter((other) => other !== staged);
     const old = this.#level;
-    const opened = await openState(await switchToStaged(this.#directory, staged.path), this.#options);
+    const path = await switchToStaged(this.#directory, staged.path);
+    const opened = await readState(await openBytesLevel(path, this.#options.memory), {
+      path,
+      ...this.#options,
+    });
     const { level, meta, cluster } = opened;
     if (meta.index !== snapshot.index || meta.term !== snapshot.term) {
       await level.close();
@@ -380,7 +396,7 @@ export class StateMachine implements AppliedState {
     this.#staged = this.#staged.filter((other) => !outdated.includes(other));
     this.#remove(async () => {
       await removeOldStates(this.#directory);
-      for (const { path } of outdated) await removeStaged(path);
+      for (const other of outdated) await removeStaged(other.path);
     });
   }
 
@@ -415,6 +431,11 @@ export class StateMachine implements AppliedState {
   /** Frees the disk space of deleted rows, for as long as `isWanted` says. No row changes. */
   compact(isWanted: () => Promise<boolean>): Promise<void> {
     return this.#read((level) => compactTables(level, isWanted));
+  }
+
+  /** Compacts the ranges in which most rows were deleted, if that is due. No row changes. */
+  compactDeleted(isWanted: () => Promise<boolean>): Promise<void> {
+    return this.#read((level) => this.#deleted.compact(level, isWanted));
   }
 
   async close(): Promise<void> {
@@ -535,9 +556,11 @@ interface OpenedState {
   readonly isRebuilt: boolean;
 }
 
-/** Opens a state whose files were checked. */
-async function openState(path: string, { forms, memory }: KeptOptions): Promise<OpenedState> {
-  const level = await openBytesLevel(path, memory);
+/** Reads what the state machine keeps in memory. Closes the database if that fails. */
+async function readState(
+  level: BytesLevel,
+  { path, forms }: { readonly path: string; readonly forms: CommandForms },
+): Promise<OpenedState> {
   try {
     const cluster = await readClusterRows(level);
     checkKnown(cluster.commandVersion, forms);

@@ -1,5 +1,6 @@
 import { crc32 } from '@node-rs/crc32';
-import { LevelStore, type LevelOperation } from '../../base/level/level_store.ts';
+import { given } from '../../base/given.ts';
+import { LevelStore, type LevelOperation, type LevelStoreOptions } from '../../base/level/level_store.ts';
 import type { Batch, Operation } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import { afterPrefix, allocateBytes, asBuffer, concatBytes, plainView } from '../key_bytes.ts';
@@ -44,9 +45,13 @@ export interface TablesMemory {
   readonly writeBufferBytes?: number;
 }
 
+export type TablesOptions = TablesMemory & Pick<LevelStoreOptions, 'check'>;
+
 /** Opens a Level database with tables. Creates it if it is missing. */
-export function openBytesLevel(directory: string, memory: TablesMemory = {}): Promise<BytesLevel> {
+export function openBytesLevel(directory: string, options: TablesOptions = {}): Promise<BytesLevel> {
+  const { check, ...memory } = options;
   return LevelStore.open(directory, {
+    ...given({ check }),
     rowCacheBytes: memory.rowCacheBytes ?? 8 * 1024 * 1024,
     cacheBytes: memory.cacheBytes ?? 32 * 1024 * 1024,
     writeBufferBytes: memory.writeBufferBytes ?? 16 * 1024 * 1024,

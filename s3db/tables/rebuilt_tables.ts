@@ -1,5 +1,4 @@
 import { LevelDamagedError } from '../../base/level/damage.ts';
-import { checkLevel } from '../../base/level/level_check.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
 import { openRebuilt, RebuildImpossibleError, type RebuildProgress } from '../../base/level/level_rebuild.ts';
 import { openBytesLevel, type BytesLevel, type TablesMemory } from './level_tables.ts';
@@ -26,8 +25,9 @@ class LevelUnreadableError extends Error {
 }
 
 /**
- * Opens a Level database whose tables are not replicated. Creates it if it is missing. If an older version wrote it, it
- * is rebuilt first.
+ * Opens a Level database whose tables are not replicated, and begins the check of its files. Creates it if it is missing.
+ * If an older version wrote it, it is rebuilt first. There is no other copy, so what can be read of a damaged database is
+ * served.
  * @throws RebuildSpaceError; LevelUnreadableError if the disk can't read one of its files
  */
 export async function openRebuiltTables(
@@ -36,38 +36,36 @@ export async function openRebuiltTables(
 ): Promise<BytesLevel> {
   const { logger, memory } = options;
   const onProgress = logger === undefined ? undefined : logRebuild(logger);
-  const damage = await damageIn(directory);
+  const open = (place: string): Promise<BytesLevel> =>
+    openBytesLevel(place, { ...memory, check: { toleratesDamage: true } }).catch((error: unknown) => {
+      throw failureOf(directory, error) ?? error;
+    });
   try {
-    const level = await openRebuilt(directory, (place) => openBytesLevel(place, memory), { onProgress });
-    if (damage !== undefined)
-      logger?.error({ directory, damage }, 'the metadata is damaged: some rows may be missing or refused');
+    const level = await openRebuilt(directory, open, { onProgress });
+    level.checked.catch((error: unknown) => {
+      const damage = error instanceof Error ? error.message : String(error);
+      const failure = failureOf(directory, error);
+      if (failure !== undefined) logger?.error({ directory, err: failure }, 'the metadata is refused');
+      else
+        logger?.error({ directory, damage }, 'the metadata is damaged: some rows may be missing or refused');
+    });
     return level;
   } catch (error) {
     if (!(error instanceof LevelDamagedError || error instanceof RebuildImpossibleError)) throw error;
     // Do not copy a damaged database: that would make the damage permanent. Serve what is readable instead.
-    const level = await openBytesLevel(directory, memory);
+    const level = await open(directory);
     const reason = error.message;
     logger?.error({ directory, reason }, 'the metadata was not rebuilt, so some rows may read as older ones');
     return level;
   }
 }
 
-/**
- * Checks all files. There is no other copy, so what can be read of a damaged database is served.
- * @returns the damage, or undefined
- * @throws LevelUnreadableError
- */
-async function damageIn(directory: string): Promise<string | undefined> {
-  try {
-    await checkLevel(directory);
-    return undefined;
-  } catch (error) {
-    // Another process may be using the database, so that files change or vanish. Then it can't be opened either.
-    if (!(error instanceof LevelDamagedError)) return undefined;
-    if (!hasCode(error.cause, 'EIO')) return error.message;
-    throw new LevelUnreadableError(
-      `the disk can't read the metadata: ${error.message}. Copy ${directory} to another disk, or restore a backup`,
-      { cause: error },
-    );
-  }
+/** Returns why a database can't be used after this error of its check; undefined if the rest of it can be served. */
+export function failureOf(directory: string, error: unknown): Error | undefined {
+  if (!(error instanceof LevelDamagedError)) return error instanceof Error ? error : new Error(String(error));
+  if (!hasCode(error.cause, 'EIO')) return undefined;
+  return new LevelUnreadableError(
+    `the disk can't read the metadata: ${error.message}. Copy ${directory} to another disk, or restore a backup`,
+    { cause: error },
+  );
 }

@@ -1,5 +1,4 @@
 import type { Logger } from '../../base/logger.ts';
-import type { Batch } from '../database.ts';
 import type { BytesLevel } from './level_tables.ts';
 
 /** Size of the rows that are compacted in one step. It bounds the space and the time that a step takes. */
@@ -13,24 +12,31 @@ const shortestPauseMs = 2000;
 /** Pause after a compaction that gained no space, as a multiple of its duration, and its limit. */
 const fruitlessPause = { factor: 3, longestMs: 5 * 60_000 };
 
+/** Compacts files, for as long as `isWanted` says. */
+type Compaction = (isWanted: () => Promise<boolean>) => Promise<void>;
+
 interface SpaceReclaimOptions {
   /** Returns the free space of the disk, and the part of it that only deletions may use. */
   readonly space: () => Promise<{ readonly freeBytes: number; readonly reserveBytes: number }>;
   /** Returns a number that changes whenever rows are deleted. */
   readonly deletions: () => number;
-  /** Compacts the files, for as long as `isWanted` says. */
-  readonly compact: (isWanted: () => Promise<boolean>) => Promise<void>;
+  /** Compacts all files. Undefined if something else makes room on the disk. */
+  readonly compact: Compaction | undefined;
+  /** Compacts the ranges in which most rows were deleted, if that is due (`DeletedRanges`). */
+  readonly compactDeleted: Compaction;
   readonly signal: AbortSignal;
   readonly logger: Pick<Logger, 'warn'>;
 }
 
 /**
  * Returns the space of deleted rows to a nearly full disk. LevelDB compacts its files only while rows are written, so a
- * database that refuses writes would stay full, however much is deleted.
+ * database that refuses writes would stay full, however much is deleted. While the disk has room, only ranges that were
+ * deleted are compacted.
  */
 export class SpaceReclaim {
   readonly #options: SpaceReclaimOptions;
   #running: Promise<void> | undefined;
+  #compactingDeleted: Promise<void> | undefined;
   #nextMs = 0;
   /** Value of `deletions` when the last compaction began; undefined if there was none since the disk had room. */
   #compactedAt: number | undefined;
@@ -41,12 +47,24 @@ export class SpaceReclaim {
 
   /** Begins a compaction in the background if one is due. Must be called regularly. */
   maintain(): void {
-    if (performance.now() < this.#nextMs) return;
-    this.#running ??= this.#run().finally(() => (this.#running = undefined));
+    const { compact } = this.#options;
+    this.#compactingDeleted ??= this.#compactDeleted().finally(() => (this.#compactingDeleted = undefined));
+    if (compact === undefined || performance.now() < this.#nextMs) return;
+    this.#running ??= this.#run(compact).finally(() => (this.#running = undefined));
   }
 
-  async #run(): Promise<void> {
-    const { deletions, compact, signal, logger } = this.#options;
+  async #compactDeleted(): Promise<void> {
+    const { compactDeleted, signal, logger } = this.#options;
+    try {
+      // LevelDB refuses all writes after a compaction has found no space.
+      await compactDeleted(async () => (await this.#freeReserves()) >= limits.low && !signal.aborted);
+    } catch (error) {
+      if (!signal.aborted) logger.warn({ err: error }, 'could not compact deleted rows of the metadata');
+    }
+  }
+
+  async #run(compact: Compaction): Promise<void> {
+    const { deletions, signal, logger } = this.#options;
     const startMs = performance.now();
     let hasGained = false;
     try {
@@ -73,10 +91,6 @@ export class SpaceReclaim {
     const { freeBytes, reserveBytes } = await this.#options.space();
     return freeBytes / reserveBytes;
   }
-}
-
-export function deletesRows({ operations }: Batch): boolean {
-  return operations.some(({ type }) => type === 'delete');
 }
 
 /** Compacts all tables in steps, for as long as `isWanted` says. */
