@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { sleep } from '../../base/clock.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
@@ -12,7 +12,8 @@ function setUp() {
   const shutdown = new Shutdown(quietLogger);
   const server = { answerMs: 60_000 };
   const answer = (): Promise<void> => sleep(server.answerMs, { clock });
-  const inner = { get: answer, batch: answer } as unknown as Database;
+  const batch = vi.fn((..._: Parameters<Database['batch']>) => answer());
+  const inner = { get: answer, batch } as unknown as Database;
   const database = new StoppingDatabase(inner, { drained: shutdown.drained, clock });
   const outcomes: unknown[] = [];
   const note = async (call: Promise<unknown>): Promise<void> =>
@@ -22,11 +23,11 @@ function setUp() {
   const pass = async (ms: number): Promise<void> => {
     for (let left = ms; left > 0; left -= 100) await clock.advance(100);
   };
-  return { shutdown, server, outcomes, read, write, pass };
+  return { shutdown, server, batch, outcomes, read, write, pass };
 }
 
 it('lets the parts of a process wait only once for a database that is away', async () => {
-  const { shutdown, outcomes, read, write, pass } = setUp();
+  const { shutdown, batch, outcomes, read, write, pass } = setUp();
   shutdown.add('writer', write);
   for (let part = 0; part < 6; part += 1) shutdown.add('reader', read);
   const closing = shutdown.close(60_000);
@@ -37,6 +38,7 @@ it('lets the parts of a process wait only once for a database that is away', asy
   expect(outcomes[0]).toBeInstanceOf(UnavailableError);
   // The write may still arrive.
   expect(outcomes[6]).toBeInstanceOf(UnknownOutcomeError);
+  expect(batch.mock.calls[0]?.[1]?.signal?.aborted).toBe(true);
   expect(await closing).toBe(true);
 });
 

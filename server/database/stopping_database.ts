@@ -1,5 +1,5 @@
 import { systemClock, type Clock } from '../../base/clock.ts';
-import type { Database } from '../../s3db/database.ts';
+import type { Batch, Database, WriteOptions } from '../../s3db/database.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 
 /** Time without any answer after which the database counts as away. An election takes less. */
@@ -41,8 +41,11 @@ export class StoppingDatabase implements Database {
     return this.#call(this.#database.scan(...args), UnavailableError);
   }
 
-  batch(...args: Parameters<Database['batch']>): ReturnType<Database['batch']> {
-    return this.#call(this.#database.batch(...args), UnknownOutcomeError);
+  batch(batch: Batch, options?: WriteOptions): ReturnType<Database['batch']> {
+    // A connection to PostgreSQL doesn't close while a write is still being tried.
+    const abandon = new AbortController();
+    const answer = this.#database.batch(batch, { ...options, signal: options?.signal ?? abandon.signal });
+    return this.#call(answer, UnknownOutcomeError, abandon);
   }
 
   timeMs(): number | undefined {
@@ -57,11 +60,19 @@ export class StoppingDatabase implements Database {
     return Promise.resolve();
   }
 
-  #call<T>(answer: Promise<T>, Failure: new (message: string) => Error): Promise<T> {
+  #call<T>(
+    answer: Promise<T>,
+    Failure: new (message: string) => Error,
+    abandon?: AbortController,
+  ): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const call = {
       startedMs: this.#clock.monotonicMs(),
-      giveUp: () => reject(new Failure('the process is stopping, and the database does not answer')),
+      giveUp: () => {
+        const error = new Failure('the process is stopping, and the database does not answer');
+        reject(error);
+        abandon?.abort(error);
+      },
     };
     const settled = (isAnswered: boolean): void => {
       this.#calls.delete(call);
