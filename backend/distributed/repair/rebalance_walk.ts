@@ -27,14 +27,15 @@ import { lastLap, urgencyOf, type Outage } from './urgency.ts';
 export const sharedFromContents = 2000;
 /** A lap over fewer contents is shared if it moves this much. */
 const sharedFromBytes = 1024 ** 3;
-const urgentPageRows = 1000;
+/** Clients wait while a page is decoded, so it is no larger than is needed to hide the round trip. */
+const urgentPageRows = 500;
 const pacedPageRows = 200;
 /** Longest time for which moves are collected before they begin. */
 const collectMs = 500;
 /** Minimum time between two updates of the progress. */
 const saveMs = 2000;
 /** Number of placements that are computed before requests of clients get their turn. */
-const plansPerTurn = 100;
+const plansPerTurn = 50;
 /** Each conflict means that another process has stored its progress, so only a fault causes this many in a row. */
 const maxConflicts = 200;
 
