@@ -6,6 +6,7 @@ import type { LineageMark, MarkChange } from '../shards/shard_client.ts';
 import { auditApprovedKey } from './audit_report.ts';
 import type { Clock } from '../base/clock.ts';
 import type { GlobalState } from './global_state.ts';
+import { isAbsenceCertain } from './state_rows.ts';
 
 /** Key of the lineage row in table `state`. LINEAGE.md explains lineages and describes the row. */
 const lineageKey: Uint8Array = Buffer.from('cluster:lineage');
@@ -130,10 +131,11 @@ export class Lineage {
   }
 
   /**
-   * Returns whether the metadata still knows the store's mark and deletion isn't halted. Call it after looking up
-   * content in the metadata and before deleting it, to detect metadata that was replaced in between.
+   * Returns whether the metadata is intact, still knows the store's mark, and deletion isn't halted. Call it after looking
+   * up content in the metadata and before deleting it, to detect metadata that was replaced in between.
    */
   async confirms(store: MarkedStore): Promise<boolean> {
+    if (!(await isAbsenceCertain(this.#options.state))) return false;
     for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
       if (await this.#options.state.exists('state', auditHaltedKey)) return false;
       const { row, bytes } = await this.#read();

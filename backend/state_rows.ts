@@ -1,3 +1,4 @@
+import { abortable } from '../base/waiting.ts';
 import type { ReadOptions, ScanPage, ScanRequest } from '../s3db/database.ts';
 import { ConditionFailedError } from '../s3db/errors.ts';
 import type { GlobalState, Table } from './global_state.ts';
@@ -43,4 +44,13 @@ export async function removeUnchanged(
     if (error instanceof ConditionFailedError) return false;
     throw error;
   }
+}
+
+/**
+ * Returns whether a row that wasn't found is really missing. Whatever deletes because of a missing row asks this first.
+ * Waits for the check of the metadata's files, which begins at the start.
+ * @throws the signal's reason if it aborts first
+ */
+export function isAbsenceCertain(state: GlobalState, signal?: AbortSignal): Promise<boolean> {
+  return abortable(signal, async () => (await state.isChecked?.()) ?? true);
 }

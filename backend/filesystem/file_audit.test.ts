@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { auditApprovedKey } from '../audit_report.ts';
 import { MemoryState } from '../testing/memory_state.ts';
 import { Lineage } from '../lineage.ts';
@@ -48,6 +48,32 @@ afterEach(async () => {
 describe('the audit of a content directory', () => {
   it('judges by all orphans, also where it removes only some at a time', async () => {
     expect(await audit.run()).toMatchObject({ orphans, deleted: 0, awaitingApproval: [{ orphans }] });
+    expect(await filesLeft()).toBe(300 + orphans);
+  });
+
+  it('waits for the check of the metadata, and can be closed meanwhile', async () => {
+    const check = Promise.withResolvers<boolean>();
+    Object.assign(state, { isChecked: () => check.promise });
+    await state.set('state', auditApprovedKey, Buffer.of(1));
+    const listing = vi.spyOn(data, 'earlierContents');
+    audit.start();
+    await audit.close();
+    expect(listing).not.toHaveBeenCalled();
+  });
+
+  it('begins when the check has passed', async () => {
+    const check = Promise.withResolvers<boolean>();
+    Object.assign(state, { isChecked: () => check.promise });
+    audit.start();
+    await audit.approve();
+    check.resolve(true);
+    await expect.poll(filesLeft).toBe(300);
+  });
+
+  it('judges and removes nothing if the metadata is damaged', async () => {
+    Object.assign(state, { isChecked: () => Promise.resolve(false) });
+    await audit.approve();
+    expect(await audit.run()).toBeUndefined();
     expect(await filesLeft()).toBe(300 + orphans);
   });
 

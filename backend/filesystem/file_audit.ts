@@ -5,6 +5,7 @@ import { auditApprovedKey, encodeReport, isSuspicious, type AuditReport } from '
 import type { DataStore } from '../data_store.ts';
 import type { GlobalState } from '../global_state.ts';
 import { auditReportKey, type Lineage, type MarkedStore } from '../lineage.ts';
+import { isAbsenceCertain } from '../state_rows.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
 import type { FileDataStore, StoredContent } from './file_data_store.ts';
 
@@ -32,7 +33,8 @@ interface FileAuditPorts {
 /**
  * Removes orphans: files that a crash left after the content was written and before metadata referenced it. If no row
  * references a file from an earlier start, none ever will, because its upload ended with its process. The audit runs
- * slowly in the background after each start, and again after an operator's decision.
+ * slowly in the background after each start, once the metadata has passed its check, and again after an operator's
+ * decision.
  *
  * This conclusion is valid only for the metadata under which the files were written. So nothing is removed if the
  * metadata doesn't know the directory's lineage mark (see `Lineage`). If more than 1% of the files are orphans, an
@@ -49,6 +51,8 @@ export class FileAudit {
   readonly #store: MarkedStore;
   readonly #loop: WorkLoop;
   #isDue = true;
+  /** The loop doesn't wait for the check itself, because it must renew the mark meanwhile. */
+  #hasCheckEnded = false;
   #raisedMs = Number.NEGATIVE_INFINITY;
   #raisedWrites = 0;
 
@@ -66,7 +70,7 @@ export class FileAudit {
       jobs: [this.job],
       turn: async () => {
         await this.#follow();
-        if (this.job.isPaused || !this.#takeDue()) return raiseEveryMs;
+        if (this.job.isPaused || !this.#hasCheckEnded || !this.#takeDue()) return raiseEveryMs;
         await this.job.round(() => this.run());
         return this.#isDue ? 0 : raiseEveryMs;
       },
@@ -89,15 +93,22 @@ export class FileAudit {
   }
 
   start(): void {
+    const ended = (): void => {
+      this.#hasCheckEnded = true;
+      this.#loop.wake();
+    };
+    // The first pass asks again, and deals with the answer.
+    isAbsenceCertain(this.#ports.state).then(ended, ended);
     this.#loop.start();
   }
 
   /**
-   * Searches for orphans once and removes them if that is allowed. Resolves with undefined if it was interrupted or if
-   * deletion is halted.
+   * Searches for orphans once and removes them if that is allowed. Resolves with undefined if it was interrupted, if
+   * deletion is halted, or if the metadata is damaged.
    */
   async run(): Promise<AuditReport | undefined> {
     const { state, lineage, logger, clock } = this.#ports;
+    if (!(await isAbsenceCertain(state))) return undefined;
     const standings = await lineage.compare([this.#store], { raise: true });
     if (standings === undefined) return undefined;
     const approved = await state.exists('state', auditApprovedKey);

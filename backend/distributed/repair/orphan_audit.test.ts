@@ -691,6 +691,13 @@ describe('an audit with metadata that is not what the nodes served last', () => 
     expect(shardCount(cluster)).toBe(500);
   });
 
+  it('deletes nothing if the metadata has failed its check', async () => {
+    await write(randomBytes(10));
+    await endEpochs();
+    Object.assign(cluster.state, { isChecked: () => Promise.resolve(false) });
+    expect(await auditAll()).toMatchObject({ orphans: 5, deleted: 0 });
+  });
+
   it('leaves a node alone whose program knows no marks', async () => {
     await write(randomBytes(10));
     await endEpochs();

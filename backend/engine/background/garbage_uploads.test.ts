@@ -45,6 +45,21 @@ it('frees the parts that the object does not use, and no others', async () => {
   expect((await get(engine, upload)).toString()).toBe('used');
 });
 
+it('frees no part because a row is missing in metadata that has failed its check', async () => {
+  const upload = await startUpload(engine, { bucket: await newBucket(engine), key: 'k' });
+  const parts = await uploadParts(engine, upload, ['used']);
+  const read = fixture.state.get.bind(fixture.state);
+  fixture.state.onBatch = async (_batch, apply) => {
+    await apply();
+    fixture.state.get = async (table, key) => (table === 'objects' ? undefined : read(table, key));
+  };
+  Object.assign(fixture.state, { isChecked: () => Promise.resolve(false) });
+  await engine.completeMultipartUpload({ ...upload, parts });
+  await collect();
+  expect(await countRows('objects', deletedPrefix())).toBe(0);
+  expect(await countRows('parts', new Uint8Array())).toBe(1);
+});
+
 it('frees no part again that another gateway has freed meanwhile', async () => {
   const upload = await startUpload(engine, { bucket: await newBucket(engine), key: 'k' });
   await uploadParts(engine, upload, ['part']);

@@ -1,7 +1,7 @@
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import { essential, type Operation } from '../../../s3db/database.ts';
 import type { LeasedRun } from '../../lease.ts';
-import { scanPages } from '../../state_rows.ts';
+import { isAbsenceCertain, scanPages } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { finishEndedBucket } from '../buckets/ended_buckets.ts';
 import { makeGarbage } from '../versions/current_version.ts';
@@ -30,7 +30,9 @@ export class CleanupPass {
   }
 
   async run(): Promise<void> {
-    await this.#eachRow(STATE_KEYS.endedBucketPrefix(), (key) => finishEndedBucket(this.#context, key));
+    await this.#eachRow(STATE_KEYS.endedBucketPrefix(), async (key) => {
+      if (await this.#isAbsenceCertain()) await finishEndedBucket(this.#context, key);
+    });
     await this.#eachRow(STATE_KEYS.cleanupPrefix(), (key, value) => this.#cleanUp(key, value));
   }
 
@@ -55,6 +57,7 @@ export class CleanupPass {
   async #cleanUp(key: Uint8Array, value: Uint8Array): Promise<void> {
     const uploadId = uploadIdOfState(key);
     const taken = await this.#takenOver(decodeCleanup(value).contentId);
+    if (taken === undefined) return;
     for (let more = true; more;) {
       if (this.#run.signal.aborted) return;
       const page = await scanParts(this.#context, uploadId, { after: 0, limit: partsPerBatch });
@@ -83,10 +86,15 @@ export class CleanupPass {
     }
   }
 
-  async #takenOver(contentId: Uint8Array | undefined): Promise<ReadonlySet<string>> {
+  #isAbsenceCertain(): Promise<boolean> {
+    return isAbsenceCertain(this.#context.state, this.#run.signal);
+  }
+
+  /** Returns the parts that the object uses, or undefined if its row may be damaged. */
+  async #takenOver(contentId: Uint8Array | undefined): Promise<ReadonlySet<string> | undefined> {
     if (contentId === undefined) return new Set();
     const bytes = await this.#context.state.get('objects', contentId);
-    if (bytes === undefined) return new Set();
+    if (bytes === undefined) return (await this.#isAbsenceCertain()) ? new Set() : undefined;
     return new Set((decodeContent(bytes).parts ?? []).map((part) => nameOf(part.contentId)));
   }
 }

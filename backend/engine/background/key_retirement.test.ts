@@ -86,6 +86,14 @@ async function neededBy(engine: Engine): Promise<string[] | undefined> {
   return (await engine.encryptionStatus())?.needed.map(({ id, use }) => `${id} ${use}`).sort();
 }
 
+it('retires no key while the metadata has not passed its check', async () => {
+  await put(fixture.engine, 'k', Buffer.from('content'));
+  Object.assign(fixture.state, { isChecked: () => Promise.resolve(false) });
+  const rotating = await gateway(switched);
+  expect(await rotating.engine.rotateKeys()).toBe(false);
+  expect(await neededBy(rotating.engine)).toContain('a rest');
+});
+
 describe('a gateway with an old key file', () => {
   it('does not undo a rotation that it slept through, writes nothing under the retired key, and says so', async () => {
     await put(fixture.engine, 'k', Buffer.from('content'));

@@ -8,6 +8,7 @@ import { isSameKey, type KeyRow } from '../../encryption/key_register.ts';
 import type { MasterKeys } from '../../encryption/master_keys.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
+import { isAbsenceCertain } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { engineLease } from './engine_lease.ts';
 import { useOf } from '../content/protection.ts';
@@ -159,6 +160,8 @@ export class KeyRotation {
     if (begun === undefined) return false;
     const cursor = await this.#scan(begun.cursor, run);
     if (cursor === undefined || cursor.failed > 0) return false;
+    // Content that a damaged file hides may still need the key.
+    if (!(await isAbsenceCertain(this.#context.state, run.signal))) return false;
     for (const key of begun.marked) if (!(await this.#retire(key))) left++;
     this.#context.logger.info({ scanned: cursor.scanned, rewrapped: cursor.rewrapped }, 'keys were rotated');
     return left === 0;
