@@ -23,7 +23,7 @@ INSTALLED := node_modules/.package-lock.json
 
 .DEFAULT_GOAL := help
 .PHONY: help run cluster test integration check check-wasm check-source clients e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
-.PHONY: sim-driver sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
+.PHONY: sim-driver sim-scale sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
 .PHONY: bench bench-content bench-faults bench-garbage bench-idle bench-keys bench-memory bench-million bench-peers bench-policy
 .PHONY: bench-s3db bench-scale bench-soak bench-sources bench-storage bench-strangers
 
@@ -112,6 +112,9 @@ sim: $(WASM) ## replay one simulated history of the metadata quorum: make sim SE
 	node tests/sim/run.ts --seed $(or $(SEED),1)
 
 sim-many: sim-driver sim-stored sim-mutants ## simulated histories: 2,000 on the real driver, 100 with the real state machine too, and all mutants
+
+sim-scale: $(WASM) ## placement and repair for 1,000 disks and 10^9 objects: balance, growth, repair time, risk. SCALE_OPTIONS='--disks 120'
+	node tests/sim/scale/run.ts $(SCALE_OPTIONS)
 
 sim-driver: $(WASM)
 	node tests/sim/run.ts --driver --seeds 2000
