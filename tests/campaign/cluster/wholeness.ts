@@ -46,6 +46,16 @@ export class Wholeness {
     return row === undefined ? [] : decodeMembers(row).members;
   }
 
+  /** Returns the leases on partitions of a job, each as its key and the gateway that holds it. */
+  async partitionLeases(job: string): Promise<{ readonly key: string; readonly gateway: number }[]> {
+    const prefix = Buffer.from(`partition-lease/${job}/`);
+    const { items } = await this.#state.scan({ table: 'state', prefix, limit: 100 });
+    return items.map(({ key, value }) => ({
+      key: Buffer.from(key).toString(),
+      gateway: Number(/gateway-(\d+) /.exec(Buffer.from(value).toString('latin1'))?.[1]),
+    }));
+  }
+
   /**
    * Compares everything once.
    * @param options `readAll` reads every shard to its end, which reveals damage; the nodes in `without` count as lost

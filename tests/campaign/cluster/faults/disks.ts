@@ -5,6 +5,7 @@ import { describeDelays, drawHangingDisk, drawSlowDisk } from '../../disk_delays
 import { flipBit, writtenFiles } from '../../bit_flips.ts';
 import { FaultNotPossibleError, type Fault } from '../../fault.ts';
 import { databaseIds, nodeOnSmallDisk, type NodeFleet } from '../node_fleet.ts';
+import { withBacklog } from './backlog.ts';
 import { wholeMs, type Scene } from './scene.ts';
 
 /** Bits are flipped only after this position of a segment, so that its header stays. */
@@ -15,6 +16,7 @@ export function diskFaults(scene: Scene<NodeFleet>): Fault[] {
   const { smallDisk } = scene.fleet;
   const faults: Fault[] = [
     { name: 'a wiped disk', run: () => wipe(scene) },
+    { name: 'workers killed in partitions of a repair', run: () => wipeWithKills(scene) },
     { name: 'a disk from an older copy', run: () => useOlderCopy(scene) },
     { name: 'bit flips in segments', run: () => flipBits(scene) },
     { name: 'a slow disk', run: () => slow(scene) },
@@ -31,6 +33,13 @@ async function wipe({ fleet, random, log }: Scene<NodeFleet>): Promise<void> {
   await fleet.wipe(id);
   await sleep(random.between(0, 4000));
   await fleet.startNode(id);
+}
+
+function wipeWithKills(scene: Scene<NodeFleet>): Promise<void> {
+  return withBacklog(scene, 'repair', async (killWorker) => {
+    await wipe(scene);
+    await killWorker();
+  });
 }
 
 /** Simulates a power failure in which one disk is lost and then restored from its last snapshot. */

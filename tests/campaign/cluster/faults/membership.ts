@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { FaultNotPossibleError, type Fault } from '../../fault.ts';
 import type { NodeFleet } from '../node_fleet.ts';
 import { whole } from '../recovery.ts';
+import { withBacklog } from './backlog.ts';
 import { killNodes } from './processes.ts';
 import { wholeMs, type Scene } from './scene.ts';
 
@@ -19,6 +20,7 @@ export class Membership {
       { name: 'a node that joins', run: () => this.#join() },
       { name: 'a node that is removed', run: async () => this.#remove(await this.#extraNode()) },
       { name: 'a drain that is taken back', run: () => this.#drainAndBack() },
+      { name: 'workers killed in partitions of a move', run: () => this.#removeWithKills() },
     ];
   }
 
@@ -67,11 +69,17 @@ export class Membership {
     return id;
   }
 
-  async #remove(id: number): Promise<void> {
+  async #removeWithKills(): Promise<void> {
+    const id = await this.#extraNode();
+    await withBacklog(this.#scene, 'rebalance', (killWorker) => this.#remove(id, killWorker));
+  }
+
+  async #remove(id: number, meanwhile?: () => Promise<void>): Promise<void> {
     const { fleet, wholeness, onViolation } = this.#scene;
     this.#scene.log(`node ${id} is removed`);
     await fleet.admin('DELETE', `/nodes/${id}`);
-    if (this.#scene.random.chance(0.4)) {
+    if (meanwhile !== undefined) await meanwhile();
+    else if (this.#scene.random.chance(0.4)) {
       const other = this.#scene.random.pick([0, 1, 2, 3, 4]);
       this.#scene.log(`kill -9 node ${other} meanwhile`);
       await fleet.kill(`node-${other}`);
