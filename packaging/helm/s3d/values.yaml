@@ -30,6 +30,7 @@ nodes:
   # Fewer replicas than are running are refused unless this is true. First run: s3d admin node remove N -wait
   allowScaleDown: false
   # Kubernetes can't change the storage of an existing StatefulSet.
+  # All volumes together need (data + parity) / data times the size of the objects, and a third more as free space.
   storage:
     size: 100Gi
     # Default: the default class of the cluster.
@@ -48,8 +49,10 @@ nodes:
 # Replicas of the metadata database. Their number can't be changed later. Five survive two failures.
 databases:
   replicas: 3
+  # Objects and old versions to plan for. Each volume gets 5Gi and 1.5 KiB an object, as docs/deploy/sizing.md explains,
+  # unless storage.size is set. Choose it at the installation: the volumes can't be changed later.
+  objects: 10000000
   storage:
-    size: 20Gi
     className: ''
   resources:
     requests:

@@ -37,6 +37,15 @@ test.each([
   await expect(refusal).rejects.toMatchObject({ stderr: expect.stringContaining(message) as string });
 });
 
+test.each([
+  ['databases.objects=null', '20Gi'],
+  ['databases.objects=100000000', '149Gi'],
+  ['databases.objects=100000000,databases.storage.size=1Ti', '1Ti'],
+])('with %s, a database gets %s', async (value, size) => {
+  const text = await run([helm, 'template', ...chart, `--set=${value}`]);
+  expect(text.match(/(?<=\{ storage: )\w+/g)).toEqual([size, '100Gi']);
+});
+
 test('both roles hold their pods for updates.maxHoldSeconds, also with the values of an earlier chart', async () => {
   const render = (value: string) => run([helm, 'template', ...chart, `--set=${value}`]);
   const held = await render('updates=null');

@@ -1,6 +1,7 @@
 {{- $name := include "s3d.name" . -}}
 {{- /* `helm upgrade --reuse-values` brings no value that an earlier chart lacked. */ -}}
 {{- $holdSeconds := int (dig "maxHoldSeconds" 86400 (default dict .Values.updates)) -}}
+{{- $databaseGi := add 5 (int (ceil (divf (mulf (default 10000000 .Values.databases.objects) 1536) 1073741824))) -}}
 {{- $stopSeconds := 45 -}}
 {{- $tokenFile := regexFind `(?m)^[^#\n]*metrics_token_file\s*=\s*["']/etc/s3d/extra/[\w.-]+` .Values.config | regexFind `[\w.-]+$` -}}
 {{- range $role, $values := dict "db" .Values.databases "node" .Values.nodes }}
@@ -151,5 +152,5 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: { storage: {{ $values.storage.size }} }
+          requests: { storage: {{ default (printf "%dGi" $databaseGi) $values.storage.size }} }
 {{- end }}
