@@ -1,6 +1,6 @@
 import { byteString } from '../../base/byte_string.ts';
 import { given } from '../../base/given.ts';
-import { essential, type Batch, type Condition, type Operation } from '../../s3db/database.ts';
+import { essential, type Batch, type Condition, type Operation, type ScanPage } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { ContentId, Locator } from '../data_store.ts';
 import { ARN_PREFIX, deletedKey, deletedPrefix } from '../engine/rows/row_keys.ts';
@@ -31,6 +31,8 @@ export interface ContentIndex {
    * Returns the locator of content whose bytes still exist, even if it was deleted. Undefined if no row references it.
    */
   locate(contentId: ContentId): Promise<Locator | undefined>;
+  /** Returns for each content whether it was deleted. The IDs must be neighbours in ascending order, as in a page. */
+  areDeleted(contentIds: readonly ContentId[]): Promise<boolean[]>;
   /** Returns a page of content, ordered by ID. A page can be short or empty without being the last. */
   list(request: ContentPageRequest): Promise<ContentPage>;
   /**
@@ -85,6 +87,30 @@ export class EngineContentIndex implements ContentIndex {
   async locate(contentId: ContentId): Promise<Locator | undefined> {
     const row = await this.#state.get('objects', contentId);
     return row === undefined ? undefined : decodeContent(row).locator;
+  }
+
+  async areDeleted(contentIds: readonly ContentId[]): Promise<boolean[]> {
+    const keys = contentIds.map((id) => Buffer.from(deletedKey(id)));
+    const [first, last] = [keys[0], keys.at(-1)];
+    if (first === undefined || last === undefined) return [];
+    const marks = new Set<string>();
+    let startAfter: Uint8Array | undefined = first.subarray(0, -1);
+    // A scan has no upper bound, so its pages begin small.
+    for (
+      let limit = 32;
+      startAfter !== undefined && last.compare(startAfter) > 0;
+      limit = Math.min(2 * limit, 1024)
+    ) {
+      const page: ScanPage = await this.#state.scan({
+        table: 'objects',
+        prefix: deletedPrefix(),
+        startAfter,
+        limit,
+      });
+      for (const { key } of page.items) marks.add(Buffer.from(key).toString('latin1'));
+      startAfter = page.next;
+    }
+    return keys.map((key) => marks.has(key.toString('latin1')));
   }
 
   async list({ startAfter, limit, partition }: ContentPageRequest): Promise<ContentPage> {

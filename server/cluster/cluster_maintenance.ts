@@ -80,7 +80,9 @@ export function clusterMaintenance(context: ProcessContext, parts: MaintenancePa
       const why = 'an administrator asked for a comparison';
       await state.batch({
         conditions: [essential],
-        operations: up.map((node) => scanWanted({ node, why, nonce: randomBytes(8) })),
+        operations: nodes.members.map(({ id }) =>
+          scanWanted({ node: id, why, isForLater: !up.includes(id), nonce: randomBytes(8) }),
+        ),
       });
       return nodes.members.map(({ id }) => id).filter((id) => !up.includes(id));
     },

@@ -5,7 +5,9 @@ import type { MemberSet } from '../../backend/distributed/members/members.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import { encodeRebalanceRow, rebalanceKey } from '../../backend/distributed/repair/rebalance_row.ts';
 import { repairOperation } from '../../backend/distributed/repair/repair_rows.ts';
+import { scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
+import { encodeContent } from '../../backend/engine/rows/rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
 import { createRegistry } from '../metrics/registry.ts';
@@ -94,4 +96,26 @@ test('a repair queue of any length is counted', async () => {
   expect(bySpare[0]).toBeLessThan(11_000);
   expect(objects).toBeGreaterThan(27_000);
   expect(objects).toBeLessThan(33_000);
+});
+
+test('the objects of an emptied disk are counted before the scan has queued them', async () => {
+  const state = new MemoryState();
+  const shape = { sizeBytes: 300, data: 1, parity: 1, blockSizeBytes: 300, layout: 0, placement: [0, 1] };
+  for (let i = 0; i < 26; i += 1) {
+    const content = { ...shape, contentId: randomBytes(32) };
+    const locator = encodeLocator(content);
+    await state.set('objects', content.contentId, encodeContent({ sizeBytes: 300, locator }));
+    if (i > 0) continue;
+    const loss = scanWanted({ node: 1, why: 'empty', isLoss: true, nonce: randomBytes(8) });
+    await state.batch({
+      conditions: [],
+      operations: [loss, repairOperation(content, { locator, missing: [1] })],
+    });
+  }
+  const view = viewOf(
+    state,
+    [member(0, 'active'), member(1, 'active')],
+    [new MemoryNode(0), new MemoryNode(1)],
+  );
+  expect(await view.repair()).toMatchObject({ objects: 26, bytes: 7800, etaSeconds: 8 });
 });

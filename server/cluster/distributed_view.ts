@@ -134,7 +134,7 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
   const shortOn = new Map<number | null, number>();
   let bytes = 0;
   let movedBytes = 0;
-  for (const { content, missing, weight } of stored.short) {
+  for (const { content, missing, weight } of [...stored.short, ...(stored.unqueued ?? [])]) {
     const spare = Math.max(content.parity - missing.length, 0);
     while (bySpare.length <= spare) bySpare.push(0);
     bySpare[spare] = (bySpare[spare] ?? 0) + weight;

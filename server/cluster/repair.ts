@@ -25,7 +25,7 @@ import { rateOr } from '../config/units.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { LiveNodes } from './live_nodes.ts';
 
-/** Number of metadata rows per second that the scan for unnoticed damage reads, in the whole cluster. */
+/** Number of metadata rows per second that the jobs which move shards read. */
 const scannedRowsPerSecond = 2000;
 /** Lowest number of shards per second that the audit checks, in the whole cluster. */
 const auditedShardsPerSecond = 5000;
@@ -67,7 +67,7 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
   const members = (): LiveNodes['members'] => nodes.members;
   const ports = { contents, state, nodes: members, clock, timing, logger };
   const rowPace = new Pace({ perSecond: scannedRowsPerSecond, clock });
-  const scanner = new RepairScanner({ ...ports, pace: rowPace });
+  const scanner = new RepairScanner(ports);
   const { repairer, mover } = data.repairTools({
     contents,
     pace: new SharedPace({

@@ -13,7 +13,9 @@ import {
   nodesWithLosses,
   pendingComparisons,
 } from '../../backend/distributed/repair/scan_cursor.ts';
+import { sampleUnqueued } from '../../backend/distributed/repair/unqueued_repairs.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
+import { foregroundClock } from '../../base/clock.ts';
 import { sharedReading } from '../metrics/reading.ts';
 
 /** Number of metadata rows that are read for their erasure codes. They may have inline content, so they are few. */
@@ -24,6 +26,8 @@ const sampleKeptMs = 60_000;
 export interface StoredPlacements {
   /** Content that lacks shards. */
   readonly short: readonly QueuedRepair[];
+  /** Estimate of further content that lacks shards, which the comparison after a loss has not reached yet. */
+  readonly unqueued?: readonly QueuedRepair[];
   /** Content with more shards in one failure domain than the members require. */
   readonly crowded: readonly QueuedRepair[];
   /** The content of both lists, each once. */
@@ -56,7 +60,8 @@ export function placementReader({
     const members = nodes();
     // Read the state of the passes before the queue. A pass fills the queue before it ends, so its findings are never
     // missed.
-    const [comparing, withLosses, hasPassed] = await Promise.all([
+    const [unqueued, comparing, withLosses, hasPassed] = await Promise.all([
+      sampleUnqueued({ state, nodes, contents: new EngineContentIndex(state), clock: foregroundClock }),
       pendingComparisons(state),
       nodesWithLosses(state),
       arePlacementsChecked(state, members),
@@ -68,12 +73,13 @@ export function placementReader({
     ]);
     const isSpread = (content: ContentLayout): boolean =>
       !domainsFor(members, content).isLessProtected(content.placement);
-    const byId = new Map(
-      [...crowded, ...short].map((one) => [Buffer.from(one.content.contentId).toString('hex'), one]),
-    );
+    const idOf = ({ content }: QueuedRepair): string => Buffer.from(content.contentId).toString('hex');
+    const byId = new Map([...crowded, ...short].map((one) => [idOf(one), one]));
+    const shortIds = new Set(short.map(idOf));
     const codes = new Map(contents.map(({ data, parity }) => [`${data} ${parity}`, { data, parity }]));
     return {
       short,
+      unqueued: unqueued.filter((one) => one.weight > 1 || !shortIds.has(idOf(one))),
       crowded,
       queued: [...byId.values()],
       // A new or small store needn't wait for the pass.

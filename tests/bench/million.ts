@@ -24,7 +24,6 @@ import { auditReportKey } from '../../backend/lineage.ts';
 import { QuotaObserver } from '../../backend/quotas/quota_observer.ts';
 import { UsageWorker } from '../../backend/quotas/usage_worker.ts';
 import { systemClock } from '../../base/clock.ts';
-import { Pace } from '../../base/pace.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { startRepair } from '../../server/cluster/repair.ts';
 import { Shutdown } from '../../server/process/shutdown.ts';
@@ -223,7 +222,7 @@ async function loseShards(): Promise<number> {
     clock: systemClock,
     timing: defaultTiming,
     logger: quietLogger,
-    pace: new Pace({ perSecond: Infinity }),
+    floorPerSecond: Infinity,
   });
   await state.set('state', cursorKey, encodeCursor({ ...notBegun, at: bulk.id(first) }));
   const before = process.cpuUsage();

@@ -83,9 +83,19 @@ function scanner(options: { readonly everyMs?: number } = {}): RepairScanner {
     clock: systemClock,
     timing: { ...defaultTiming, ...quickTiming },
     logger: quietLogger,
-    pace: new Pace({ perSecond: 1e9, clock: systemClock }),
     ...options,
   });
+}
+
+/** Requests a scan, as a node does that starts with an empty disk. */
+async function reportLoss(node: number): Promise<void> {
+  const request = scanWanted({ node, why: 'its disk is empty', isLoss: true, nonce: randomBytes(8) });
+  await cluster.state.batch({ conditions: [], operations: [request] });
+}
+
+/** Returns a `repairMany` that does each repair with this function. */
+function eachWith(repair: (contentId: Uint8Array) => Promise<'whole'>): Repairer['repairMany'] {
+  return (requests) => Promise.allSettled(requests.map(({ contentId }) => repair(contentId)));
 }
 
 describe('Repairer', () => {
@@ -320,10 +330,10 @@ describe('RepairWorker', () => {
     expect((await repairs(cluster.state)).map((missing) => missing.length)).toEqual([2, 1]);
     const spy: RepairWorkerOptions['repairer'] = {
       spareShards: () => 1,
-      repair: (contentId) => {
+      repairMany: eachWith((contentId) => {
         order.push(Buffer.from(contentId).toString('hex'));
         return Promise.resolve('whole');
-      },
+      }),
     };
     const worker = work({ repairer: spy, atOnce: 1 });
     await expect.poll(() => order.length).toBe(2);
@@ -366,10 +376,10 @@ describe('RepairWorker', () => {
     const worker = work({
       repairer: {
         spareShards: (row) => repairer.spareShards(row),
-        repair: (contentId) => {
+        repairMany: eachWith((contentId) => {
           order.push(Buffer.from(contentId).toString('hex'));
           return Promise.resolve('whole');
-        },
+        }),
       },
       nodes: () => cluster.nodes,
       atOnce: 1,
@@ -387,10 +397,10 @@ describe('RepairWorker', () => {
     const worker = work({
       repairer: {
         spareShards: (row) => repairer.spareShards(row),
-        repair: (contentId) => {
+        repairMany: eachWith((contentId) => {
           order.push(Buffer.from(contentId).toString('hex'));
           return order.length === 1 ? long.promise : Promise.resolve('whole');
-        },
+        }),
       },
       nodes: () => cluster.nodes,
       atOnce: 1,
@@ -446,6 +456,7 @@ describe('RepairWorker', () => {
     };
     const worker = work({ scanner: slow, nodes: () => cluster.nodes, idleMs: 60_000 });
     await expect.poll(() => cluster.state.exists('state', Buffer.from('repair-scan'))).toBe(true);
+    await reportLoss(node.id);
     node.current = 'up';
     await expect.poll(() => node.shards.size).toBe(3);
     wait.resolve(undefined);
@@ -491,12 +502,8 @@ describe('RepairScanner', () => {
     const worker = work({ scanner: scanning });
     await expect.poll(() => cluster.state.exists('state', Buffer.from('repair-scan'))).toBe(true);
     const node = cluster.nodes[1]!;
-    node.current = 'down';
-    // Each turn of the scanner begins by noting which nodes are up.
-    const turns = vi.spyOn(scanning, 'scanIfDue');
-    await expect.poll(() => turns.mock.calls.length).toBeGreaterThan(0);
     node.shards.clear();
-    node.current = 'up';
+    await reportLoss(node.id);
     await expect.poll(() => shardCount(cluster)).toBe(before);
     await expect.poll(() => repairs(cluster.state)).toEqual([]);
     await worker.close();
@@ -524,8 +531,11 @@ describe('RepairScanner', () => {
     cluster.nodes[2]!.shards.clear();
     await own.scanIfDue({ signal, keep });
     expect(await repairs(cluster.state)).toEqual([]);
+    // A node that only comes back is no reason.
     cluster.nodes[0]!.current = 'up';
     await own.scanIfDue({ signal, keep });
+    expect(await repairs(cluster.state)).toEqual([]);
+    await scanner({ everyMs: 0 }).scanIfDue({ signal, keep });
     expect((await repairs(cluster.state)).length).toBe(1);
   });
 

@@ -1,24 +1,28 @@
+import { sleep } from '../../../base/clock.ts';
 import { Job } from '../../../base/job.ts';
-import type { Logger } from '../../../base/logger.ts';
-import type { Clock } from '../../../base/clock.ts';
-import type { GlobalState } from '../../global_state.ts';
 import type { LeasedRun } from '../../lease.ts';
-import { removeUnchanged, scanPages, type Row } from '../../state_rows.ts';
-import { decodeLocator } from '../locator.ts';
+import { leasedRound } from '../../leased_loop.ts';
+import { PartitionLeases } from '../../partitions.ts';
+import { scanPages } from '../../state_rows.ts';
 import type { Membership } from '../ports.ts';
-import { LimitedLog } from './limited_log.ts';
-import { decodeRepairRow, repairPrefix } from './repair_rows.ts';
-import type { Repairer } from './repairer.ts';
+import { RepairBatches, type DueRepair, type RepairBatchesOptions, type Shift } from './repair_batches.ts';
+import {
+  finishPartition,
+  noSpare,
+  openRound,
+  readRound,
+  removeRound,
+  type RepairRound,
+  type RoundResult,
+} from './repair_round.ts';
+import { filledPartitions, readPartition, repairPrefix } from './repair_rows.ts';
 
-export interface RepairQueueOptions {
-  readonly repairer: Pick<Repairer, 'repair' | 'spareShards'> & Partial<Pick<Repairer, 'room'>>;
+export interface RepairQueueOptions extends RepairBatchesOptions {
   /** Returns the members. */
   readonly nodes?: Membership;
-  readonly state: GlobalState;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Number of objects (or parts of multipart objects) repaired in parallel (default 4). */
-  readonly atOnce?: number;
+  readonly randomBytes: (count: number) => Uint8Array;
+  /** Name of this process in the lease rows. */
+  readonly holder: string;
 }
 
 /** One pass over the queue. */
@@ -38,188 +42,218 @@ export interface RepairProgress {
   readonly failed: number;
 }
 
-const rowsPerPage = 1000;
-const passMs = 60_000;
-/**
- * Maximum number of rows that a pass remembers for each number of spare shards, while it looks for more endangered
- * content.
- */
-const maxRemembered = 2000;
-/** Maximum number of running repairs, as a multiple of `atOnce`. All but `atOnce` are left from earlier passes. */
-const maxPasses = 3;
+/** Backlog from which on all gateways share the repairs, in objects or in their bytes. Rows that wait don't count. */
+export const sharedBacklog = { objects: 1000, bytes: 256 * 1024 ** 2 };
 
-/** Repairs the content in the repair queue, most endangered content first. */
+const rowsPerPage = 1000;
+const firstRowsOfPartition = 125;
+/** Time of repairs after which a pass begins again, because more urgent rows may have been queued. */
+const passMs = 60_000;
+/** Interval at which the leader looks at partitions that others work on. */
+const pollMs = 250;
+
+/**
+ * Repairs the content in the repair queue, most endangered content first. The leader does a small backlog alone. It
+ * divides a large one into rounds of equal urgency, whose partitions all gateways take.
+ */
 export class RepairQueue {
   readonly job: Job;
   readonly #options: RepairQueueOptions;
-  readonly #atOnce: number;
-  readonly #log: LimitedLog;
-  /** Running repairs by the key of their row. */
-  readonly #running = new Map<string, Promise<void>>();
-  #repaired = 0;
+  readonly #batches: RepairBatches;
+  readonly #leases: PartitionLeases;
   #waiting = 0;
-  #failed = 0;
+  /** Whether this process has opened a round and not removed its row. */
+  #hasRound = false;
 
   constructor(options: RepairQueueOptions) {
+    const { state, clock, logger, holder, randomBytes } = options;
     this.job = new Job({
       name: 'repair',
       scope: 'store',
       unit: 'objects',
       pauseRisk: 'missing and damaged shards are not rebuilt',
-      clock: options.clock,
+      clock,
     });
     this.#options = options;
-    this.#atOnce = options.atOnce ?? 4;
-    this.#log = new LimitedLog(options);
+    this.#batches = new RepairBatches(this.job, options);
+    this.#leases = new PartitionLeases({ job: 'repair', state, clock, logger, holder, randomBytes });
+  }
+
+  /** Whether the other processes should call `help`. */
+  get wantsHelp(): boolean {
+    return this.#hasRound;
   }
 
   get progress(): RepairProgress {
-    return { repaired: this.#repaired, waiting: this.#waiting, failed: this.#failed };
+    return { ...this.#batches.counts, waiting: this.#waiting };
   }
 
   /**
-   * Makes a pass over the queue. Resolves with false if it ran out of time or is outdated, so that the next pass starts
+   * Leads a pass over the queue. Resolves with false if it ran out of time or is outdated, so that the next pass starts
    * with the most endangered content.
    */
   async pass(pass: RepairPass): Promise<boolean> {
-    const { room } = this.#options.repairer;
-    await room?.refresh();
-    const isPassOver = await this.#pass(pass);
-    await room?.publish({ isPassOver });
+    const { repairer, state } = this.#options;
+    await repairer.room?.refresh();
+    this.#waiting = 0;
+    const shift = this.#leaderShift(pass);
+    let outcome = await this.#repairAlone(shift);
+    const isShared = outcome === 'too much';
+    if (isShared) outcome = await this.#leadRounds(shift);
+    const isPassOver = outcome === 'done' && !pass.outdated.aborted;
+    // Helpers go on with an unfinished round until the next pass has replaced it.
+    if (this.#hasRound && (isPassOver || !isShared)) {
+      await removeRound(state);
+      this.#hasRound = false;
+    }
+    await repairer.room?.publish({ isPassOver });
     return isPassOver;
   }
 
-  async #pass(pass: RepairPass): Promise<boolean> {
-    this.#waiting = 0;
-    const endMs = this.#options.clock.monotonicMs() + passMs;
-    const isOver = (): boolean =>
-      pass.outdated.aborted || this.job.isPaused || this.#options.clock.monotonicMs() >= endMs;
-    const isDegraded = this.#options.nodes?.().some((node) => node.state() !== 'up') === true;
-    if (isDegraded && (await this.#passByUrgency(pass, isOver))) return !isOver();
-    return !isOver() && this.#passInOrder(pass, isOver);
+  /** Works on one partition of the leader's round. Resolves with false if none is free. */
+  async help(leased: LeasedRun): Promise<boolean> {
+    const round = await readRound(this.#options.state);
+    if (round === undefined) return false;
+    return leasedRound(this.job, leased, async ({ signal, keep }) => {
+      await this.#options.repairer.room?.refresh();
+      const goesOn = async (): Promise<boolean> => !signal.aborted && keep();
+      return this.#takePartition(round, { signal, outdated: signal, goesOn });
+    });
   }
 
   /** Waits until no repair is running. */
-  async settled(): Promise<void> {
-    while (this.#running.size > 0) await Promise.all(this.#running.values());
+  settled(): Promise<void> {
+    return this.#batches.settled();
   }
 
-  /**
-   * Repairs in the order of the queue, which is sorted by the shards that were missing when the damage was noticed.
-   * Resolves with false if the pass ended early.
-   */
-  async #passInOrder(pass: RepairPass, isOver: () => boolean): Promise<boolean> {
-    this.#waiting = 0;
-    for await (const { items, next } of this.#pages()) {
-      const rows = items.filter((row) => this.#spareShards(row) !== undefined);
-      this.#waiting += items.length - rows.length;
-      await this.#repairAll(rows, pass);
-      if (pass.signal.aborted || (next !== undefined && isOver())) return false;
-    }
-    return !pass.outdated.aborted;
+  #leaderShift({ signal, outdated, keep }: RepairPass): Shift {
+    const { clock } = this.#options;
+    const startMs = clock.monotonicMs();
+    let usefulMs = 0;
+    // The next pass spends the other time again, on rows that wait or fail. So it may be only a third of all.
+    const isOver = (): boolean => usefulMs >= Math.max(passMs, (2 * (clock.monotonicMs() - startMs)) / 3);
+    return {
+      signal,
+      outdated,
+      goesOn: async () => !signal.aborted && !outdated.aborted && !isOver() && keep(),
+      onUsefulMs: (ms) => (usefulMs += ms),
+    };
   }
 
-  /**
-   * Repairs in the order of the shards that content can still lose now. A node that isn't up can make content at the end
-   * of the queue the most endangered. So this reads the whole queue before it repairs anything that can lose a shard.
-   * Resolves with false if there is more to repair than it remembers.
-   */
-  async #passByUrgency(pass: RepairPass, isOver: () => boolean): Promise<boolean> {
-    const later = new Map<number, Row[]>();
-    let isComplete = true;
-    for await (const { items } of this.#pages()) {
-      const urgent: Row[] = [];
-      for (const row of items) {
-        const spare = this.#spareShards(row);
-        if (spare === undefined) this.#waiting += 1;
-        else if (spare <= 0) urgent.push(row);
-        else {
-          const rows = later.get(spare) ?? [];
-          later.set(spare, rows);
-          if (rows.length < maxRemembered) rows.push(row);
-          else isComplete = false;
-        }
-      }
-      await this.#repairAll(urgent, pass);
-      if (pass.signal.aborted || isOver()) return true;
-    }
-    for (const [, rows] of [...later].sort(([a], [b]) => a - b)) {
-      await this.#repairAll(rows, pass);
-      if (pass.signal.aborted || isOver()) return true;
-    }
-    return isComplete;
+  /** Returns whether a node isn't up. That can make content anywhere in the queue the most endangered. */
+  #isDegraded(): boolean {
+    return this.#options.nodes?.().some((node) => node.state() !== 'up') === true;
   }
 
-  #pages(): ReturnType<typeof scanPages> {
-    const { state } = this.#options;
-    return scanPages(state, { table: 'state', prefix: repairPrefix, limit: rowsPerPage });
-  }
-
-  /** Returns how many shards the content can still lose. Undefined if a repair can't succeed now. */
-  #spareShards({ value }: Row): number | undefined {
-    try {
-      return this.#options.repairer.spareShards(decodeRepairRow(value));
-    } catch {
-      // The attempt to repair it reports the damaged row.
-      return 0;
-    }
-  }
-
-  /** Repairs a few rows in parallel. Resolves when all are done, or as soon as the pass is outdated. */
-  async #repairAll(rows: readonly Row[], pass: RepairPass): Promise<void> {
-    const { signal, outdated, keep } = pass;
-    const left = [...rows].reverse();
-    const lanes = Array.from({ length: Math.min(this.#atOnce, rows.length) }, async () => {
-      for (let row = left.pop(); row !== undefined; row = left.pop()) {
-        while (this.#running.size >= maxPasses * this.#atOnce) await Promise.race(this.#running.values());
-        if (signal.aborted || outdated.aborted || !(await keep())) return;
-        await this.#repairOnce(row, signal);
-      }
-    });
-    const done = Promise.all(lanes);
-    const isOutdated = Promise.withResolvers<undefined>();
-    const onAbort = (): void => isOutdated.resolve(undefined);
-    outdated.addEventListener('abort', onAbort);
-    if (outdated.aborted) onAbort();
-    try {
-      await Promise.race([done, isOutdated.promise]);
-    } finally {
-      outdated.removeEventListener('abort', onAbort);
-    }
-  }
-
-  /** Repairs the content of one row, unless an earlier pass is still doing that. */
-  async #repairOnce(row: Row, signal: AbortSignal): Promise<void> {
-    const name = Buffer.from(row.key).toString('latin1');
-    if (this.#running.has(name)) return;
-    const repair = this.#repair(row, signal).finally(() => this.#running.delete(name));
-    this.#running.set(name, repair);
-    await repair;
-  }
-
-  async #repair(item: Row, signal: AbortSignal): Promise<void> {
-    const { repairer, state } = this.#options;
-    try {
-      const row = decodeRepairRow(item.value);
-      const { contentId } = decodeLocator(row.locator);
-      const outcome = await repairer.repair(contentId, { suspected: row.missing, signal });
-      if (outcome === 'waiting') {
-        this.#waiting += 1;
-        return;
-      }
-      if (outcome === 'whole') this.#repaired += 1;
-      this.job.did(1);
-      // If the row has changed, new damage was found, so keep it.
-      await removeUnchanged(state, item);
-    } catch (error) {
-      if (signal.aborted) return;
-      this.#failed += 1;
-      this.job.failed(error);
-      this.#waiting += 1;
-      this.#log.warn(
-        { err: error, row: Buffer.from(item.key.subarray(repairPrefix.length)).toString('hex') },
-        'could not repair content; will retry',
+  /** Reads the queue once and repairs what it finds, until that turns out to be enough for sharing. */
+  async #repairAlone(shift: Shift): Promise<'done' | 'ended' | 'too much'> {
+    const request = { table: 'state', prefix: repairPrefix, limit: rowsPerPage } as const;
+    const isDegraded = this.#isDegraded();
+    let [objects, bytes] = [0, 0];
+    let found: DueRepair[] = [];
+    for await (const { items, next } of scanPages(this.#options.state, request)) {
+      const due = this.#batches.dueOf(items);
+      objects += due.length;
+      bytes += due.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+      if (objects >= sharedBacklog.objects || bytes >= sharedBacklog.bytes) return 'too much';
+      found.push(...due);
+      const isFirst = ({ spare }: DueRepair): boolean => next === undefined || !isDegraded || spare === 0;
+      const stayed = await this.#batches.repair(
+        found.filter(isFirst).sort((a, b) => a.spare - b.spare),
+        shift,
       );
+      if (stayed === undefined || (next !== undefined && !(await shift.goesOn()))) return 'ended';
+      this.#waiting += stayed + items.length - due.length;
+      found = found.filter((repair) => !isFirst(repair));
     }
+    return 'done';
+  }
+
+  /**
+   * While all nodes are up, each level of the queue is one round. Otherwise each round reads all levels, and notes the
+   * urgency of the next one.
+   */
+  async #leadRounds(shift: Shift): Promise<'done' | 'ended'> {
+    const filled = await filledPartitions(this.#options.state);
+    const all = [...filled.keys()];
+    this.#waiting = 0;
+    for (const levels of this.#isDegraded() ? [all] : all.map((level) => [level])) {
+      const open = [...new Set(levels.flatMap((level) => filled.get(level) ?? []))];
+      let [fromSpare, toSpare] = [0, this.#isDegraded() ? 0 : Math.min(...levels)];
+      while (toSpare < noSpare) {
+        const result = await this.#leadRound({ levels, open, fromSpare, toSpare }, shift);
+        if (result === undefined) return 'ended';
+        this.#waiting += result.waiting;
+        [fromSpare, toSpare] = [toSpare + 1, result.nextSpare];
+      }
+    }
+    return 'done';
+  }
+
+  /** Opens a round and works on it until all partitions are done. Resolves with undefined if the shift ends first. */
+  async #leadRound(
+    plan: Omit<RepairRound, 'id' | keyof RoundResult>,
+    shift: Shift,
+  ): Promise<RoundResult | undefined> {
+    const { state, clock, randomBytes } = this.#options;
+    const id = Buffer.from(randomBytes(8)).toString('hex');
+    if (!(await shift.goesOn())) return undefined;
+    this.#hasRound = true;
+    await openRound(state, { ...plan, id, nextSpare: noSpare, waiting: 0 });
+    while (await shift.goesOn()) {
+      const round = await readRound(state);
+      if (round?.id !== id) return undefined;
+      if (round.open.length === 0) return round;
+      if (await this.#takePartition(round, shift)) continue;
+      await sleep(pollMs, { clock, signal: shift.signal });
+      shift.onUsefulMs?.(pollMs);
+    }
+    return undefined;
+  }
+
+  /** Works on one partition of the round. Resolves with false if others hold all that are open, or the shift is over. */
+  async #takePartition({ id, open }: RepairRound, shift: Shift): Promise<boolean> {
+    const { state } = this.#options;
+    for (const partition of this.#leases.rotated(open)) {
+      if (!(await shift.goesOn())) return false;
+      const run = { signal: shift.signal, keep: shift.goesOn };
+      const outcome = await this.#leases.work({ partition, run }, async ({ keep }) => {
+        const round = await readRound(state);
+        if (round?.id !== id || !round.open.includes(partition)) return;
+        const goesOn = async (): Promise<boolean> => (await keep()) && (await readRound(state))?.id === id;
+        const result = await this.#repairPartition({ round, partition }, { ...shift, goesOn });
+        if (result !== undefined) await finishPartition(state, { ...result, id, partition });
+      });
+      if (outcome !== 'held') return true;
+    }
+    return false;
+  }
+
+  /** Resolves with undefined if the shift ends before the partition is done. */
+  async #repairPartition(
+    { round, partition }: { readonly round: RepairRound; readonly partition: number },
+    shift: Shift,
+  ): Promise<RoundResult | undefined> {
+    let [nextSpare, waiting] = [noSpare, 0];
+    for (const level of round.levels) {
+      let startAfter: Uint8Array | undefined;
+      let limit = firstRowsOfPartition;
+      do {
+        if (startAfter !== undefined && !(await shift.goesOn())) return undefined;
+        // A page can reach into the next partition, so a small partition must not be read with a large one.
+        const request = { level, partition, startAfter, limit };
+        limit = Math.min(2 * limit, rowsPerPage);
+        const { rows, next } = await readPartition(this.#options.state, request);
+        const due = this.#batches.dueOf(rows);
+        const own = due.filter(({ spare }) => spare >= round.fromSpare && spare <= round.toSpare);
+        for (const { spare } of due) if (spare > round.toSpare) nextSpare = Math.min(nextSpare, spare);
+        const stayed = await this.#batches.repair(own, shift);
+        if (stayed === undefined) return undefined;
+        // Later rounds read the same rows.
+        waiting += stayed + (round.fromSpare === 0 ? rows.length - due.length : 0);
+        startAfter = next;
+      } while (startAfter !== undefined);
+    }
+    return { nextSpare, waiting };
   }
 }

@@ -1,9 +1,12 @@
 import { encode } from 'cborg';
 import { decodeList } from '../../../base/cbor_record.ts';
+import { given } from '../../../base/given.ts';
 
 import type { Operation } from '../../../s3db/database.ts';
 import type { Locator } from '../../data_store.ts';
 import type { GlobalState } from '../../global_state.ts';
+import { beforePartition, partitionCount, partitionOf } from '../../partitions.ts';
+import type { Row } from '../../state_rows.ts';
 import type { ContentLayout } from '../locator.ts';
 
 const version = 1;
@@ -78,6 +81,57 @@ export function crowdedKey({ contentId }: ContentLayout): Uint8Array {
 function repairKey(content: ContentLayout, missing: number): Uint8Array {
   const spare = Math.max(content.parity - missing, 0);
   return Buffer.concat([repairPrefix, Buffer.of(spare), content.contentId]);
+}
+
+/** Returns the level of a row: the number of spare shards in its key. */
+export function levelOf(key: Uint8Array): number {
+  return key[repairPrefix.length] ?? 0;
+}
+
+export function contentIdOfRow(key: Uint8Array): Uint8Array {
+  return key.subarray(repairPrefix.length + 1);
+}
+
+/** Returns a key after all rows of this partition and level, and before the later ones. */
+export function afterPartition(level: number, partition = partitionCount - 1): Uint8Array {
+  return Buffer.concat([repairPrefix, Buffer.of(level), beforePartition(partition + 1)]);
+}
+
+/** Returns the partitions that have rows, for each level in ascending order. It reads one row of each. */
+export async function filledPartitions(state: Pick<GlobalState, 'scan'>): Promise<Map<number, number[]>> {
+  const filled = new Map<number, number[]>();
+  let startAfter: Uint8Array | undefined;
+  for (;;) {
+    const { items } = await state.scan({
+      table: 'state',
+      prefix: repairPrefix,
+      limit: 1,
+      ...given({ startAfter }),
+    });
+    const key = items[0]?.key;
+    if (key === undefined) return filled;
+    const [level, partition] = [levelOf(key), partitionOf(contentIdOfRow(key))];
+    filled.set(level, [...(filled.get(level) ?? []), partition]);
+    startAfter = afterPartition(level, partition);
+  }
+}
+
+/** Reads a page of the rows of one partition and level. `next` is undefined after the last one. */
+export async function readPartition(
+  state: Pick<GlobalState, 'scan'>,
+  request: {
+    readonly level: number;
+    readonly partition: number;
+    readonly startAfter?: Uint8Array | undefined;
+    readonly limit: number;
+  },
+): Promise<{ readonly rows: readonly Row[]; readonly next: Uint8Array | undefined }> {
+  const { level, partition, limit } = request;
+  const prefix = Buffer.concat([repairPrefix, Buffer.of(level)]);
+  const startAfter = request.startAfter ?? Buffer.concat([prefix, beforePartition(partition)]);
+  const { items, next } = await state.scan({ table: 'state', prefix, startAfter, limit });
+  const rows = items.filter(({ key }) => partitionOf(contentIdOfRow(key)) === partition);
+  return { rows, next: rows.length === items.length ? next : undefined };
 }
 
 /** Encodes the value of a repair row. */

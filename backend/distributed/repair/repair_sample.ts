@@ -1,8 +1,18 @@
 import { given } from '../../../base/given.ts';
 import type { GlobalState } from '../../global_state.ts';
-import { scanPages } from '../../state_rows.ts';
+import { partitionCount } from '../../partitions.ts';
+import { scanPages, type Row } from '../../state_rows.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
-import { crowdedPrefix, decodeRepairRow, repairPrefix, type RepairRow } from './repair_rows.ts';
+import {
+  afterPartition,
+  contentIdOfRow,
+  crowdedPrefix,
+  decodeRepairRow,
+  levelOf,
+  readPartition,
+  repairPrefix,
+  type RepairRow,
+} from './repair_rows.ts';
 
 /** Content in the repair queue. */
 export interface QueuedRepair extends Pick<RepairRow, 'missing'> {
@@ -11,53 +21,79 @@ export interface QueuedRepair extends Pick<RepairRow, 'missing'> {
   readonly weight: number;
 }
 
-/** Maximum number of rows to read of those whose content can lose the same number of shards. */
+/** Maximum number of rows to read of the crowded content. */
 const maxRows = 5000;
 const rowsPerPage = 1000;
+/** Number of rows to read of each partition of a long queue. */
+const rowsPerPartition = 80;
+/** Number of rows of each level from which `nodesInQueue` judges. */
+const rowsForNodes = 100;
 
-/**
- * Returns the content in the repair queue, the most endangered first. Of a long queue, it returns a sample. Content IDs
- * are evenly distributed, so the range of IDs in the sample tells how much it stands for.
- */
-export async function sampleRepairs(
-  state: Pick<GlobalState, 'scan'>,
-  { limit = maxRows }: { readonly limit?: number } = {},
-): Promise<readonly QueuedRepair[]> {
-  const repairs: QueuedRepair[] = [];
-  // Content may have several rows. The first one is the most urgent.
-  const seen = new Set<string>();
-  let group: Omit<QueuedRepair, 'weight'>[] = [];
-  let spare: number | undefined;
-  let rows = 0;
-  const endGroup = (covered: number): void => {
-    repairs.push(...group.map((repair) => ({ ...repair, weight: 1 / covered })));
-    group = [];
-    rows = 0;
-  };
-  let startAfter: Uint8Array | undefined;
-  do {
-    const request = { table: 'state', prefix: repairPrefix, limit: Math.min(rowsPerPage, limit) } as const;
-    const page = await state.scan({ ...request, ...given({ startAfter }) });
-    startAfter = page.next;
-    for (const { key, value } of page.items) {
-      const level = key[repairPrefix.length];
-      if (level !== spare) endGroup(1);
-      spare = level;
-      rows++;
-      const { locator, missing } = decodeRepairRow(value);
+interface WeighedRow {
+  readonly row: Row;
+  readonly weight: number;
+}
+
+/** Returns the content in the repair queue, the most endangered first. Of a long queue, it returns a sample. */
+export async function sampleRepairs(state: Pick<GlobalState, 'scan'>): Promise<readonly QueuedRepair[]> {
+  const repairs = new Map<string, QueuedRepair>();
+  for await (const { rows, longLevel } of levelStarts(state, rowsPerPage)) {
+    const whole = rows.filter(({ key }) => levelOf(key) !== longLevel).map((row) => ({ row, weight: 1 }));
+    const sampled = longLevel === undefined ? [] : await sampleLevel(state, longLevel);
+    for (const { row, weight } of [...whole, ...sampled]) {
+      const { locator, missing } = decodeRepairRow(row.value);
       const content = decodeLocator(locator);
       const name = Buffer.from(content.contentId).toString('base64');
-      if (seen.has(name)) continue;
-      seen.add(name);
-      group.push({ content, missing });
+      // Content may have several rows. The first one is the most urgent.
+      if (!repairs.has(name)) repairs.set(name, { content, missing, weight });
     }
-    if (startAfter === undefined || spare === undefined || rows < limit) continue;
-    endGroup(positionOf(startAfter.subarray(repairPrefix.length + 1)));
-    // Continue with the content that can lose one shard more.
-    startAfter = Buffer.concat([repairPrefix, Buffer.of(spare), Buffer.alloc(33, 0xff)]);
+  }
+  return [...repairs.values()];
+}
+
+/** Returns the nodes whose shards the first rows of each level miss. A node that lacks many shards is among them. */
+export async function nodesInQueue(state: Pick<GlobalState, 'scan'>): Promise<Set<number>> {
+  const nodes = new Set<number>();
+  for await (const { rows } of levelStarts(state, rowsForNodes)) {
+    for (const { locator, missing } of rows.map(({ value }) => decodeRepairRow(value))) {
+      const { placement } = decodeLocator(locator);
+      for (const id of missing.flatMap((index) => placement[index] ?? [])) nodes.add(id);
+    }
+  }
+  return nodes;
+}
+
+/** Yields pages of the queue. The rest of the level in which a page ends, its `longLevel`, is skipped. */
+async function* levelStarts(
+  state: Pick<GlobalState, 'scan'>,
+  limit: number,
+): AsyncGenerator<{ readonly rows: readonly Row[]; readonly longLevel: number | undefined }> {
+  let startAfter: Uint8Array | undefined;
+  do {
+    const page = await state.scan({ table: 'state', prefix: repairPrefix, limit, ...given({ startAfter }) });
+    const longLevel = page.next && levelOf(page.next);
+    yield { rows: page.items, longLevel };
+    startAfter = longLevel === undefined ? undefined : afterPartition(longLevel);
   } while (startAfter !== undefined);
-  endGroup(1);
-  return repairs;
+}
+
+/**
+ * Samples each partition by itself, because a scan fills them one after the other, and repairs empty each from its
+ * front. Content IDs are evenly distributed, so the distance between the first rows tells how many follow.
+ */
+async function sampleLevel(state: Pick<GlobalState, 'scan'>, level: number): Promise<WeighedRow[]> {
+  const samples = await Promise.all(
+    Array.from({ length: partitionCount }, async (_, partition) => {
+      const { rows, next } = await readPartition(state, { level, partition, limit: rowsPerPartition });
+      const [first = 0, last = 0] = [rows[0], rows.at(-1)].map(
+        (row) => row && positionOf(contentIdOfRow(row.key)),
+      );
+      const rest =
+        next === undefined || last === first ? 0 : ((partition + 1) / partitionCount - last) / (last - first);
+      return rows.map((row) => ({ row, weight: 1 + (rest * (rows.length - 2)) / rows.length }));
+    }),
+  );
+  return samples.flat();
 }
 
 /** Returns the content that is queued because it is crowded in one failure domain. Of much, it returns a sample. */

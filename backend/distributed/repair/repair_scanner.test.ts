@@ -1,6 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
 import { systemClock } from '../../../base/clock.ts';
-import { Pace } from '../../../base/pace.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { encodeContent } from '../../engine/rows/rows.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
@@ -41,7 +40,6 @@ function scanner(): RepairScanner {
   return new RepairScanner({
     ...{ state, contents, clock: systemClock, timing: defaultTiming, logger: quietLogger },
     nodes: () => nodes,
-    pace: new Pace({ perSecond: 1e9, clock: systemClock }),
   });
 }
 

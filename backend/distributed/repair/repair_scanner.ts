@@ -1,55 +1,69 @@
-import { leasedRound } from '../../leased_loop.ts';
+import { CorruptRecordError } from '../../../base/cbor_record.ts';
 import { Job } from '../../../base/job.ts';
-import { essential, type Operation } from '../../../s3db/database.ts';
+import { PassPace } from '../../../base/pass_pace.ts';
+import { essential, type Condition, type Operation } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { LeasedRun } from '../../lease.ts';
+import { leasedRound } from '../../leased_loop.ts';
+import type { ContentPage } from '../content_index.ts';
+import { decodeLocator, InvalidLocatorError, type ContentLayout } from '../locator.ts';
+import { domainsName, isCrowded } from './crowding.ts';
+import { comparePage } from './page_comparison.ts';
 import type { RepairPorts } from './repair_ports.ts';
-import { decodeLocator } from '../locator.ts';
-import type { ContentLayout } from '../locator.ts';
-import type { Pace } from '../../../base/pace.ts';
-import type { ShardNode } from '../ports.ts';
-import { isCrowded } from './crowding.ts';
 import { crowdedOperation, repairOperation } from './repair_rows.ts';
+import { nodesInQueue } from './repair_sample.ts';
 import {
   advanced,
+  allWantedPrefix,
   cursorKey,
   decodeCursor,
   decodeWanted,
   encodeCursor,
+  isAwaited,
+  isForLater,
   leftOf,
   notBegun,
   onePerNode,
-  wantedPrefix,
   withDomains,
   withLap,
+  withNarrowLap,
   type ScanCursor,
 } from './scan_cursor.ts';
-import { contentIdBefore, shardName } from '../shard_order.ts';
-import { shardLength } from '../stripes.ts';
-import { withDeadline } from '../waiting.ts';
 
 interface RepairScannerOptions extends RepairPorts {
-  /** Limits the rows read per second on all nodes together, so that clients don't notice the scan. */
-  readonly pace: Pace;
-  /** Time between two scans (default 12 hours). A scan also starts whenever a node comes back. */
+  /** Time between the starts of two regular scans (default 12 hours). */
   readonly everyMs?: number;
+  /** Lowest speed of the regular scan in objects per second (default 2000). It is higher if the interval needs that. */
+  readonly floorPerSecond?: number;
 }
 
-/**
- * Time after which a scan is repeated if a node that had requested it didn't answer. If the node went down, the scan is
- * repeated as soon as it comes back.
- */
-const askAgainMs = 30_000;
-const contentsPerPage = 500;
-/** Number of shards to read from a node beyond those that it should have, for shards that no metadata references. */
-const moreShards = 20;
-/** Number of rows in one batch, far below the database's limit. */
-const operationsPerBatch = 500;
+/** The cursor, and the row from which it was read. */
+interface StoredCursor {
+  readonly cursor: ScanCursor;
+  readonly row: Uint8Array | undefined;
+}
+
+/** Rows for the repair queue that one page has led to. */
+interface Findings {
+  readonly short: readonly Operation[];
+  readonly crowded: readonly Operation[];
+  /** Nodes that didn't answer. */
+  readonly silent: readonly number[];
+}
+
+/** Time for which a scan waits for the nodes that have requested it, and after which a failing node is asked again. */
+const patienceMs = 30_000;
+const contentsPerPage = 1000;
+/** Up to this number of findings in a page, each one's row is read again. That is less to read than a range of marks. */
+const maxLookups = 16;
 
 /**
- * Compares the content in the metadata with the shards on the nodes and queues missing shards for repair. This is how a
- * node that came back with an empty or different disk is filled again. Both sides list content in order of ID, so a few
- * pages of each are enough instead of one request per shard. An interrupted scan continues where it stopped.
+ * Compares the content in the metadata with the shards on the nodes and queues missing shards for repair. An interrupted
+ * scan continues where it stopped.
+ *
+ * The regular scan asks all nodes, and is paced by its interval. A node that may have lost data requests a scan (see
+ * `PositionKeeper`). That one runs at full speed and asks only the nodes concerned, while the regular one waits. A node
+ * that merely comes back needs none, because each write that it has missed has queued its own repair.
  *
  * A scan also queues content that is crowded in one failure domain, as earlier versions or other members left it.
  */
@@ -57,21 +71,30 @@ export class RepairScanner {
   readonly job: Job;
   readonly #options: RepairScannerOptions;
   readonly #everyMs: number;
-  /** Nodes that were up at the last check. */
-  #up: ReadonlySet<number> | undefined;
-  #restart = false;
+  readonly #pace: PassPace;
+  /** Time when each node that counted as up last failed to answer, by the monotonic clock. */
+  readonly #failedMs = new Map<number, number>();
+  /** Time since which none of the nodes answers that have requested the scan. */
+  #stalledMs: number | undefined;
   #queued = 0;
 
   constructor(options: RepairScannerOptions) {
+    const { everyMs = 12 * 60 * 60_000, floorPerSecond = 2000, clock } = options;
     this.job = new Job({
       name: 'heal-scan',
       scope: 'store',
       unit: 'objects',
       pauseRisk: 'shards that a node has lost are not found',
-      clock: options.clock,
+      interval: {
+        ms: () => everyMs,
+        remedy:
+          'look for a slow node or a slow database; the rebuilding of a lost node also goes before this scan',
+      },
+      clock,
     });
     this.#options = options;
-    this.#everyMs = options.everyMs ?? 12 * 60 * 60_000;
+    this.#everyMs = everyMs;
+    this.#pace = new PassPace({ intervalMs: everyMs, floorPerSecond, clock });
   }
 
   /** Number of repairs that this scanner has queued so far. */
@@ -80,61 +103,142 @@ export class RepairScanner {
   }
 
   /**
-   * Continues the current scan. Starts a new one if it is time, a node came back or requested it, or the failure
-   * domains have changed. Works for about `turnMs` milliseconds (default: until the scan ends).
+   * Continues the current scan. Starts a new one if it is time, a node has requested it, or the failure domains have
+   * changed. Works for about `turnMs` milliseconds (default: until the scan ends). With `onlyUrgent`, it works only on
+   * a requested scan.
    * @returns whether the scan should continue at once
    */
-  async scanIfDue(run: LeasedRun & { readonly turnMs?: number }): Promise<boolean> {
-    const endMs = this.#options.clock.monotonicMs() + (run.turnMs ?? Infinity);
-    this.#noticeReturns();
-    return leasedRound(this.job, run, (round) => this.#scan(round, endMs));
+  async scanIfDue(
+    run: LeasedRun & { readonly turnMs?: number; readonly onlyUrgent?: boolean },
+  ): Promise<boolean> {
+    const { turnMs = Infinity, onlyUrgent = false } = run;
+    const endMs = this.#options.clock.monotonicMs() + turnMs;
+    return leasedRound(this.job, run, (round) => this.#scan(round, { endMs, onlyUrgent }));
   }
 
-  async #scan(run: LeasedRun, endMs: number): Promise<boolean> {
-    const { state, clock, logger } = this.#options;
-    await this.#takeRequests();
-    let row = await state.get('state', cursorKey);
-    let cursor = row === undefined ? notBegun : decodeCursor(row);
-    if (this.#restart || (cursor.at === undefined && this.#isDue(cursor))) cursor = withLap(cursor);
-    this.#restart = false;
-    cursor = withDomains(cursor, this.#options.nodes());
-    let found = 0;
-    let crowded = 0;
-    while (cursor.at !== undefined) {
-      if (run.signal.aborted || !(await run.keep())) return false;
-      if (clock.monotonicMs() >= endMs) break;
-      const page = await this.#options.contents.list({ startAfter: cursor.at, limit: contentsPerPage });
-      const checked = await this.#check(page.contents);
-      found += checked.found;
-      crowded += checked.crowded;
-      cursor = advanced(cursor, { ...checked, next: page.next, nowMs: clock.nowMs() });
-      const next = encodeCursor(cursor);
-      // Another process may have had the lease meanwhile. Overwriting its row could lose requests that it took.
-      if (!(await this.#replaceCursor(row, next))) return true;
-      row = next;
-      this.job.did(page.contents.length);
-      this.job.reached(cursor.at && 1 - leftOf(cursor));
-      await this.#options.pace.take(contentsPerPage, run.signal);
+  async #scan(
+    run: LeasedRun,
+    turn: { readonly endMs: number; readonly onlyUrgent: boolean },
+  ): Promise<boolean> {
+    const { contents, clock } = this.#options;
+    const found = { short: 0, crowded: 0 };
+    let inQueue: ReadonlySet<number> | undefined;
+    try {
+      for (let mayBegin = true; !run.signal.aborted && (await run.keep()); mayBegin = false) {
+        const { cursor, row } = await this.#plan({ mayBegin });
+        const isUrgent = isAwaited(cursor);
+        this.job.reached(cursor.at && 1 - leftOf(cursor));
+        if (cursor.at === undefined || (turn.onlyUrgent && !isUrgent)) return false;
+        if (clock.monotonicMs() >= turn.endMs) return true;
+        // Content that also lacks a shard on a node which is still being filled must be queued as more urgent.
+        const others = cursor.narrow && (inQueue ??= await this.#nodesInQueue());
+        const isAsked = (id: number): boolean =>
+          others === undefined || others.has(id) || cursor.requests.some(({ node }) => node === id);
+        const page = await contents.list({ startAfter: cursor.at, limit: contentsPerPage });
+        const { short, crowded, silent } = await this.#check(page, isAsked);
+        if (this.#waitsFor(cursor, silent)) return false;
+        const next = advanced(cursor, { silent, next: page.next, nowMs: clock.nowMs() });
+        // Another process may have had the lease meanwhile. Overwriting its row could lose requests that it took.
+        if (!(await this.#commit({ cursor: next, row }, [...short, ...crowded]))) return true;
+        this.#queued += short.length;
+        found.short += short.length;
+        found.crowded += crowded.length;
+        this.job.did(page.contents.length);
+        if (isUrgent || next.at === undefined) continue;
+        await this.#pace.take(page.contents.length, { share: 1 - leftOf(next), signal: run.signal });
+      }
+      return false;
+    } finally {
+      this.#logFindings(found);
     }
-    if (found > 0)
-      logger.warn({ contents: found }, 'a scan found content with missing shards; it is queued for repair');
+  }
+
+  #logFindings({ short, crowded }: { readonly short: number; readonly crowded: number }): void {
+    const { logger } = this.#options;
+    if (short > 0)
+      logger.warn({ contents: short }, 'a scan found content with missing shards; it is queued for repair');
     if (crowded > 0) {
       logger.info(
         { contents: crowded },
         'a scan found content with too many shards in one failure domain; it is queued for repair',
       );
     }
-    return cursor.at !== undefined;
   }
 
-  /** Stores the cursor. Resolves with false if the row is no longer the one that was read. */
-  async #replaceCursor(before: Uint8Array | undefined, value: Uint8Array): Promise<boolean> {
-    const row = { table: 'state', key: cursorKey };
-    const unchanged = before === undefined ? { ...row, exists: false } : { ...row, equals: before };
+  /** Reads the cursor, and starts or extends its scan for new requests, new failure domains, or because it is time. */
+  async #plan({ mayBegin }: { readonly mayBegin: boolean }): Promise<StoredCursor> {
+    const { state, nodes, clock } = this.#options;
+    const { items } = await state.scan({ table: 'state', prefix: allWantedPrefix, limit: 1000 });
+    const row = await state.get('state', cursorKey);
+    const stored = row === undefined ? notBegun : decodeCursor(row);
+    const members = nodes();
+    const isUp = new Map(members.map((node) => [node.id, node.state() === 'up']));
+    const wanted = items.filter((item) => !isForLater(item) || isUp.get(decodeWanted(item).node) !== false);
+    let cursor = stored;
+    if (
+      wanted.length > 0 ||
+      stored.requests.some(({ node }) => isUp.get(node) && this.#asksAgain(stored, node))
+    ) {
+      const earlier = stored.requests.filter(({ node }) => isUp.has(node));
+      const requests = onePerNode([...earlier, ...wanted.map(decodeWanted)]);
+      const isForAll = [...isUp].every(([id, up]) => !up || requests.some(({ node }) => node === id));
+      cursor = isForAll ? withLap({ ...stored, requests }) : withNarrowLap(stored, requests);
+    } else if (mayBegin && stored.at === undefined && this.#isDue(stored)) cursor = withLap(stored);
+    cursor = withDomains(cursor, members);
+    if (cursor === stored) return { cursor, row };
+    if (cursor.narrow === undefined) cursor = { ...cursor, begunMs: clock.nowMs() };
+    const value = encodeCursor(cursor);
+    await state.batch({
+      conditions: [
+        essential,
+        cursorIs(row),
+        ...wanted.map(({ key, value }) => ({ table: 'state', key, equals: value })),
+      ],
+      operations: [
+        { type: 'put', table: 'state', key: cursorKey, value },
+        ...wanted.map(({ key }): Operation => ({ type: 'delete', table: 'state', key })),
+      ],
+    });
+    return { cursor, row: value };
+  }
+
+  #isDue({ begunMs, finishedMs }: ScanCursor): boolean {
+    // A time "in the future" was recorded by a clock that was wrong then: it mustn't stop later scans.
+    return Math.abs(this.#options.clock.nowMs() - (begunMs ?? finishedMs)) >= this.#everyMs;
+  }
+
+  /**
+   * Returns whether a node that is up gets another scan now, after it has missed a part of its last one. If it failed
+   * although it was up, it may go on failing, and must not keep the scan for other nodes from ending.
+   */
+  #asksAgain(cursor: ScanCursor, node: number): boolean {
+    const isServed = cursor.requests.some((request) => request.node === node && !request.isMissed);
+    if (isServed && cursor.at !== undefined) return false;
+    const failedMs = this.#failedMs.get(node);
+    if (failedMs === undefined) return true;
+    return !isAwaited(cursor) && this.#options.clock.monotonicMs() - failedMs >= patienceMs;
+  }
+
+  /** Returns whether the page is to be repeated later, so that a short silence doesn't cost a whole further scan. */
+  #waitsFor(cursor: ScanCursor, silent: readonly number[]): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const isStalled =
+      isAwaited(cursor) && cursor.requests.every(({ node, isMissed }) => isMissed || silent.includes(node));
+    if (isStalled && nowMs - (this.#stalledMs ??= nowMs) < patienceMs) return true;
+    this.#stalledMs = undefined;
+    return false;
+  }
+
+  /** Stores the cursor and the findings. Resolves with false if the cursor's row is no longer the one that was read. */
+  async #commit({ cursor, row }: StoredCursor, findings: readonly Operation[]): Promise<boolean> {
+    const unchanged = cursorIs(row);
     try {
       await this.#options.state.batch({
         conditions: [essential, unchanged],
-        operations: [{ type: 'put', ...row, value }],
+        operations: [
+          { type: 'put', table: 'state', key: cursorKey, value: encodeCursor(cursor) },
+          ...findings,
+        ],
       });
       return true;
     } catch (error) {
@@ -143,151 +247,66 @@ export class RepairScanner {
     }
   }
 
-  #isDue({ finishedMs, requests }: ScanCursor): boolean {
-    const { clock, nodes } = this.#options;
-    // A scan that ended "in the future" was recorded by a clock that was wrong then: it mustn't stop later scans.
-    const sinceMs = Math.abs(clock.nowMs() - finishedMs);
-    if (sinceMs >= this.#everyMs) return true;
-    const up = new Set(nodes().flatMap((node) => (node.state() === 'up' ? [node.id] : [])));
-    return sinceMs >= askAgainMs && requests.some(({ node }) => up.has(node));
+  async #nodesInQueue(): Promise<ReadonlySet<number>> {
+    const { state, nodes, logger } = this.#options;
+    try {
+      return await nodesInQueue(state);
+    } catch (error) {
+      if (!(error instanceof CorruptRecordError || error instanceof InvalidLocatorError)) throw error;
+      logger.info({ err: error }, 'a row of the repair queue is damaged; the scan asks all nodes');
+      return new Set(nodes().map(({ id }) => id));
+    }
   }
 
-  /** Reads the nodes' requests for a scan and extends the current scan so that it covers all content once more. */
-  async #takeRequests(): Promise<void> {
-    const { state, nodes } = this.#options;
-    const wanted = await state.scan({ table: 'state', prefix: wantedPrefix, limit: 1000 });
-    if (wanted.items.length === 0) return;
-    const row = await state.get('state', cursorKey);
-    const cursor = withLap(row === undefined ? notBegun : decodeCursor(row));
-    const members = new Set(nodes().map((node) => node.id));
-    const earlier = cursor.requests.filter(({ node }) => members.has(node));
-    const requests = onePerNode([...earlier, ...wanted.items.map(decodeWanted)]);
-    await state.batch({
-      conditions: [
-        essential,
-        ...wanted.items.map(({ key, value }) => ({ table: 'state', key, equals: value })),
-      ],
-      operations: [
-        { type: 'put', table: 'state', key: cursorKey, value: encodeCursor({ ...cursor, requests }) },
-        ...wanted.items.map(({ key }): Operation => ({ type: 'delete', table: 'state', key })),
-      ],
-    });
-  }
-
-  /** Starts a new scan if a node came back, because it may have lost data. */
-  #noticeReturns(): void {
-    const up = new Set(
-      this.#options
-        .nodes()
-        .filter((node) => node.state() === 'up')
-        .map((node) => node.id),
+  async #check(page: ContentPage, isAsked: (node: number) => boolean): Promise<Findings> {
+    const { nodes, clock, timing, logger } = this.#options;
+    const locators = new Map(page.contents.map(({ locator }) => [decodeLocator(locator), locator]));
+    const contents = [...locators.keys()].filter((content) => content.sizeBytes > 0);
+    const { missing, silent } = await comparePage(contents, { nodes, clock, isAsked, callMs: timing.callMs });
+    for (const [node, error] of silent) {
+      if (error === undefined) this.#failedMs.delete(node);
+      else {
+        this.#failedMs.set(node, clock.monotonicMs());
+        logger.info({ err: error, node }, 'cannot scan a node; it is skipped for now');
+      }
+    }
+    const members = nodes();
+    const mayBeCrowded = domainsName(members) !== undefined;
+    const found = contents.filter(
+      (content) => missing.has(content) || (mayBeCrowded && isCrowded(members, content)),
     );
-    if (this.#up !== undefined && [...up].some((id) => this.#up?.has(id) === false)) this.#restart = true;
-    this.#up = up;
-  }
-
-  /**
-   * Queues the repairs for one page of content. Resolves with the numbers of objects (or parts of multipart objects)
-   * that lack shards and that are crowded, and with the nodes that didn't answer.
-   */
-  async #check(
-    page: readonly { readonly contentId: Uint8Array; readonly locator: Uint8Array }[],
-  ): Promise<{ readonly found: number; readonly crowded: number; readonly silent: readonly number[] }> {
-    const contents = page
-      .map(({ locator }) => decodeLocator(locator))
-      .filter((content) => content.sizeBytes > 0);
-    const first = contents[0]?.contentId;
-    const last = contents.at(-1)?.contentId;
-    if (first === undefined || last === undefined) return { found: 0, crowded: 0, silent: [] };
-    // The rows were read before the nodes are asked. Since a row is written after its shards, its shards must exist.
-    const members = this.#options.nodes();
-    const held = new Map<number, ReadonlyMap<string, number> | undefined>();
-    await Promise.all(
-      members.map(async (node) => {
-        held.set(
-          node.id,
-          node.state() === 'up'
-            ? await this.#shardsOf(node, { first, last, contents: contents.length })
-            : undefined,
-        );
-      }),
-    );
-    const known = new Set(members.map((node) => node.id));
+    const current = await this.#currentLocators(found, locators);
     const short: Operation[] = [];
     const crowded: Operation[] = [];
-    await Promise.all(
-      contents.map(async (content) => {
-        const missing = missingOf(content, { held, known });
-        if (missing.length === 0 && !isCrowded(members, content)) return;
-        // Deleted content has a row until its garbage collection. It needs no repair.
-        const locator = await this.#options.contents.find(content.contentId);
-        if (locator === undefined) return;
-        // The content may have been moved since the page was read.
-        const now = decodeLocator(locator);
-        if (missing.length > 0) short.push(repairOperation(now, { locator, missing }));
-        if (isCrowded(members, now)) crowded.push(crowdedOperation(now, locator));
-      }),
-    );
-    const operations = [...short, ...crowded];
-    for (let from = 0; from < operations.length; from += operationsPerBatch) {
-      await this.#options.state.batch({
-        conditions: [essential],
-        operations: operations.slice(from, from + operationsPerBatch),
-      });
-    }
-    this.#queued += short.length;
-    const silent = [...held].flatMap(([id, shards]) => (shards === undefined ? [id] : []));
-    return { found: short.length, crowded: crowded.length, silent };
+    found.forEach((content, i) => {
+      const locator = current[i];
+      if (locator === undefined) return;
+      const now = locator === locators.get(content) ? content : decodeLocator(locator);
+      const indexes = missing.get(content);
+      if (indexes !== undefined) short.push(repairOperation(now, { locator, missing: indexes }));
+      if (mayBeCrowded && isCrowded(members, now)) crowded.push(crowdedOperation(now, locator));
+    });
+    return { short, crowded, silent: [...silent.keys()] };
   }
 
   /**
-   * Returns the sizes of the node's shards for the content IDs `first` to `last`, by content ID and shard index.
-   * Undefined if the node doesn't answer.
+   * Returns the locator of each content, or undefined if it was deleted: it has a row until its garbage collection, but
+   * needs no repair. Among many findings, content that was moved or collected since the page was read is not noticed.
+   * That does no harm, because a row of the queue is only a hint.
    */
-  async #shardsOf(
-    node: ShardNode,
-    range: { readonly first: Uint8Array; readonly last: Uint8Array; readonly contents: number },
-  ): Promise<ReadonlyMap<string, number> | undefined> {
-    const { clock, timing, logger } = this.#options;
-    const sizes = new Map<string, number>();
-    // Start after index 255 of the previous content ID, so that all shards of the first content are included.
-    let startAfter = { contentId: contentIdBefore(range.first) ?? range.first, index: 255 };
-    // A node has at most one shard of each content, so a single request is usually enough.
-    const limit = range.contents + moreShards;
-    try {
-      for (;;) {
-        const stats = await withDeadline(node.storage.scan({ startAfter, limit }), {
-          clock,
-          ms: timing.callMs,
-        });
-        for (const stat of stats) {
-          if (Buffer.compare(stat.contentId, range.last) > 0) return sizes;
-          sizes.set(shardName(stat), stat.sizeBytes);
-        }
-        const end = stats.at(-1);
-        if (end === undefined || stats.length < limit) return sizes;
-        startAfter = { contentId: end.contentId, index: end.index };
-      }
-    } catch (error) {
-      logger.info({ err: error, node: node.id }, 'cannot scan a node; it is skipped for now');
-      return undefined;
-    }
+  async #currentLocators(
+    found: readonly ContentLayout[],
+    listed: ReadonlyMap<ContentLayout, Uint8Array>,
+  ): Promise<(Uint8Array | undefined)[]> {
+    const { contents } = this.#options;
+    const ids = found.map(({ contentId }) => contentId);
+    if (ids.length <= maxLookups) return Promise.all(ids.map((id) => contents.find(id)));
+    const isDeleted = await contents.areDeleted(ids);
+    return found.map((content, i) => (isDeleted[i] === true ? undefined : listed.get(content)));
   }
 }
 
-function missingOf(
-  content: ContentLayout,
-  nodes: {
-    readonly held: ReadonlyMap<number, ReadonlyMap<string, number> | undefined>;
-    readonly known: ReadonlySet<number>;
-  },
-): number[] {
-  const sizeBytes = shardLength(content);
-  return content.placement.flatMap((id, index) => {
-    if (id === null || !nodes.known.has(id)) return [index];
-    const shards = nodes.held.get(id);
-    // The node didn't answer, so it isn't known whether the shard is missing.
-    if (shards === undefined) return [];
-    return shards.get(shardName({ contentId: content.contentId, index })) === sizeBytes ? [] : [index];
-  });
+function cursorIs(row: Uint8Array | undefined): Condition {
+  const place = { table: 'state', key: cursorKey };
+  return row === undefined ? { ...place, exists: false } : { ...place, equals: row };
 }

@@ -85,7 +85,8 @@ it('pauses a comparison until the shards of a lost node are rebuilt', async () =
   cluster.setHost('a', 'down');
   const events: string[] = [];
   const scanner = cluster.scanner();
-  scanner.scanIfDue = async () => {
+  scanner.scanIfDue = async ({ onlyUrgent }) => {
+    if (onlyUrgent === true) return false;
     events.push('scan');
     await new Promise(setImmediate);
     return true;

@@ -47,12 +47,12 @@ const defaultIdleMs = 5000;
 const leaseKey = Buffer.from('repair-lease');
 
 /**
- * Processes the repair queue, most endangered content first. A lease ensures that only one process does this at a time.
+ * Processes the repair queue, most endangered content first. The holder of a lease leads, and the others may help.
  * All state is in the queue's rows, so another worker can take over at any time and starts at the front.
  *
  * The holder of the lease also moves shards and compares the metadata with the nodes. Each of the three has its own loop,
- * because any of them can take days. Moves and comparisons give way to the rebuilding of lost shards, which never waits
- * for them.
+ * because any of them can take days. Moves and regular comparisons give way to the rebuilding of lost shards, which never
+ * waits for them.
  */
 export class RepairWorker {
   readonly #options: RepairWorkerOptions;
@@ -165,7 +165,8 @@ export class RepairWorker {
       this.#eagerPollsLeft = eagerPolls;
     } else if (this.#eagerPollsLeft > 0) {
       this.#eagerPollsLeft -= 1;
-      if (this.#queue.job.lease === 'elsewhere') this.#repairs.wake();
+      // A node that has just come back may be about to request a scan.
+      (this.#queue.job.lease === 'elsewhere' ? this.#repairs : this.#scans).wake();
     }
     this.#nodeStates = states;
     if (scanner !== undefined && scanner.queued !== this.#queuedBefore) {
@@ -189,13 +190,14 @@ export class RepairWorker {
 
   /** Does a part of the work of the process that leads. Resolves with whether there was any. */
   async #help(run: LeasedRun): Promise<boolean> {
+    if (await this.#queue.help(run)) return true;
     return (await this.#options.rebalancer?.help({ ...run, turnMs })) === true;
   }
 
   /** Shares the lease with the other loops, and lets it ask for help while one of them has a backlog. */
   #beginToLead(leased: LeasedRun): LeasedRun {
     const keep = async (): Promise<boolean> => {
-      this.#repairs.askForHelp(this.#options.rebalancer?.wantsHelp === true);
+      this.#repairs.askForHelp(this.#queue.wantsHelp || this.#options.rebalancer?.wantsHelp === true);
       const isMine = await leased.keep();
       if (!isMine) this.#run = undefined;
       return isMine;
@@ -216,8 +218,9 @@ export class RepairWorker {
 
   async #scan(run: LeasedRun): Promise<number> {
     const { rebalancer, scanner } = this.#options;
-    if (rebalancer?.isRebuilding === true) return pollMs;
-    return this.#pauseAfter((await scanner?.scanIfDue({ ...run, turnMs })) === true);
+    const onlyUrgent = rebalancer?.isRebuilding === true;
+    if ((await scanner?.scanIfDue({ ...run, turnMs, onlyUrgent })) === true) return 0;
+    return onlyUrgent ? Math.min(this.#idleMs, 4 * pollMs) : this.#idleMs;
   }
 
   /** Returns the pause after a turn. While the queue has much to repair, other work gets one turn for each pass. */

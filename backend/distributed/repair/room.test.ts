@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 
 import { RESERVE_BYTES } from '../../../shards/store/shard_store.ts';
@@ -93,7 +94,12 @@ describe('repair', () => {
     cluster.node(3).freeBytes = 0;
     await cluster.scanner().scanIfDue(run);
     cluster.warnings.length = 0;
-    const queue = new RepairQueue({ ...cluster.ports, repairer: cluster.tools.repairer });
+    const queue = new RepairQueue({
+      ...cluster.ports,
+      repairer: cluster.tools.repairer,
+      randomBytes,
+      holder: 'test',
+    });
     return () => queue.pass({ ...run, outdated: run.signal });
   }
 

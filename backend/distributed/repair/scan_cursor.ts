@@ -20,8 +20,15 @@ interface ScanRequest {
 
 /** Progress of the scan that compares the metadata with the nodes. */
 export interface ScanCursor {
-  /** Time when the last scan ended, in milliseconds since 1970. */
+  /** Time when the last scan of all nodes ended, in milliseconds since 1970. */
   readonly finishedMs: number;
+  /** Time when the last scan of all nodes began or was extended. Earlier versions drop it. */
+  readonly begunMs?: number | undefined;
+  /**
+   * Present while the scan asks only the nodes concerned. `resumeAt` is where the regular scan then continues, if one
+   * was running. Earlier versions drop it and ask all nodes.
+   */
+  readonly narrow?: { readonly resumeAt: Uint8Array | undefined } | undefined;
   /** ID of the last content that was compared. Undefined while no scan is running. */
   readonly at: Uint8Array | undefined;
   /**
@@ -48,7 +55,11 @@ const version = 1;
 /** Key of the cursor row in table `state`. backend/distributed/FORMAT.md describes its value. */
 export const cursorKey: Uint8Array = Buffer.from('repair-scan');
 /** Key prefix in table `state` of the rows with which nodes request a scan. */
-export const wantedPrefix: Uint8Array = Buffer.from('scan-wanted/');
+const wantedPrefix = Buffer.from('scan-wanted/');
+/** Key prefix of requests that count only when their node is up. Earlier versions don't see them. */
+const laterPrefix = Buffer.from('scan-wanted-later/');
+/** Key prefix of both kinds of requests. */
+export const allWantedPrefix: Uint8Array = Buffer.from('scan-wanted');
 const lossSuffix = '.0';
 /** ID that sorts before all content IDs. */
 const beginning = new Uint8Array(32);
@@ -64,23 +75,28 @@ export const notBegun: ScanCursor = {
 /**
  * Returns the operation with which a node requests a scan. `nonce` makes each request different, so that a new one
  * isn't deleted together with an older one. A request after a loss has a key of its own, so that no other replaces it.
- * Earlier versions read the same node from it.
+ * Earlier versions read the same node from it. With `isForLater`, nobody waits for the scan until the node is up.
  */
 export function scanWanted(request: {
   readonly node: number;
   readonly why: string;
   readonly isLoss?: boolean;
+  readonly isForLater?: boolean;
   readonly nonce: Uint8Array;
 }): Operation {
   const key = Buffer.concat([
-    wantedPrefix,
+    request.isForLater === true ? laterPrefix : wantedPrefix,
     Buffer.from(`${request.node}${request.isLoss === true ? lossSuffix : ''}`),
   ]);
   return { type: 'put', table: 'state', key, value: encode([version, request.why, request.nonce]) };
 }
 
+export function isForLater({ key }: Row): boolean {
+  return laterPrefix.equals(key.subarray(0, laterPrefix.length));
+}
+
 export function decodeWanted({ key, value }: Row): ScanRequest {
-  const name = Buffer.from(key.subarray(wantedPrefix.length)).toString();
+  const name = Buffer.from(key.subarray(key.indexOf('/'.charCodeAt(0)) + 1)).toString();
   const request = { node: Number(name), why: whyOf(value) ?? 'it asked for it', isMissed: false };
   return name.endsWith(lossSuffix) ? { ...request, isLoss: true } : request;
 }
@@ -107,14 +123,31 @@ function whyOf(value: Uint8Array): string | undefined {
 }
 
 /**
- * Extends the scan so that it covers all content once more from now on. A running scan continues to the end and then
+ * Extends the scan so that it covers all content and nodes once more from now on. A running scan continues to the end and then
  * from the beginning to its current position. So scans come to an end even if nodes send requests faster than a scan
  * takes.
  */
 export function withLap(cursor: ScanCursor): ScanCursor {
   const requests = cursor.requests.map((request) => ({ ...request, isMissed: false }));
   if (cursor.at === undefined) return { ...cursor, requests, at: beginning };
-  return { ...cursor, requests, again: cursor.at, until: undefined };
+  return { ...cursor, requests, again: cursor.at, until: undefined, narrow: undefined };
+}
+
+/**
+ * Like `withLap`, but for the nodes of these requests only. A regular scan is set aside until that lap has ended. A
+ * scan of all nodes that was requested or extended is extended again instead.
+ */
+export function withNarrowLap(cursor: ScanCursor, requests: readonly ScanRequest[]): ScanCursor {
+  const { at, again, until, narrow } = cursor;
+  if (narrow !== undefined || again !== undefined || until !== undefined || isAwaited(cursor)) {
+    return { ...withLap({ ...cursor, requests }), narrow };
+  }
+  return { ...withLap({ ...cursor, requests, at: undefined }), narrow: { resumeAt: at } };
+}
+
+/** Returns whether a scan is running that will fulfil a request. */
+export function isAwaited({ at, requests }: ScanCursor): boolean {
+  return at !== undefined && requests.some(({ isMissed }) => !isMissed);
 }
 
 /**
@@ -130,17 +163,17 @@ export function advanced(
   const requests = cursor.requests.map((request) =>
     silent.includes(request.node) ? { ...request, isMissed: true } : request,
   );
+  const missed = requests.filter(({ isMissed }) => isMissed);
+  const ended = { ...cursor, requests: missed, again: undefined, until: undefined, narrow: undefined };
+  const resumed = cursor.narrow && { ...ended, at: cursor.narrow.resumeAt };
+  if (resumed !== undefined && missed.length === requests.length) return resumed;
   if (next === undefined && again !== undefined && Buffer.compare(again, beginning) > 0) {
     return { ...cursor, requests, at: beginning, again: undefined, until: again };
   }
   const isDone = next === undefined || (until !== undefined && Buffer.compare(next, until) >= 0);
   if (!isDone) return { ...cursor, requests, at: next };
-  return {
-    ...notBegun,
-    finishedMs: nowMs,
-    requests: requests.filter(({ isMissed }) => isMissed),
-    domains: cursor.domains && { ...cursor.domains, isCovered: true },
-  };
+  const domains = cursor.domains && { ...cursor.domains, isCovered: true };
+  return resumed ?? { ...ended, at: undefined, finishedMs: nowMs, domains };
 }
 
 /** Extends the scan if placements have not been judged by the failure domains of these members yet. */
@@ -184,16 +217,25 @@ export async function nodesWithLosses(state: GlobalState): Promise<number[]> {
   return requests.filter(({ isLoss }) => isLoss).map(({ node }) => node);
 }
 
-async function readRequests(
-  state: GlobalState,
-): Promise<{ readonly requests: readonly ScanRequest[]; readonly left: number }> {
+/** Pending requests, and what is left of their scan. */
+interface RequestedScan {
+  readonly requests: readonly ScanRequest[];
+  /** Share of all content that is still to be compared. */
+  readonly left: number;
+  /** ID after which the scan continues. Undefined if it has not begun. */
+  readonly at: Uint8Array | undefined;
+}
+
+export async function readRequests(state: GlobalState): Promise<RequestedScan> {
   // Read the requests first, because the scanner moves them from their own rows to the cursor row. So none is missed.
   const wanted = await state.scan({ table: 'state', prefix: wantedPrefix, limit: 1000 });
   const row = await state.get('state', cursorKey);
   const cursor = row === undefined ? notBegun : decodeCursor(row);
+  const hasBegun = wanted.items.length === 0 && isAwaited(cursor);
   return {
     requests: onePerNode([...cursor.requests, ...wanted.items.map(decodeWanted)]),
-    left: wanted.items.length > 0 ? 1 : leftOf(cursor),
+    left: hasBegun ? leftOf(cursor) : 1,
+    at: hasBegun ? cursor.at : undefined,
   };
 }
 
@@ -229,7 +271,7 @@ function placeOf(contentId: Uint8Array | undefined): number {
 }
 
 export function encodeCursor(cursor: ScanCursor): Uint8Array {
-  const { finishedMs, at, again, until, requests, domains } = cursor;
+  const { finishedMs, at, again, until, requests, domains, begunMs, narrow } = cursor;
   return encode([
     version,
     finishedMs,
@@ -237,7 +279,9 @@ export function encodeCursor(cursor: ScanCursor): Uint8Array {
     again ?? null,
     until ?? null,
     requests.map(({ node, why, isMissed, isLoss }) => [node, why, isMissed, ...(isLoss ? [true] : [])]),
-    ...(domains === undefined ? [] : [[[domains.name, domains.isCovered]]]),
+    domains === undefined ? [] : [[domains.name, domains.isCovered]],
+    begunMs === undefined ? [] : [[begunMs]],
+    narrow === undefined ? [] : [[narrow.resumeAt ?? null]],
   ]);
 }
 
@@ -257,5 +301,7 @@ export function decodeCursor(row: Uint8Array): ScanCursor {
       ...(request.optionalBoolean() === true ? { isLoss: true } : {}),
     })),
     domains: fields.lists((domains) => ({ name: domains.text(), isCovered: domains.boolean() }))[0],
+    begunMs: fields.lists((begun) => begun.number())[0],
+    narrow: fields.lists((narrow) => ({ resumeAt: narrow.optionalBytes() }))[0],
   };
 }

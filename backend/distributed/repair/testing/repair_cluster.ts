@@ -19,6 +19,7 @@ import { defaultTiming } from '../../ports.ts';
 import { chunks, get, openCluster, type TestCluster } from '../../testing/cluster.ts';
 import { MemoryNode } from '../../testing/memory_node.ts';
 import { Rebalancer, type RebalancerOptions } from '../rebalancer.ts';
+import type { RepairPorts } from '../repair_ports.ts';
 import { RepairScanner } from '../repair_scanner.ts';
 
 export const downMs = 60_000;
@@ -79,7 +80,7 @@ export class RepairCluster {
   }
 
   /** Options that all workers share. */
-  get ports(): ConstructorParameters<typeof RepairScanner>[0] {
+  get ports(): RepairPorts & { readonly pace: Pace } {
     const { contents, state, clock } = this;
     const warn: Logger['warn'] = (_, message) => void this.warnings.push(message);
     const logger = { debug: () => undefined, info: () => undefined, warn, error: warn };
@@ -95,7 +96,7 @@ export class RepairCluster {
   }
 
   scanner(): RepairScanner {
-    return new RepairScanner(this.ports);
+    return new RepairScanner({ ...this.ports, floorPerSecond: Infinity });
   }
 
   rebalancer(options: Partial<RebalancerOptions> = {}): Rebalancer {

@@ -1,0 +1,190 @@
+import type { Clock } from '../../../base/clock.ts';
+import type { Job } from '../../../base/job.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { ConditionFailedError } from '../../../s3db/errors.ts';
+import type { GlobalState } from '../../global_state.ts';
+import { removeUnchanged, type Row } from '../../state_rows.ts';
+import { decodeLocator } from '../locator.ts';
+import { LimitedLog } from './limited_log.ts';
+import { decodeRepairRow, levelOf, repairPrefix } from './repair_rows.ts';
+import type { Repairer, RepairRequest } from './repairer.ts';
+
+export interface RepairBatchesOptions {
+  readonly repairer: Pick<Repairer, 'repairMany' | 'spareShards'> & Partial<Pick<Repairer, 'room'>>;
+  readonly state: GlobalState;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Maximum number of objects (or parts of multipart objects) in one batch of repairs (default 500). */
+  readonly atOnce?: number;
+}
+
+/** Row of the queue whose repair can succeed now. */
+export interface DueRepair extends RepairRequest {
+  readonly row: Row;
+  /** Number of further shards that the content can lose now. */
+  readonly spare: number;
+  readonly sizeBytes: number;
+}
+
+/** Work of one process on the queue, from one decision about what is most urgent to the next. */
+export interface Shift {
+  readonly signal: AbortSignal;
+  /** Ends the wait for a batch, which itself goes on. */
+  readonly outdated: AbortSignal;
+  /** Resolves with whether the next step may begin. */
+  readonly goesOn: () => Promise<boolean>;
+  /** Called with time that was spent on repairs which succeeded. */
+  readonly onUsefulMs?: (ms: number) => void;
+}
+
+/** So many objects go into one batch whatever their size, so that large ones are repaired in parallel too. */
+const leastPerBatch = 4;
+const maxBatchBytes = 64 * 1024 ** 2;
+/** Batches grow while they take less than this. Progress, a pause and more urgent work all wait for the end of one. */
+const batchMs = 1000;
+/** Maximum number of running batches. All but one are left from outdated passes. */
+const maxRunning = 3;
+
+/** Hands rows of the repair queue to the repairer in batches, and removes those that are done. */
+export class RepairBatches {
+  readonly #options: RepairBatchesOptions;
+  readonly #job: Job;
+  readonly #log: LimitedLog;
+  /** Running batches, with the keys of their rows. */
+  readonly #running = new Map<Promise<number>, ReadonlySet<string>>();
+  #perBatch = leastPerBatch;
+  #repaired = 0;
+  #failed = 0;
+
+  constructor(job: Job, options: RepairBatchesOptions) {
+    this.#job = job;
+    this.#options = options;
+    this.#log = new LimitedLog(options);
+  }
+
+  get counts(): { readonly repaired: number; readonly failed: number } {
+    return { repaired: this.#repaired, failed: this.#failed };
+  }
+
+  /** Returns the repairs of those rows that don't wait for a node or for room. A damaged row is reported and left out. */
+  dueOf(rows: readonly Row[]): DueRepair[] {
+    return rows.flatMap((row) => {
+      try {
+        const repair = decodeRepairRow(row.value);
+        const spare = this.#options.repairer.spareShards(repair);
+        if (spare === undefined) return [];
+        const { contentId, sizeBytes } = decodeLocator(repair.locator);
+        const within = Math.min(Math.max(spare, 0), levelOf(row.key));
+        return [{ row, contentId, sizeBytes, suspected: repair.missing, spare: within }];
+      } catch (error) {
+        this.#report(row, error);
+        return [];
+      }
+    });
+  }
+
+  /**
+   * Does the repairs in their order, except those that an earlier shift is still doing.
+   * @returns the number of rows that stay in the queue, or undefined if the shift ended first
+   */
+  async repair(repairs: readonly DueRepair[], shift: Shift): Promise<number | undefined> {
+    const running = [...this.#running.values()];
+    const left = repairs.filter(({ row }) => !running.some((names) => names.has(nameOf(row))));
+    let waiting = 0;
+    while (left.length > 0) {
+      while (this.#running.size >= maxRunning) await Promise.race(this.#running.keys());
+      if (!(await shift.goesOn())) return undefined;
+      const batch = left.splice(0, this.#countOfNext(left));
+      const work = this.#repairBatch(batch, shift).finally(() => this.#running.delete(work));
+      this.#running.set(work, new Set(batch.map(({ row }) => nameOf(row))));
+      const stayed = await unlessAborted(work, shift.outdated);
+      if (stayed === undefined || shift.signal.aborted) return undefined;
+      waiting += stayed;
+    }
+    return waiting;
+  }
+
+  /** Waits until no batch is running. */
+  async settled(): Promise<void> {
+    while (this.#running.size > 0) await Promise.all(this.#running.keys());
+  }
+
+  #countOfNext(repairs: readonly DueRepair[]): number {
+    const most = Math.min(this.#perBatch, this.#options.atOnce ?? 500);
+    let bytes = 0;
+    const end = repairs.findIndex(({ sizeBytes }, i) => {
+      bytes += sizeBytes;
+      return i >= most || (i >= leastPerBatch && bytes > maxBatchBytes);
+    });
+    return end < 0 ? repairs.length : end;
+  }
+
+  /** Resolves with the number of rows that stay in the queue. Never rejects. */
+  async #repairBatch(batch: readonly DueRepair[], { signal, onUsefulMs }: Shift): Promise<number> {
+    const { repairer, clock, logger } = this.#options;
+    const startMs = clock.monotonicMs();
+    const results = await repairer.repairMany(batch, { signal });
+    const done = batch.flatMap(({ row }, i) => {
+      const result = results[i];
+      if (result?.status === 'rejected' && !signal.aborted) this.#report(row, result.reason);
+      if (result?.status !== 'fulfilled' || result.value === 'waiting') return [];
+      if (result.value === 'whole') this.#repaired += 1;
+      return [row];
+    });
+    this.#job.did(done.length);
+    try {
+      await this.#remove(done);
+    } catch (error) {
+      this.#job.failed(error);
+      logger.warn({ err: error }, 'could not remove finished repairs from the queue; will retry');
+      return batch.length;
+    }
+    const ms = clock.monotonicMs() - startMs;
+    onUsefulMs?.((ms * done.length) / batch.length);
+    // A batch in which nothing was rebuilt says nothing about the speed.
+    if (ms > 2 * batchMs) this.#perBatch = Math.max(Math.ceil((batch.length * batchMs) / ms), leastPerBatch);
+    else if (ms < batchMs) this.#perBatch = Math.max(this.#perBatch, 2 * done.length);
+    return batch.length - done.length;
+  }
+
+  /** Removes the rows, except those that have changed, because new damage was found then. */
+  async #remove(rows: readonly Row[]): Promise<void> {
+    const { state } = this.#options;
+    if (rows.length === 0) return;
+    try {
+      await state.batch({
+        conditions: rows.map(({ key, value }) => ({ table: 'state', key, equals: value })),
+        operations: rows.map(({ key }) => ({ type: 'delete', table: 'state', key })),
+      });
+    } catch (error) {
+      if (!(error instanceof ConditionFailedError)) throw error;
+      await Promise.all(rows.map((row) => removeUnchanged(state, row)));
+    }
+  }
+
+  #report({ key }: Row, error: unknown): void {
+    this.#failed += 1;
+    this.#job.failed(error);
+    this.#log.warn(
+      { err: error, row: Buffer.from(key.subarray(repairPrefix.length)).toString('hex') },
+      'could not repair content; will retry',
+    );
+  }
+}
+
+function nameOf({ key }: Row): string {
+  return Buffer.from(key).toString('latin1');
+}
+
+/** Resolves like the promise, or with undefined as soon as the signal aborts. */
+async function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  const aborted = Promise.withResolvers<undefined>();
+  const onAbort = (): void => aborted.resolve(undefined);
+  signal.addEventListener('abort', onAbort);
+  if (signal.aborted) onAbort();
+  try {
+    return await Promise.race([promise, aborted.promise]);
+  } finally {
+    signal.removeEventListener('abort', onAbort);
+  }
+}

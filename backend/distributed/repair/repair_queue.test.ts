@@ -1,0 +1,185 @@
+import { hash, randomBytes } from 'node:crypto';
+import { beforeEach, expect, it, vi } from 'vitest';
+import { ManualClock } from '../../../base/testing/manual_clock.ts';
+import { quietLogger } from '../../../base/testing/quiet_logger.ts';
+import { partitionOf } from '../../partitions.ts';
+import { MemoryState } from '../../testing/memory_state.ts';
+import { decodeLocator, encodeLocator } from '../locator.ts';
+import { MemoryNode } from '../testing/memory_node.ts';
+import { RepairQueue, sharedBacklog, type RepairQueueOptions } from './repair_queue.ts';
+import { hasRepairs, repairOperation } from './repair_rows.ts';
+import { sampleRepairs } from './repair_sample.ts';
+
+const { signal } = new AbortController();
+const run = { signal, outdated: signal, keep: () => Promise.resolve(true) };
+const hex = (id: Uint8Array): string => Buffer.from(id).toString('hex');
+
+let state: MemoryState;
+let clock: ManualClock;
+let nodes: MemoryNode[];
+/** Repairs in the order in which they began. */
+let begun: { readonly id: string; readonly by: string }[];
+let written: number;
+
+beforeEach(() => {
+  state = new MemoryState();
+  clock = new ManualClock();
+  nodes = Array.from({ length: 7 }, (_, id) => new MemoryNode(id));
+  begun = [];
+  written = 0;
+});
+
+/** Queues repairs of content with three parity shards, and resolves with its IDs. */
+async function queue(
+  count: number,
+  { missing = [0], placement = [0, 1, 2, 3, 4], sizeBytes = 10 } = {},
+): Promise<string[]> {
+  const contents = Array.from({ length: count }, () => ({
+    ...{ sizeBytes, data: 2, parity: 3, blockSizeBytes: 5, layout: 0, placement },
+    contentId: hash('sha256', String((written += 1)), 'buffer'),
+  }));
+  const operations = contents.map((one) => repairOperation(one, { locator: encodeLocator(one), missing }));
+  await state.batch({ conditions: [], operations });
+  return contents.map(({ contentId }) => hex(contentId));
+}
+
+/** @param during called for each batch, which ends when it resolves */
+function worker(holder: string, during = (): Promise<unknown> => new Promise(setImmediate)): RepairQueue {
+  const repairer: RepairQueueOptions['repairer'] = {
+    spareShards: ({ locator, missing }) => {
+      const isUp = decodeLocator(locator).placement.map((id) => nodes[id ?? -1]?.current === 'up');
+      if (!missing.some((index) => isUp[index])) return undefined;
+      return isUp.filter((up, index) => up && !missing.includes(index)).length - 2;
+    },
+    repairMany: async (requests) => {
+      begun.push(...requests.map(({ contentId }) => ({ id: hex(contentId), by: holder })));
+      await during();
+      return requests.map(() => ({ status: 'fulfilled', value: 'whole' }));
+    },
+  };
+  return new RepairQueue({
+    state,
+    clock,
+    logger: quietLogger,
+    randomBytes,
+    holder,
+    repairer,
+    nodes: () => nodes,
+  });
+}
+
+/** Makes one pass, with the others as helpers. */
+async function passWith(leader: RepairQueue, helpers: readonly RepairQueue[] = []): Promise<boolean> {
+  let isOver = false;
+  const pass = leader.pass(run).finally(() => (isOver = true));
+  const repeat = async (step: () => Promise<unknown>): Promise<void> => {
+    while (!isOver) await Promise.all([step(), new Promise(setImmediate)]);
+  };
+  await Promise.all([
+    repeat(() => clock.advance(10)),
+    ...helpers.map((helper) => repeat(() => helper.help(run))),
+  ]);
+  return pass;
+}
+
+function expectOrder(...groups: readonly string[][]): void {
+  const ids = begun.map(({ id }) => id);
+  for (const group of groups) expect(ids.splice(0, group.length).sort()).toEqual(group.toSorted());
+  expect(ids).toEqual([]);
+}
+
+it('repairs a small backlog alone, and removes its rows in a few batches', async () => {
+  await queue(300);
+  const batch = vi.spyOn(state, 'batch');
+  const leader = worker('a', async () => expect(leader.wantsHelp).toBe(false));
+  expect(await passWith(leader, [worker('b')])).toBe(true);
+  expect([begun.filter(({ by }) => by === 'a').length, await hasRepairs(state)]).toEqual([300, false]);
+  expect(batch.mock.calls.length).toBeLessThan(10);
+});
+
+it('shares a large backlog, the least protected content first in the whole cluster', async () => {
+  const later = await queue(sharedBacklog.objects);
+  const first = await queue(300, { missing: [0, 1] });
+  const leader = worker('a');
+  expect(await passWith(leader, [worker('b'), worker('c')])).toBe(true);
+  expectOrder(first, later);
+  for (const own of Map.groupBy(begun, ({ by }) => by).values())
+    expect(own.length).toBeLessThan(begun.length / 2);
+  expect([state.rows.size, leader.wantsHelp]).toEqual([0, false]);
+});
+
+it('shares a few large objects', async () => {
+  await queue(20, { sizeBytes: sharedBacklog.bytes / 8 });
+  await passWith(worker('a'), [worker('b')]);
+  expect(new Set(begun.map(({ by }) => by))).toEqual(new Set('ab'));
+});
+
+it('orders a large backlog by the nodes that are down, and counts each waiting row once', async () => {
+  const last = await queue(sharedBacklog.objects);
+  const second = await queue(100, { placement: [0, 1, 2, 3, 5] });
+  const first = await queue(100, { placement: [0, 1, 2, 5, 6] });
+  await queue(50, { placement: [5, 1, 2, 3, 4] });
+  for (const id of [5, 6]) nodes[id]!.current = 'down';
+  const leader = worker('a');
+  await passWith(leader, [worker('b')]);
+  expectOrder(first, second, last);
+  expect(leader.progress.waiting).toBe(50);
+});
+
+it('takes over the partition of a worker that was killed', async () => {
+  const ids = await queue(sharedBacklog.objects);
+  const killed = new RepairQueue({
+    ...{ state, logger: quietLogger, randomBytes, holder: 'killed' },
+    // Its timers never fire, so it renews nothing.
+    clock: new ManualClock(),
+    repairer: {
+      spareShards: () => 2,
+      repairMany: ([request]) => new Promise(() => held.push(partitionOf(request!.contentId))),
+    },
+  });
+  const held: number[] = [];
+  let helping: Promise<boolean> | undefined;
+  await passWith(
+    worker('a', async () => {
+      helping ??= killed.help(run);
+    }),
+  );
+  expect([held.length, await hasRepairs(state)]).toEqual([1, false]);
+  expectOrder(ids);
+});
+
+it('reads a long queue that only waits once, and writes nothing', async () => {
+  await queue(3000);
+  nodes[0]!.current = 'down';
+  const [scan, batch] = [vi.spyOn(state, 'scan'), vi.spyOn(state, 'batch')];
+  const leader = worker('a');
+  await passWith(leader);
+  expect([scan.mock.calls.length, batch.mock.calls.length, leader.progress.waiting]).toEqual([3, 0, 3000]);
+});
+
+it('keeps a row that has changed during its batch, and removes the others', async () => {
+  await queue(4);
+  const leader = worker('a', () => {
+    written = 0;
+    return queue(1, { missing: [1] });
+  });
+  await passWith(leader);
+  expect((await sampleRepairs(state)).map(({ missing }) => missing)).toEqual([[1]]);
+});
+
+it('begins again after a minute of repairs, so that more urgent rows go first', async () => {
+  await queue(100);
+  expect(await worker('a', () => clock.advance(40_000)).pass(run)).toBe(false);
+  expect(begun).toHaveLength(8);
+});
+
+it('estimates a long queue whose front is repaired and whose end is not found yet', async () => {
+  await queue(16_000);
+  const prefix = `state:${hex(Buffer.from('repair/'))}02`;
+  for (const key of state.rows.keys()) {
+    const first = parseInt(key.slice(prefix.length, prefix.length + 2), 16);
+    if (first < 96 || first >= 192) state.rows.delete(key);
+  }
+  const estimate = (await sampleRepairs(state)).reduce((sum, { weight }) => sum + weight, 0);
+  expect(estimate / state.rows.size).toBeCloseTo(1, 1);
+});
