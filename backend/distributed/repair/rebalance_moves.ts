@@ -147,13 +147,14 @@ export class RebalanceMoves {
       const result = results[at];
       assert(result !== undefined, 'the mover has no result for a move');
       if (result.status === 'rejected') {
-        if (room.noteFull(result.reason) && mayRetry) {
+        const error: unknown = result.reason;
+        if (room.noteFull(error) && mayRetry) {
           again.push(move);
           continue;
         }
-        job.failed(result.reason);
+        job.failed(error);
         this.#log.warn(
-          { err: result.reason, contentId: Buffer.from(content.contentId).toString('hex') },
+          { err: error, contentId: Buffer.from(content.contentId).toString('hex') },
           'could not move content; will retry',
         );
         noteWaiting(move, work);
