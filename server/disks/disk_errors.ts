@@ -49,6 +49,7 @@ export function problemOf(error: unknown): DiskProblem {
   if (error instanceof ProbeFailedError) return error.problem;
   const chain = causesOf(error);
   const reason = joinMessages(chain);
+  if (error instanceof ReopeningNeededError) return { state: 'opening', reason };
   if (chain.some((one) => one instanceof DiskStalledError)) return { state: 'hanging', reason };
   const isReadOnly = chain.some((one) => hasCode(one, 'EROFS') || /read-only file system/i.test(one.message));
   return { state: isReadOnly ? 'read-only' : 'failing', reason };

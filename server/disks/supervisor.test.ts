@@ -181,6 +181,8 @@ test('the only directory of a process is opened again to mend it, instead of end
   const { supervisor, pass, sessions, disk, fatal } = rig({ isEssential: true });
   await supervisor.start();
   sessions[0]!.fail(new ReopeningNeededError('its index is damaged'));
+  await pass(0);
+  expect(supervisor.problem).toEqual({ state: 'opening', reason: 'its index is damaged' });
   await pass(5);
   expect([sessions.length, disk.serving, supervisor.problem]).toEqual([2, 1, undefined]);
   expect(fatal).not.toHaveBeenCalled();
