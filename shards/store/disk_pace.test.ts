@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
-import { DiskPace, SharedThread, type RepairCost } from './disk_pace.ts';
+import { DiskPace, SharedThread, type DiskRate, type RepairCost } from './disk_pace.ts';
 import { automaticScrubRate } from './scrubber.ts';
 
 const MIB = 1024 ** 2;
@@ -8,7 +8,7 @@ const MIB = 1024 ** 2;
 /** Returns the operations that each disk does in a second, with clients on the thread. Three gateways repair on each. */
 async function operations(
   cost: RepairCost,
-  { disks = 1, rate = 'auto' as DiskPace['repairRate'] } = {},
+  { disks = 1, rate = 'auto' }: { readonly disks?: number; readonly rate?: DiskRate } = {},
 ): Promise<number> {
   const clock = new ManualClock();
   const thread = new SharedThread(clock);
