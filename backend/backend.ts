@@ -71,6 +71,12 @@ export interface Backend {
   getObject(request: GetObjectRequest): Promise<ObjectRead>;
   headObject(request: HeadObjectRequest): Promise<ObjectHead>;
   deleteObject(request: DeleteObjectRequest): Promise<ObjectDeleted>;
+  /**
+   * Does what `deleteObject` does for each request, with far fewer writes to the metadata. Requests for the same key take
+   * effect in their order. Each request succeeds or fails by itself.
+   * @returns the outcomes in the order of the requests
+   */
+  deleteObjects(requests: readonly DeleteObjectRequest[]): Promise<PromiseSettledResult<ObjectDeleted>[]>;
   copyObject(request: CopyObjectRequest): Promise<ObjectCopied>;
   updateObjectAcl(request: UpdateObjectAclRequest): Promise<ObjectAclUpdated>;
   updateObject(request: UpdateObjectRequest): Promise<ObjectUpdated>;

@@ -20,8 +20,6 @@ export interface S3Limits {
   readonly keepAliveAfterMs: number;
   /** Milliseconds between two white spaces that keep a connection open during a slow operation. */
   readonly keepAliveEveryMs: number;
-  /** Number of keys that one DeleteObjects deletes in parallel. */
-  readonly deleteConcurrency: number;
   /**
    * Maximum bytes of a request body that are read and discarded after the answer was sent, for up to `lingerMs`
    * milliseconds. Without this, the connection could be reset before the client has read the answer.
@@ -37,7 +35,6 @@ export const defaultLimits: S3Limits = {
   answerIdleMs: 300_000,
   keepAliveAfterMs: 1_000,
   keepAliveEveryMs: 2_000,
-  deleteConcurrency: 16,
   lingerBytes: 4 * 1024 ** 2,
   lingerMs: 5_000,
 };

@@ -49,6 +49,12 @@ export interface Batch {
   readonly operations: readonly Operation[];
 }
 
+/**
+ * On PostgreSQL, a batch that reads or writes more rows of one table locks the whole table, and all other writers wait
+ * for it. By default, a server has room for 6,400 locks.
+ */
+export const maxRowLocks = 256;
+
 export type Condition =
   | { readonly table: string; readonly key: Uint8Array; readonly exists: boolean }
   | { readonly table: string; readonly key: Uint8Array; readonly equals: Uint8Array }

@@ -60,7 +60,8 @@ export async function commit<Result>(
   throw new BackendError('SlowDown', 'Too many writers change this at the same time. Please try again.');
 }
 
-async function observed(
+/** Returns the rows that the observers add to the batch of these changes. */
+export async function observed(
   context: EngineContext,
   changes: readonly ObjectChange[] = [],
 ): Promise<Required<ChangeRows>> {
@@ -76,10 +77,14 @@ async function observed(
   return { operations, conditions };
 }
 
-async function send(
+/**
+ * Sends one batch.
+ * @throws CommitUnknownError; after any other error nothing was applied
+ */
+export async function send(
   context: EngineContext,
-  proposal: Proposal<unknown>,
-  more: Required<ChangeRows>,
+  proposal: Omit<Proposal<unknown>, 'result' | 'changes'>,
+  more: Required<ChangeRows> = { conditions: [], operations: [] },
 ): Promise<'applied' | 'overtaken' | 'content refused'> {
   const expected = [...proposal.conditions, ...more.conditions];
   const marks = proposal.freesSpace === true ? [essential] : [];

@@ -38,7 +38,7 @@ import { ContentRowCache } from './rows/content_row_cache.ts';
 import type { EngineContext } from './context.ts';
 import { copyObject } from './objects/copy_object.ts';
 import { createMultipartUpload } from './uploads/create_upload.ts';
-import { deleteObject } from './objects/delete_object.ts';
+import { deleteObject, deleteObjects } from './objects/delete_object.ts';
 import { GarbageWorker } from './background/garbage.ts';
 import type { IsSpaceScarce } from './background/scarce_space.ts';
 import { getObject, headObject } from './objects/get_object.ts';
@@ -388,6 +388,11 @@ class ObjectEngine implements Engine {
   }
   deleteObject(request: api.DeleteObjectRequest): Promise<api.ObjectDeleted> {
     return this.#run(deleteObject, request);
+  }
+  deleteObjects(
+    requests: readonly api.DeleteObjectRequest[],
+  ): Promise<PromiseSettledResult<api.ObjectDeleted>[]> {
+    return deleteObjects(this.#context, requests);
   }
   copyObject(request: api.CopyObjectRequest): Promise<api.ObjectWritten> {
     return this.#run(copyObject, request);

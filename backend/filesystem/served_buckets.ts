@@ -1,3 +1,4 @@
+import { mapInLanes } from '../../base/lanes.ts';
 import type * as api from '../backend.ts';
 import { BackendError } from '../errors.ts';
 import type { EngineContext } from '../engine/context.ts';
@@ -28,6 +29,9 @@ export const ofEngineAlone = [
   'quota',
   'versioning',
 ] as const;
+
+/** Files can't be deleted in batches. */
+const deletionsAtOnce = 16;
 
 function refuseHere(feature: string): never {
   return refuse('NotImplemented', `A bucket that serves a directory has no ${feature}.`);
@@ -92,6 +96,18 @@ export class ServedBuckets implements Engine {
   }
   deleteObject(request: api.DeleteObjectRequest): Promise<api.ObjectDeleted> {
     return this.#on(request, (objects) => objects.deleteObject(request));
+  }
+  async deleteObjects(
+    requests: readonly api.DeleteObjectRequest[],
+  ): Promise<PromiseSettledResult<api.ObjectDeleted>[]> {
+    if (!requests.some(({ bucket }) => this.#trees.has(bucket))) return this.#engine.deleteObjects(requests);
+    const outcomes: PromiseSettledResult<api.ObjectDeleted>[] = [];
+    const byKey = Map.groupBy(requests.entries(), ([, { key }]) => key);
+    await mapInLanes([...byKey.values()], deletionsAtOnce, async (ofKey) => {
+      for (const [at, request] of ofKey)
+        [outcomes[at]] = await Promise.allSettled([this.deleteObject(request)]);
+    });
+    return outcomes;
   }
   listObjects(request: api.ListObjectsRequest): Promise<api.ObjectPage> {
     return this.#on(request, (objects) => objects.listObjects(request));

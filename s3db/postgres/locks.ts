@@ -1,10 +1,8 @@
 import { crc32 } from '@node-rs/crc32';
-import { essential, type Batch } from '../database.ts';
+import { essential, maxRowLocks, type Batch } from '../database.ts';
 import type { RowName } from '../gathered_reads.ts';
 import type { Statement } from './session.ts';
 
-/** A transaction that needs more rows of a table locks all of it. By default, a server has room for 6,400 locks. */
-const maxRowLocks = 256;
 /** Locks of tables have the numbers below this, and so come before those of rows. */
 const firstRowLock = 2 ** 32;
 

@@ -1,6 +1,8 @@
 import { given } from '../../../base/given.ts';
 import type { DeleteObjectRequest, ObjectDeleted } from '../../backend.ts';
 import { commit, type Proposal } from '../commit.ts';
+import { commitMany } from '../commit_many.ts';
+import { translateErrors } from '../translate_errors.ts';
 import type { ObjectChange, ObjectEvent } from '../../object_changes.ts';
 import type { EngineContext } from '../context.ts';
 import { markDeleted, shownVersionId, type VersionChange } from '../versions/current_version.ts';
@@ -22,13 +24,38 @@ export async function deleteObject(
   context: EngineContext,
   request: DeleteObjectRequest,
 ): Promise<ObjectDeleted> {
-  checkKey(request.key);
-  const { versionId } = request;
-  const deleted = await commit(context, () =>
-    versionId === undefined ? hide(context, request) : remove(context, { ...request, versionId }),
-  );
+  const deleted = await commit(context, () => propose(context, request));
   context.wakeGarbage();
   return deleted;
+}
+
+/** Does what `deleteObject` does for each request, in a few batches. */
+export async function deleteObjects(
+  context: EngineContext,
+  requests: readonly DeleteObjectRequest[],
+): Promise<PromiseSettledResult<ObjectDeleted>[]> {
+  const outcomes = await commitMany(
+    context,
+    requests.map((request) => ({
+      object: `${request.bucket}/${request.key}`,
+      attempt: (current: EngineContext) => propose(current, request),
+    })),
+  );
+  context.wakeGarbage();
+  return Promise.allSettled(
+    outcomes.map((outcome) =>
+      translateErrors(context, async () => {
+        if (outcome.status === 'rejected') throw outcome.reason;
+        return outcome.value;
+      }),
+    ),
+  );
+}
+
+function propose(context: EngineContext, request: DeleteObjectRequest): Promise<Proposal<ObjectDeleted>> {
+  checkKey(request.key);
+  const { versionId } = request;
+  return versionId === undefined ? hide(context, request) : remove(context, { ...request, versionId });
 }
 
 async function hide(context: EngineContext, request: DeleteObjectRequest): Promise<Proposal<ObjectDeleted>> {

@@ -87,58 +87,53 @@ function readTarget(object: XmlElement): Target {
   };
 }
 
-/**
- * Deletes several keys in parallel, but versions of the same key one after another, because parallel changes of one key
- * conflict and must be retried. Returns the outcomes in the order of the targets.
- */
+/** Returns the outcomes in the order of the targets. */
 async function deleteAll(call: Call, targets: readonly Target[]): Promise<Outcome[]> {
-  const outcomes: Outcome[] = new Array<Outcome>(targets.length);
-  const placesOf = new Map<string, number[]>();
-  for (const [at, { key }] of targets.entries()) {
-    const places = placesOf.get(key);
-    if (places === undefined) placesOf.set(key, [at]);
-    else places.push(at);
-  }
-  const waiting = placesOf.values();
-  async function work(): Promise<void> {
-    for (const places of waiting) {
-      for (const at of places) {
-        const target = targets[at];
-        if (target !== undefined) outcomes[at] = await deleteOne(call, target);
-      }
+  const outcomes: Outcome[] = [];
+  const valid: { readonly at: number; readonly request: DeleteObjectRequest }[] = [];
+  for (const [at, target] of targets.entries()) {
+    try {
+      valid.push({ at, request: requestOf(call, target) });
+    } catch (error) {
+      outcomes[at] = refused(call, { key: target.key, error });
     }
   }
-  const workers = Math.min(call.services.limits.deleteConcurrency, placesOf.size);
-  await Promise.all(Array.from({ length: workers }, work));
+  const results = await call.services.backend.deleteObjects(valid.map(({ request }) => request));
+  for (const [index, { at, request }] of valid.entries()) {
+    const result = results[index];
+    outcomes[at] =
+      result?.status === 'fulfilled'
+        ? { deleted: result.value }
+        : refused(call, { key: request.key, error: result?.reason });
+  }
   return outcomes;
 }
 
-async function deleteOne(call: Call, target: Target): Promise<Outcome> {
-  try {
-    if (target.key === '') throw new S3Error('MalformedXML');
-    checkKey(target.key);
-    const { key, versionId, preconditions } = target;
-    const subject = { key, versionId, ifMatch: preconditions?.ifMatch?.map(quoted).join(', ') };
-    const action = versionId === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion';
-    const mayDelete = authorize(call, action, subject);
-    const deleted = await call.services.backend.deleteObject({
-      bucket: call.bucket,
-      ...target,
-      ...bypass(call, subject),
-      authorize: authorizeConditional(call, mayDelete, { preconditions, subject }),
-      origin: originOf(call),
-      signal: call.signal,
-    });
-    return { deleted };
-  } catch (error) {
-    if (!isRefusal(error)) {
-      call.services.logger.error(
-        { requestId: call.requestId, key: target.key, err: error },
-        'could not delete an object: unexpected error',
-      );
-    }
-    return { refusal: refusalOf(error) };
+function requestOf(call: Call, target: Target): DeleteObjectRequest {
+  if (target.key === '') throw new S3Error('MalformedXML');
+  checkKey(target.key);
+  const { key, versionId, preconditions } = target;
+  const subject = { key, versionId, ifMatch: preconditions?.ifMatch?.map(quoted).join(', ') };
+  const action = versionId === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion';
+  const mayDelete = authorize(call, action, subject);
+  return {
+    bucket: call.bucket,
+    ...target,
+    ...bypass(call, subject),
+    authorize: authorizeConditional(call, mayDelete, { preconditions, subject }),
+    origin: originOf(call),
+    signal: call.signal,
+  };
+}
+
+function refused(call: Call, { key, error }: { readonly key: string; readonly error: unknown }): Outcome {
+  if (!isRefusal(error)) {
+    call.services.logger.error(
+      { requestId: call.requestId, key, err: error },
+      'could not delete an object: unexpected error',
+    );
   }
+  return { refusal: refusalOf(error) };
 }
 
 function noteOf(target: Target, outcome: Outcome | undefined) {

@@ -216,19 +216,14 @@ describe('DeleteObjects', () => {
     expect((await deleteAll('<Delete></Delete>')).status).toBe(400);
   });
 
-  it('keeps the order of the keys and works on a few at a time', async () => {
-    let running = 0;
-    let most = 0;
-    s3.backend.before = async (name) => {
-      if (name !== 'deleteObject') return;
-      most = Math.max(most, ++running);
-      await new Promise((resolve) => setTimeout(resolve, Math.random() * 3));
-      running--;
-    };
+  it('keeps the order of the keys and gives them to the backend together', async () => {
     const keys = Array.from({ length: 100 }, (_, at) => `k${at}`);
     const xml = await (await deleteAll(`<Delete>${keys.map(object).join('')}</Delete>`)).text();
     expect(textsOf(xml, 'Key')).toEqual(keys);
-    expect(most).toBe(16);
+    expect(s3.backend.calls.at(-1)).toMatchObject({
+      name: 'deleteObjects',
+      request: keys.map((key) => ({ key })),
+    });
   });
 
   it('wants a digest and accepts any checksum for it', async () => {
@@ -261,9 +256,9 @@ describe('DeleteObjects', () => {
   });
 
   it('passes versions and conditions on, and tells of delete markers', async () => {
-    s3.backend.deleteObject = (request) => {
-      s3.backend.calls.push({ name: 'deleteObject', request });
-      return Promise.resolve({ versionId: 'marker', deleteMarker: true });
+    s3.backend.deleteObjects = ([request]) => {
+      s3.backend.calls.push({ name: 'deleteObjects', request });
+      return Promise.resolve([{ status: 'fulfilled', value: { versionId: 'marker', deleteMarker: true } }]);
     };
     const body =
       '<Delete><Object><Key>a</Key><VersionId>v</VersionId><ETag>"e"</ETag><Size>3</Size>' +
@@ -293,8 +288,13 @@ describe('DeleteObjects', () => {
   });
 
   it('gives unexpected errors of one key as InternalError of that key', async () => {
-    s3.backend.before = (name, request) => {
-      if (name === 'deleteObject' && (request as { key: string }).key === 'a') throw new Error('secret');
+    s3.backend.before = (name, requests) => {
+      if (name !== 'deleteObjects') return;
+      Object.assign((requests as object[])[0]!, {
+        authorize: () => {
+          throw new Error('secret');
+        },
+      });
     };
     const xml = await (await deleteAll(`<Delete>${object('a')}${object('b')}</Delete>`)).text();
     expect(xml).toContain('<Error><Key>a</Key><Code>InternalError</Code>');

@@ -2,7 +2,19 @@ import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import type { Backend, ChecksumAlgorithm, IncomingBody } from '../../../backend/backend.ts';
-import { alice, anyone, bodyOf, bytesOf, get, md5, newBucket, patternOf, put, refusal } from '../requests.ts';
+import {
+  alice,
+  anyone,
+  bodyOf,
+  bytesOf,
+  get,
+  keysOf,
+  md5,
+  newBucket,
+  patternOf,
+  put,
+  refusal,
+} from '../requests.ts';
 
 export function objectCases(backend: () => Backend): void {
   describe('objects', () => {
@@ -28,6 +40,24 @@ export function objectCases(backend: () => Backend): void {
         expect(await backend().headObject({ ...where, authorize: anyone })).toEqual(head);
       },
     );
+
+    it('are deleted together, each with its own outcome, and those of one key in order', async () => {
+      const bucket = await newBucket(backend());
+      for (const key of ['a', 'b', 'c']) await put(backend(), { bucket, key }, 'x');
+      const ifSame = { preconditions: { ifMatch: [md5(Buffer.from('x'))] } };
+      const requests = [
+        { key: 'a', ...ifSame },
+        { key: 'b', preconditions: { sizeBytes: 2 } },
+        { key: 'a', ...ifSame },
+        { key: 'missing' },
+        { key: 'c' },
+      ];
+      const outcomes = await backend().deleteObjects(
+        requests.map((one) => ({ bucket, authorize: anyone, ...one })),
+      );
+      expect(outcomes.map(({ status }) => status === 'fulfilled')).toEqual([true, false, false, true, true]);
+      expect(await keysOf(backend(), bucket)).toEqual(['b']);
+    });
 
     it('keep system headers and user metadata', async () => {
       const where = { bucket: await newBucket(backend()), key: 'k' };
