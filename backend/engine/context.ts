@@ -49,6 +49,8 @@ export interface EngineContext {
   readonly lockClock: LockClock;
   readonly lifecycleRules: LifecycleRules;
   readonly region: string;
+  /** Name of this process in the rows of leases. */
+  readonly holder: string;
   readonly logger: Logger;
   /** Returns milliseconds since 1970. */
   readonly clock: () => number;

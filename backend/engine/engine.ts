@@ -106,6 +106,8 @@ export interface EngineOptions {
   readonly isSpaceScarce?: IsSpaceScarce;
   /** Rejects with UnavailableError if the metadata must not grow. Absent: the state refuses such batches itself. */
   readonly requireMetadataRoom?: () => Promise<void>;
+  /** Name of this process in the rows of leases. Default: `gateway`. */
+  readonly holder?: string;
   /** Time after which other gateways take over from a garbage collector that no longer answers. */
   readonly garbageLeaseMs?: number;
   /**
@@ -279,6 +281,7 @@ async function openContext(
       store: () => options.state.timeMs(),
     }),
     region: options.region,
+    holder: options.holder ?? 'gateway',
     logger: options.logger,
     clock: options.clock ?? Date.now,
     monotonicMs: monotonicClock,

@@ -1,11 +1,16 @@
 import type { GlobalState } from '../../global_state.ts';
 import { contentIdOfDeleted, deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
 import { decodeDeleted } from '../rows/rows.ts';
-import { decodeProgress } from './lifecycle_worker.ts';
+import { decodeProgress } from './lifecycle_progress.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 const garbageSample = 1000;
 const maxBuckets = 10_000;
+
+/** Returns the share of all content IDs that come before this one. It is above 0. */
+export function shareBefore(contentId: Uint8Array): number {
+  return (Buffer.from(contentId).readUInt32BE(0) + 1) / 2 ** 32;
+}
 
 /**
  * Counts the content that waits for garbage collection, with one read. Of more than 1000, it reads a sample: content IDs
@@ -22,7 +27,7 @@ export async function countGarbage(
     return id === undefined ? [] : { id, isDue: decodeDeleted(value).deletedMs < dueMs };
   });
   const last = page.next === undefined ? undefined : rows.at(-1);
-  const share = last === undefined ? 1 : (Buffer.from(last.id).readUInt32BE(0) + 1) / 2 ** 32;
+  const share = last === undefined ? 1 : shareBefore(last.id);
   return {
     pending: Math.round(rows.length / share),
     due: Math.round(rows.filter(({ isDue }) => isDue).length / share),

@@ -1,10 +1,11 @@
-import { essential, type Condition, type Operation } from '../../../s3db/database.ts';
+import { essential, maxRowLocks, type Condition, type Operation } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent } from '../rows/rows.ts';
 
 const removalsAtOnce = 64;
-const rowsPerBatch = 500;
+/** Each content has two rows. */
+const rowsPerBatch = maxRowLocks / 2;
 const bytesPerBatch = 1024 * 1024;
 
 /** Removes the bytes of deleted content, and then its rows. What fails stays marked as deleted. */

@@ -1,3 +1,5 @@
+import type { RecordFields } from '../../../base/cbor_record.ts';
+import { given } from '../../../base/given.ts';
 import { Job } from '../../../base/job.ts';
 import { WorkLoop } from '../../../base/work_loop.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
@@ -5,11 +7,13 @@ import { missedBackup, readBackups } from '../../backup_rows.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
 import { auditHaltedKey } from '../../lineage.ts';
+import { partitionCount } from '../../partitions.ts';
 import { CleanupPass, CompletedUploads } from './garbage_uploads.ts';
 import type { EngineContext } from '../context.ts';
-import { ContentSweep, type GarbageHold } from './garbage_contents.ts';
+import { ContentSweep, type GarbageHold, type SweepPart } from './garbage_contents.ts';
 import { engineLease } from './engine_lease.ts';
 import { scarceDelayMs, ScarceSpace, type IsSpaceScarce } from './scarce_space.ts';
+import { SharedTasks } from './shared_tasks.ts';
 import { deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
 
 const shortestPauseMs = 5000;
@@ -85,6 +89,7 @@ export class GarbageWorker {
   #calmUntilMs = -Infinity;
   readonly #completed: CompletedUploads;
   readonly #loop: LeasedLoop;
+  readonly #shared: SharedTasks;
   readonly #watch: WorkLoop;
 
   constructor(options: GarbageOptions) {
@@ -97,11 +102,18 @@ export class GarbageWorker {
     this.#space = isSpaceScarce === undefined ? undefined : new ScarceSpace(context, isSpaceScarce);
     const intervalMs = (): number =>
       options.intervalMs ?? Math.min(Math.max(this.#delayMs / 10, shortestPauseMs), longestPauseMs);
+    this.#shared = new SharedTasks(context, {
+      job: 'gc',
+      leaseMs: options.leaseMs / 2,
+      askForHelp: (wantsHelp) => this.#loop.askForHelp(wantsHelp),
+      work: (order, run) => this.#sweepPart(order, run),
+    });
     this.#loop = new LeasedLoop({
       ...engineLease(context, { key: STATE_KEYS.garbageLease(), leaseMs: options.leaseMs }),
       name: 'the garbage worker',
       jobs: [this.job],
       turn: (leased) => leasedRound(this.job, leased, (run) => this.#pass(run)),
+      help: (leased) => leasedRound(this.job, leased, (run) => this.#shared.help(run)),
       pauseMs: () => Math.max(intervalMs(), this.#backoffMs),
       retryMs,
       failure: 'garbage collection failed; will retry',
@@ -171,6 +183,7 @@ export class GarbageWorker {
     try {
       await this.#collect(run);
     } finally {
+      this.job.reached(undefined);
       this.#calmUntilMs = this.#context.monotonicMs() + Math.min(this.#backoffMs, longestScarcePauseMs);
     }
   }
@@ -180,9 +193,7 @@ export class GarbageWorker {
     this.#isRequested = false;
     await new CleanupPass(this.#context, run).run();
     await this.#completed.forgetOld(run);
-    // If deletion is halted, this may be the wrong metadata: the right one may still reference content that is garbage
-    // here.
-    if (await this.#context.state.exists('state', auditHaltedKey)) return;
+    if (await this.#isHalted()) return;
     const startMs = this.#context.monotonicMs();
     await this.#followDelay();
     const delayMs = this.#delayMs;
@@ -196,11 +207,52 @@ export class GarbageWorker {
       delayMs,
       hold,
       early,
+      share: (parts) =>
+        this.#share(run, { parts, guards: { delayMs, ...given({ sinceMs: hold?.sinceMs }) } }),
     }).run();
     if (result.hasFreedEarly) this.#space?.stepTaken();
     this.#backoffMs = pausePerFruitless * result.fruitlessMs;
     if (delayMs === this.#delayMs)
       this.#restsUntilMs = startMs + Math.min(result.restMs, delayMs * longestRest);
+  }
+
+  /** If deletion is halted, this may be the wrong metadata: the right one may still reference content that is garbage here. */
+  #isHalted(): Promise<boolean> {
+    return this.#context.state.exists('state', auditHaltedKey);
+  }
+
+  async #share(
+    run: LeasedRun,
+    pass: {
+      readonly parts: readonly SweepPart[];
+      readonly guards: { readonly delayMs: number; readonly sinceMs?: number };
+    },
+  ): Promise<boolean> {
+    const tasks = pass.parts.map((part) => ({
+      order: { ...given(part), ...pass.guards },
+      ended: () => this.job.reached(part.to / partitionCount),
+    }));
+    this.job.reached(0);
+    return (await this.#shared.lead(run, tasks.values())) && !(await this.#isHalted());
+  }
+
+  /** Does a part of the leader's pass. The order may be old, so each guard is read again, and the stricter one applies. */
+  async #sweepPart(order: RecordFields, run: LeasedRun): Promise<boolean | 'stopped'> {
+    if (await this.#isHalted()) return false;
+    const optional = (name: string): number | undefined => (order.has(name) ? order.number(name) : undefined);
+    const sinceMs = Math.min(optional('sinceMs') ?? Infinity, (await this.#hold())?.sinceMs ?? Infinity);
+    const sweep = new ContentSweep(this.#context, {
+      ...run,
+      job: this.job,
+      delayMs: Math.max(order.number('delayMs'), await this.#readDelayMs()),
+      hold: { sinceMs, limitBytes: Infinity },
+    });
+    const part = {
+      from: order.integer('from'),
+      to: order.integer('to'),
+      releasedBeforeMs: optional('releasedBeforeMs'),
+    };
+    return (await sweep.sweepPart(part)) || 'stopped';
   }
 
   /**

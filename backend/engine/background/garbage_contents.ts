@@ -1,11 +1,15 @@
 import type { Job } from '../../../base/job.ts';
+import { given } from '../../../base/given.ts';
 import type { LeasedRun } from '../../lease.ts';
-import { scanPages } from '../../state_rows.ts';
+import { beforePartition, partitionCount, partitionOf } from '../../partitions.ts';
+import type { Row } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { sameMs } from '../store_time.ts';
-import { contentIdOfDeleted, deletedPrefix } from '../rows/row_keys.ts';
+import { contentIdOfDeleted, deletedKey, deletedPrefix } from '../rows/row_keys.ts';
 import { decodeDeleted } from '../rows/rows.ts';
+import { shareBefore } from './backlogs.ts';
 import { ContentRemoval } from './content_removal.ts';
+import { mayWork } from './engine_lease.ts';
 import { GarbageAges } from './garbage_ages.ts';
 import { measure, noteSizes, type DeletedContent, type MeasuredContent } from './garbage_sizes.ts';
 import { scarceDelayMs, type EarlyStep } from './scarce_space.ts';
@@ -38,6 +42,20 @@ interface ContentSweepOptions extends LeasedRun {
   readonly hold?: GarbageHold | undefined;
   /** What may be removed before the delay has passed. Absent: nothing. */
   readonly early?: EarlyStep | undefined;
+  /**
+   * Has all gateways call `sweepPart` for these parts. Resolves with false if the pass must end. Absent: the pass works
+   * alone.
+   */
+  readonly share?: (parts: readonly SweepPart[]) => Promise<boolean>;
+}
+
+/** Part of a pass that any gateway can do, because it needs no knowledge of other garbage. */
+export interface SweepPart {
+  /** The first partition, and the one after the last. */
+  readonly from: number;
+  readonly to: number;
+  /** Content that was deleted before this time isn't kept for the backup. The leader finds it from all garbage. */
+  readonly releasedBeforeMs?: number | undefined;
 }
 
 export interface SweepResult {
@@ -54,7 +72,8 @@ export interface SweepResult {
 
 /**
  * One pass of garbage collection, which decides what deleted content is removed now. Whatever fails is tried again in the
- * next pass.
+ * next pass. Other gateways help to remove a large backlog. The pass then reads all that is left itself, so the limit of the
+ * hold and the choice of the oldest garbage apply to the whole store.
  */
 export class ContentSweep {
   readonly #context: EngineContext;
@@ -70,6 +89,7 @@ export class ContentSweep {
   #releasedBeforeMs = -Infinity;
   #fruitlessMs = 0;
   #hasFreedEarly = false;
+  #isStopped = false;
 
   constructor(context: EngineContext, options: ContentSweepOptions) {
     this.#context = context;
@@ -85,10 +105,23 @@ export class ContentSweep {
 
   async run(): Promise<SweepResult> {
     const { hold, early } = this.#options;
-    await this.#eachPage((garbage) => this.#freeDueAndCountRest(garbage));
+    await this.#eachPage((garbage) => this.#freeDueAndCountRest(garbage), { isShared: true });
     if (hold !== undefined) await this.#freeExcess(hold);
     if (early !== undefined) await this.#freeEarly(early);
     return { restMs: this.#restMs, fruitlessMs: this.#fruitlessMs, hasFreedEarly: this.#hasFreedEarly };
+  }
+
+  /** Removes what is due in some partitions. Resolves with false if it was interrupted. */
+  async sweepPart(part: SweepPart): Promise<boolean> {
+    const { releasedBeforeMs } = part;
+    await this.#eachPage(
+      (garbage) =>
+        releasedBeforeMs === undefined
+          ? this.#freeDueAndCountRest(garbage)
+          : this.#freeBefore(garbage, releasedBeforeMs),
+      { part },
+    );
+    return !this.#isStopped && !this.#options.signal.aborted;
   }
 
   async #freeDueAndCountRest(garbage: readonly DeletedContent[]): Promise<number> {
@@ -131,8 +164,12 @@ export class ContentSweep {
       'removing deleted content that the last backup of the metadata names, because it takes too much space: make a new backup',
     );
     this.#releasedBeforeMs = excessMs;
-    await this.#eachPage((garbage) =>
-      this.#free(garbage.filter((content) => content.storedMs < excessMs && this.#isDue(content))),
+    await this.#eachPage((garbage) => this.#freeBefore(garbage, excessMs), { isShared: true });
+  }
+
+  #freeBefore(garbage: readonly DeletedContent[], releasedBeforeMs: number): Promise<number> {
+    return this.#free(
+      garbage.filter((content) => content.storedMs < releasedBeforeMs && this.#isDue(content)),
     );
   }
 
@@ -168,38 +205,58 @@ export class ContentSweep {
     );
   }
 
-  /** Calls `visit` for each page of rows. It resolves with the number of contents that it has removed. */
-  async #eachPage(visit: (garbage: readonly DeletedContent[]) => Promise<number>): Promise<void> {
+  /**
+   * Calls `visit` for each page of rows. It resolves with the number of contents that it has removed.
+   * @param scope `isShared`: whether `sweepPart` does the same as `visit`, so that other gateways can help
+   */
+  async #eachPage(
+    visit: (garbage: readonly DeletedContent[]) => Promise<number>,
+    scope: { readonly part?: SweepPart; readonly isShared?: boolean } = {},
+  ): Promise<void> {
     const { state, monotonicMs } = this.#context;
-    let askedMs = monotonicMs();
-    for await (const page of scanPages(state, {
-      table: 'objects',
-      prefix: deletedPrefix(),
-      limit: rowsPerPage,
-    })) {
+    const { part, isShared = false } = scope;
+    let startAfter = part && deletedKey(beforePartition(part.from));
+    do {
+      const askedMs = monotonicMs();
+      const request = { table: 'objects', prefix: deletedPrefix(), limit: rowsPerPage } as const;
+      const page = await state.scan({ ...request, ...given({ startAfter }) });
       const readMs = monotonicMs() - askedMs;
-      if (this.#options.signal.aborted || !(await this.#options.keep())) {
-        this.#restMs = 0;
-        return;
-      }
-      const garbage = page.items.flatMap(({ key, value }) => {
-        const contentId = contentIdOfDeleted(key);
-        if (contentId === undefined) return [];
-        const deleted = decodeDeleted(value);
-        return {
-          contentId,
-          deletedKey: key,
-          value,
-          ...deleted,
-          storedMs: deleted.storedMs ?? deleted.deletedMs,
-        };
-      });
+      if (this.#isStopped || !(await mayWork(this.#options))) return this.#stop();
+      const all = page.items.flatMap(garbageOf);
+      const garbage = all.filter(({ contentId }) => partitionOf(contentId) < (part?.to ?? partitionCount));
       const freed = await visit(garbage);
       this.#options.job?.did(freed);
       // Weighed by a full page, so that one slow answer about a few rows doesn't cause a long pause.
       this.#fruitlessMs += (readMs * (garbage.length - freed)) / rowsPerPage;
-      askedMs = monotonicMs();
-    }
+      const last = page.next === undefined ? undefined : garbage.at(-1);
+      if (part === undefined && last !== undefined) {
+        this.#options.job?.reached(shareBefore(last.contentId));
+        if (isShared && startAfter === undefined)
+          await this.#shareIfLarge(freed / shareBefore(last.contentId));
+      }
+      startAfter = garbage.length < all.length ? undefined : page.next;
+    } while (startAfter !== undefined);
+  }
+
+  /** @param backlog number of contents to remove, as the first page suggests */
+  async #shareIfLarge(backlog: number): Promise<void> {
+    const { share } = this.#options;
+    // Each part costs a few writes, so it should have a page of work.
+    const count = Math.min(Math.floor(backlog / rowsPerPage), partitionCount);
+    if (share === undefined || count < 2) return;
+    const bound = (at: number): number => Math.floor((at * partitionCount) / count);
+    const releasedBeforeMs = this.#releasedBeforeMs === -Infinity ? undefined : this.#releasedBeforeMs;
+    const parts = Array.from({ length: count }, (_, at) => ({
+      from: bound(at),
+      to: bound(at + 1),
+      releasedBeforeMs,
+    }));
+    if (!(await share(parts))) this.#stop();
+  }
+
+  #stop(): void {
+    this.#isStopped = true;
+    this.#restMs = 0;
   }
 
   async #free(garbage: readonly DeletedContent[]): Promise<number> {
@@ -234,4 +291,11 @@ export class ContentSweep {
     const storeMs = state.timeMs() ?? -Infinity;
     return Math.max(delayMs - Math.abs(clock() - deletedMs), storedMs + delayMs - storeMs - sameMs);
   }
+}
+
+function garbageOf({ key, value }: Row): DeletedContent[] {
+  const contentId = contentIdOfDeleted(key);
+  if (contentId === undefined) return [];
+  const deleted = decodeDeleted(value);
+  return [{ contentId, deletedKey: key, value, ...deleted, storedMs: deleted.storedMs ?? deleted.deletedMs }];
 }

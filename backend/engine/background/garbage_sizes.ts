@@ -1,4 +1,4 @@
-import { essential } from '../../../s3db/database.ts';
+import { essential, maxRowLocks } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent, encodeDeleted, type DeletedRow } from '../rows/rows.ts';
@@ -51,7 +51,14 @@ export async function noteSizes(context: EngineContext, garbage: readonly Measur
     const next = encodeDeleted({ deletedMs, storedMs, sizeBytes, isInline });
     return Buffer.compare(next, value) === 0 ? [] : { key, value, next };
   });
-  if (news.length === 0) return;
+  for (let at = 0; at < news.length; at += maxRowLocks)
+    await replace(context, news.slice(at, at + maxRowLocks));
+}
+
+async function replace(
+  context: EngineContext,
+  news: readonly { readonly key: Uint8Array; readonly value: Uint8Array; readonly next: Uint8Array }[],
+): Promise<void> {
   try {
     await context.state.batch({
       conditions: [essential, ...news.map(({ key, value }) => ({ table: 'objects', key, equals: value }))],

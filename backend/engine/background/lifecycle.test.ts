@@ -294,6 +294,16 @@ describe('lifecycle rules', () => {
     expect(await keysOf(engine, bucket)).toEqual([]);
   });
 
+  it('delete the objects of a page in one batch', async () => {
+    const bucket = await newBucket([{ filter: all, expiration: { days: 1 } }]);
+    for (let i = 0; i < 8; i++) await put(engine, { bucket, key: `k${i}` }, '');
+    nowMs += 3 * dayMs;
+    let batches = 0;
+    fixture.state.onBatch = (_batch, apply) => (batches++, apply());
+    await pass();
+    expect([await keysOf(engine, bucket), batches]).toEqual([[], 2]);
+  });
+
   it('go on where they stopped', async () => {
     const bucket = await newBucket([{ filter: all, expiration: { days: 1 } }]);
     for (let i = 0; i < 11; i++) await put(engine, { bucket, key: `k${String(i).padStart(4, '0')}` }, '');

@@ -1,7 +1,8 @@
 import type { Condition } from '../../../s3db/database.ts';
 import type { Authorize } from '../../backend.ts';
 import type { LifecycleAction } from '../../lifecycle/due.ts';
-import { commit, type Proposal } from '../commit.ts';
+import type { Proposal } from '../commit.ts';
+import type { Change } from '../commit_many.ts';
 import type { EngineContext } from '../context.ts';
 import { markDeleted, type VersionChange } from '../versions/current_version.ts';
 import { isLocked } from '../versions/object_lock.ts';
@@ -43,14 +44,14 @@ export interface DueVersion {
 }
 
 /**
- * Executes the due action on exactly the version that was evaluated. Does nothing if this version has changed, if it
+ * Returns the change that executes the due action on exactly the version that was evaluated. Does nothing if this version has changed, if it
  * became the newest version or no longer is, or if a lock forbids the action. Also does nothing if newer versions were
  * deleted, because the rule may now have to keep this one. The conditions of the batch ensure all this.
- * @returns whether the action was executed
+ * Its result is whether the action was executed.
  */
-export async function carryOut(context: EngineContext, due: DueVersion): Promise<boolean> {
+export function changeFor(due: DueVersion): Change<boolean> {
   const nothing: Proposal<boolean> = { conditions: [], operations: [], result: false };
-  return commit(context, async (round) => {
+  const attempt: Change<boolean>['attempt'] = async (context, round) => {
     const { versionId } = due.version.row;
     const target = await readVersionTarget(context, { ...due, versionId });
     const { version } = target;
@@ -91,7 +92,8 @@ export async function carryOut(context: EngineContext, due: DueVersion): Promise
       freesSpace: true,
       result: true,
     };
-  });
+  };
+  return { object: due.key, attempt };
 }
 
 async function allExist(context: EngineContext, keys: readonly Uint8Array[]): Promise<boolean> {

@@ -1,6 +1,7 @@
 import type { Job } from '../../../base/job.ts';
 import { given } from '../../../base/given.ts';
 import { setImmediate as breathe } from 'node:timers/promises';
+import { startsWith } from '../../../s3db/key_bytes.ts';
 import { BackendError } from '../../errors.ts';
 import type { Authorize } from '../../backend.ts';
 import { abortsUpload, actionOf, mostKept, prefixesOf, type RuleTime } from '../../lifecycle/due.ts';
@@ -9,51 +10,54 @@ import { abortMultipartUpload } from '../uploads/abort_upload.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import type { EngineContext } from '../context.ts';
 import { uploadIdText } from '../ids.ts';
-import { carryOut, type DueVersion } from './lifecycle_actions.ts';
+import { commitMany } from '../commit_many.ts';
+import { rest } from './engine_lease.ts';
+import { changeFor, type DueVersion } from './lifecycle_actions.ts';
+import type { PassPlace } from './lifecycle_progress.ts';
 import { KeyEvaluation, ruledVersion, ruleTime, type Place } from './lifecycle_evaluation.ts';
-import { keyOfOrdered, orderedPrefix, uploadIdOfKey, versionsOfKey } from '../rows/row_keys.ts';
+import { afterAllOf, keyOfOrdered, orderedPrefix, uploadIdOfKey, versionsOfKey } from '../rows/row_keys.ts';
 import { decodeUpload, decodeVersion, type VersionRow } from '../rows/rows.ts';
 import type { ReadRow } from '../read_bucket.ts';
-
-const actionsAtOnce = 8;
-
-/** Progress of a pass over one bucket. Versions are processed before uploads. */
-export interface PassPlace {
-  readonly table: 'versions' | 'multipart';
-  /** Row key up to which everything was processed. */
-  readonly after?: Uint8Array;
-}
 
 export interface PassOptions {
   readonly bucket: LoadedBucket;
   readonly debugDayMs: number | undefined;
   readonly signal: AbortSignal;
-  readonly job?: Job;
+  readonly job: Job;
   readonly rowsPerPage: number;
+  /** Speed that the pass needs to end in time. Its pauses are shortened as far as it is slower. */
+  readonly rowsPerSecond: number;
   readonly from: PassPlace;
-  /** Called between pages to renew the lease and store the progress. The pass ends if it resolves with false. */
-  readonly reached: (place: PassPlace) => Promise<boolean>;
+  /** End of a range from `nextRange`. The pass then leaves later versions and all uploads alone. */
+  readonly until?: Uint8Array | undefined;
+  /**
+   * Called after each page with its number of rows, to renew the lease and store the progress. The pass ends if it resolves
+   * with false.
+   */
+  readonly reached: (place: PassPlace, rows: number) => Promise<boolean>;
 }
 
-/**
- * Result of a pass. `undone`: something failed or has changed during the pass, so another pass is needed. `stopped`:
- * the pass was interrupted and can continue from its last position.
- */
-export type PassOutcome = 'done' | 'undone' | 'stopped';
+export interface PassOutcome {
+  /** Whether the pass was interrupted. It can continue from its last position. */
+  readonly isStopped: boolean;
+  /** Whether something failed or the rules have changed, so that another pass is needed. */
+  readonly mustRepeat: boolean;
+}
 
 /** The rules of a bucket changed while a pass executed them. */
 class RulesChangedError extends Error {}
 
 /**
- * Applies a bucket's rules to its versions and uploads, page by page. After each page, it pauses for as long as the
- * page took. It reads only keys with the prefixes of the rules.
+ * Applies a bucket's rules to its versions and uploads, page by page. After each page, it pauses for at most as long
+ * as the page took. It reads only keys with the prefixes of the rules.
  */
 export class LifecyclePass {
   readonly #context: EngineContext;
   readonly #options: PassOptions;
   readonly #rules: readonly LifecycleRule[];
   readonly #authorize: Authorize;
-  #outcome: PassOutcome = 'done';
+  #wasStopped = false;
+  #mustRepeat = false;
 
   constructor(context: EngineContext, options: PassOptions) {
     this.#context = context;
@@ -66,54 +70,47 @@ export class LifecyclePass {
   }
 
   async run(): Promise<PassOutcome> {
-    const { from } = this.#options;
+    const { from, until } = this.#options;
     try {
       if (from.table === 'versions') await this.#eachPage('versions', from.after);
-      await this.#eachPage('multipart', from.table === 'multipart' ? from.after : undefined);
+      if (until === undefined)
+        await this.#eachPage('multipart', from.table === 'multipart' ? from.after : undefined);
     } catch (error) {
       if (!(error instanceof RulesChangedError)) throw error;
-      return 'undone';
+      return { isStopped: false, mustRepeat: true };
     }
-    return this.#outcome;
+    return { isStopped: this.#wasStopped, mustRepeat: this.#mustRepeat };
   }
 
   async #eachPage(table: PassPlace['table'], after: Uint8Array | undefined): Promise<void> {
-    const { bucket, reached } = this.#options;
-    for (const prefix of prefixesOf(this.#rules)) {
-      const range = orderedPrefix(bucket.name, prefix);
-      let startAfter = after;
-      if (after !== undefined && !startsWith(after, range)) {
-        if (Buffer.compare(after, range) > 0) continue;
-        startAfter = undefined;
-      }
+    const { bucket, reached, until, job, rowsPerPage } = this.#options;
+    for (const { prefix, ...start } of rangesOf(this.#rules, { bucket: bucket.name, after })) {
+      if (until !== undefined && Buffer.compare(prefix, until) > 0) return;
+      let { startAfter } = start;
       do {
-        if (this.#isStopped()) {
-          this.#outcome = 'stopped';
-          return;
-        }
+        if (this.#isStopped()) return;
         const beganMs = performance.now();
-        const page = await this.#context.state.scan({
+        const whole = await this.#context.state.scan({
           table,
-          prefix: range,
-          limit: this.#options.rowsPerPage,
+          prefix,
+          limit: rowsPerPage,
           ...given({ startAfter }),
         });
+        const page = pageUntil(whole, until);
         startAfter = table === 'versions' ? await this.#versions(page) : await this.#uploads(page);
         // Don't store the progress, because some actions of this page may not have been executed.
-        if (this.#isStopped()) {
-          this.#outcome = 'stopped';
-          return;
-        }
-        this.#options.job?.did(page.items.length);
+        if (this.#isStopped()) return;
+        const rows = page.items.length;
+        job.did(rows);
         const place = startAfter ?? page.items.at(-1)?.key;
-        if (place !== undefined && !(await reached({ table, after: place }))) this.#outcome = 'stopped';
-        await this.#pause(performance.now() - beganMs);
+        if (place !== undefined && !(await reached({ table, after: place }, rows))) this.#wasStopped = true;
+        await this.#pause({ rows, workedMs: performance.now() - beganMs });
       } while (startAfter !== undefined);
     }
   }
 
   #isStopped(): boolean {
-    return this.#options.signal.aborted || this.#outcome === 'stopped';
+    return (this.#wasStopped ||= this.#options.signal.aborted);
   }
 
   /**
@@ -123,12 +120,16 @@ export class LifecyclePass {
    */
   async #versions(page: Page): Promise<Uint8Array | undefined> {
     const { bucket } = this.#options;
-    const stacks = new Map<string, readonly DueVersion[]>();
+    const due: DueVersion[] = [];
     let evaluation: KeyEvaluation<DueVersion> | undefined;
+    const finish = (): void => {
+      evaluation?.end();
+      due.push(...(evaluation?.takeDue() ?? []));
+    };
     const take = ({ key: rowKey, value }: Page['items'][number]): void => {
       const key = keyOfOrdered(bucket.name, rowKey);
       if (evaluation?.key !== key) {
-        this.#finish(evaluation, stacks);
+        finish();
         evaluation = new KeyEvaluation(key, {
           mostKept: mostKept(this.#rules),
           dueOf: (version, place) => this.#dueOf(key, version, place),
@@ -139,31 +140,21 @@ export class LifecyclePass {
     for (const item of page.items) take(item);
     let next = page.next;
     while (next !== undefined && evaluation !== undefined) {
-      const rest = await this.#context.state.scan({
+      const more = await this.#context.state.scan({
         table: 'versions',
         prefix: versionsOfKey(bucket.name, evaluation.key),
         startAfter: next,
         limit: this.#options.rowsPerPage,
       });
-      for (const item of rest.items) take(item);
-      next = rest.items.at(-1)?.key ?? next;
-      if (rest.next === undefined) break;
+      for (const item of more.items) take(item);
+      next = more.items.at(-1)?.key ?? next;
+      if (more.next === undefined) break;
       // The key has very many versions. Execute what is due so far, to limit the memory used.
       await this.#doAll(evaluation.takeDue());
     }
-    this.#finish(evaluation, stacks);
-    await this.#lanes([...stacks.values()]);
+    finish();
+    await this.#doAll(due);
     return next;
-  }
-
-  #finish(
-    evaluation: KeyEvaluation<DueVersion> | undefined,
-    stacks: Map<string, readonly DueVersion[]>,
-  ): void {
-    if (evaluation === undefined) return;
-    evaluation.end();
-    const due = evaluation.takeDue();
-    if (due.length > 0) stacks.set(evaluation.key, due);
   }
 
   #dueOf(key: string, version: ReadRow<VersionRow>, place: Place): DueVersion | undefined {
@@ -190,52 +181,77 @@ export class LifecyclePass {
       if (!abortsUpload(this.#rules, { key, mtimeMs: initiatedMs, storedMs }, now)) continue;
       const uploadId = uploadIdText(uploadIdOfKey(rowKey));
       const request = { bucket: bucket.name, key, uploadId, authorize: this.#authorize };
-      await this.#try(key, () => abortMultipartUpload(this.#context, request));
+      await abortMultipartUpload(this.#context, request).catch((error: unknown) => this.#failed(key, error));
     }
     return page.next;
   }
 
-  /**
-   * Executes the due actions: for a few object keys in parallel, and for the versions of each key one after another.
-   */
-  async #lanes(stacks: readonly (readonly DueVersion[])[]): Promise<void> {
-    const waiting = stacks.values();
-    const lane = async (): Promise<void> => {
-      for (const stack of waiting) await this.#doAll(stack);
-    };
-    await Promise.all(Array.from({ length: Math.min(actionsAtOnce, stacks.length) }, lane));
-    if (stacks.length > 0) this.#context.wakeGarbage();
-  }
-
   async #doAll(due: readonly DueVersion[]): Promise<void> {
-    for (const one of due) {
-      if (this.#options.signal.aborted) return;
-      await this.#try(one.key, () => carryOut(this.#context, one));
+    if (due.length === 0 || this.#options.signal.aborted) return;
+    const outcomes = await commitMany(this.#context, due.map(changeFor));
+    this.#context.wakeGarbage();
+    for (const [at, { key }] of due.entries()) {
+      const outcome = outcomes[at];
+      if (outcome?.status === 'rejected') this.#failed(key, outcome.reason);
     }
   }
 
-  /** Runs `work` for one key. A failure doesn't affect other keys and is retried by another pass. */
-  async #try(key: string, work: () => Promise<unknown>): Promise<void> {
-    try {
-      await work();
-    } catch (error) {
-      if (error instanceof RulesChangedError) throw error;
-      if (error instanceof BackendError && error.code === 'NoSuchUpload') return;
-      if (error instanceof BackendError && error.code === 'NoSuchBucket') throw new RulesChangedError();
-      this.#outcome = 'undone';
-      this.#context.logger.warn(
-        { err: error, bucket: this.#options.bucket.name, key },
-        'could not execute a lifecycle rule; will retry',
-      );
-    }
+  /** Handles the failure of one key. It doesn't affect other keys and is retried by another pass. */
+  #failed(key: string, error: unknown): void {
+    if (error instanceof RulesChangedError) throw error;
+    if (error instanceof BackendError && error.code === 'NoSuchUpload') return;
+    if (error instanceof BackendError && error.code === 'NoSuchBucket') throw new RulesChangedError();
+    this.#mustRepeat = true;
+    this.#context.logger.warn(
+      { err: error, bucket: this.#options.bucket.name, key },
+      'could not execute a lifecycle rule; will retry',
+    );
   }
 
-  async #pause(workedMs: number): Promise<void> {
-    const { signal } = this.#options;
-    if (signal.aborted) return;
-    if (workedMs < 1) await breathe();
-    else await this.#context.sleep(workedMs, signal).catch(endOfRest(signal));
+  async #pause({ rows, workedMs }: { readonly rows: number; readonly workedMs: number }): Promise<void> {
+    const { signal, rowsPerSecond } = this.#options;
+    const ms = Math.min(workedMs, (1000 * rows) / rowsPerSecond - workedMs);
+    await (ms < 1 ? breathe() : rest(this.#context, { ms, signal }));
   }
+}
+
+/**
+ * Finds the range that a pass reads next: about `limit` versions. It ends between two object keys, because the versions of
+ * a key are evaluated together.
+ * @returns its end, or no end if it is all that is left, and its number of rows
+ */
+export async function nextRange(
+  context: EngineContext,
+  {
+    bucket,
+    from,
+    limit,
+  }: { readonly bucket: LoadedBucket; readonly from: PassPlace; readonly limit: number },
+): Promise<{ readonly until?: Uint8Array; readonly rows: number }> {
+  let rows = 0;
+  if (from.table !== 'versions') return { rows };
+  const rules = decodeLifecycle(bucket.settings.get('lifecycle') ?? '[]');
+  for (const range of rangesOf(rules, { bucket: bucket.name, after: from.after })) {
+    const { items, next } = await context.state.scan({ table: 'versions', ...range, limit: limit - rows });
+    rows += items.length;
+    const last = items.at(-1);
+    if (last !== undefined && (next !== undefined || rows >= limit)) {
+      return { until: afterAllOf(bucket.name, keyOfOrdered(bucket.name, last.key)), rows };
+    }
+  }
+  return { rows };
+}
+
+/** Returns the scans that find the rows to which the rules apply, after a row key. */
+function rangesOf(
+  rules: readonly LifecycleRule[],
+  { bucket, after }: { readonly bucket: string; readonly after: Uint8Array | undefined },
+): { readonly prefix: Uint8Array; readonly startAfter?: Uint8Array }[] {
+  return prefixesOf(rules).flatMap((text) => {
+    const prefix = orderedPrefix(bucket, text);
+    if (after !== undefined && startsWith(after, prefix)) return { prefix, startAfter: after };
+    return after !== undefined && Buffer.compare(after, prefix) > 0 ? [] : { prefix };
+  });
 }
 
 interface Page {
@@ -243,13 +259,7 @@ interface Page {
   readonly next?: Uint8Array;
 }
 
-export function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
-  return bytes.length >= prefix.length && Buffer.compare(bytes.subarray(0, prefix.length), prefix) === 0;
-}
-
-/** Returns an error handler for a pause. It ignores the error if the pause was aborted because the worker stops. */
-function endOfRest(signal: AbortSignal): (error: unknown) => void {
-  return (error) => {
-    if (!signal.aborted) throw error;
-  };
+function pageUntil(page: Page, until: Uint8Array | undefined): Page {
+  const end = until === undefined ? -1 : page.items.findIndex(({ key }) => Buffer.compare(key, until) > 0);
+  return end < 0 ? page : { items: page.items.slice(0, end) };
 }

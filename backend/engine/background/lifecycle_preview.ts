@@ -11,7 +11,7 @@ import { isLocked } from '../versions/object_lock.ts';
 import { existingObject } from '../versions/targets.ts';
 import { NULL_VERSION, versioningOf } from '../versions/versioning.ts';
 import { KeyEvaluation, ruledVersion, ruleTime, type Evaluated, type Place } from './lifecycle_evaluation.ts';
-import { startsWith } from './lifecycle_pass.ts';
+import { startsWith } from '../../../s3db/key_bytes.ts';
 
 const maxExamples = 5;
 const maxScans = 20;

@@ -1,22 +1,27 @@
 import { Job } from '../../../base/job.ts';
-import { given } from '../../../base/given.ts';
-import { createHash } from 'node:crypto';
+import { bytesEqual } from '../../../s3db/key_bytes.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
+import { readUsage } from '../../quotas/read_usage.ts';
 import { scanPages } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
-import { engineLease } from './engine_lease.ts';
-import { LifecyclePass, type PassPlace } from './lifecycle_pass.ts';
+import { engineLease, mayWork } from './engine_lease.ts';
+import { decodeProgress, digestOfRules } from './lifecycle_progress.ts';
+import {
+  dayMs,
+  doLifecycleTask,
+  LifecycleRound,
+  type DueBucket,
+  type RoundOptions,
+} from './lifecycle_round.ts';
+import { SharedTasks } from './shared_tasks.ts';
 import { previewLifecycle } from './lifecycle_preview.ts';
 import type { LifecyclePreview, LifecyclePreviewRequest } from '../../backend.ts';
-import { decodeRecord, encodeRecord } from '../../../base/cbor_record.ts';
 import { STATE_KEYS } from '../rows/row_keys.ts';
 import { decodeBucket } from '../rows/rows.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { findBucket } from '../read_bucket.ts';
 
-const VERSION = 1;
-const dayMs = 24 * 60 * 60 * 1000;
 const defaultTickMs = 60_000;
 const bucketsPerScan = 1000;
 const defaultRowsPerPage = 500;
@@ -30,33 +35,35 @@ export interface LifecycleOptions {
   readonly rowsPerPage?: number | undefined;
 }
 
-/** Row of table `state` with the progress of a bucket's rules. */
-interface Progress {
-  /** Digest of the rules. If they have changed, the work starts again. */
-  readonly rules: Uint8Array;
-  /** Time up to which the rules were executed: midnight (UTC), or any time with a debug day. */
-  readonly roundMs: number;
-  /** Position of an unfinished pass. Undefined if it was completed. */
-  readonly place: PassPlace | undefined;
-}
-
 /**
  * Executes lifecycle rules in the background. It makes a pass over each bucket with rules after midnight (UTC) and when
- * its rules change. Only one gateway does this at a time, and it stores its progress, so that another one can continue.
- * Two gateways at once would do no harm, because each deletion requires the version to be exactly as it was evaluated.
+ * its rules change. One gateway at a time leads, and it stores its progress, so that another one can continue. Two
+ * gateways on the same keys would do no harm, because each deletion requires the version to be exactly as it was evaluated.
  */
 export class LifecycleWorker {
-  readonly job = new Job({ name: 'lifecycle', scope: 'store', unit: 'rows' });
+  readonly job = new Job({
+    name: 'lifecycle',
+    scope: 'store',
+    unit: 'rows',
+    interval: { ms: () => dayMs, remedy: 'add gateways, or give the rules of large buckets a prefix' },
+  });
   readonly #context: EngineContext;
   readonly #debugDayMs: number | undefined;
-  readonly #rowsPerPage: number;
+  readonly #round: RoundOptions;
   readonly #loop: LeasedLoop;
+  readonly #shared: SharedTasks;
 
   constructor(context: EngineContext, options: LifecycleOptions & { readonly leaseMs: number }) {
     const { debugDayMs, tickMs, leaseMs } = options;
     this.#context = context;
-    this.#rowsPerPage = options.rowsPerPage ?? defaultRowsPerPage;
+    this.#round = { debugDayMs, rowsPerPage: options.rowsPerPage ?? defaultRowsPerPage, job: this.job };
     this.#debugDayMs = debugDayMs;
+    this.#shared = new SharedTasks(context, {
+      job: 'lifecycle',
+      leaseMs: leaseMs / 2,
+      askForHelp: (wantsHelp) => this.#loop.askForHelp(wantsHelp),
+      work: (order, run) => doLifecycleTask(context, { ...this.#round, order, run }),
+    });
     const pauseMs =
       tickMs ?? (debugDayMs === undefined ? defaultTickMs : Math.max(10, Math.floor(debugDayMs / 8)));
     this.#loop = new LeasedLoop({
@@ -64,6 +71,7 @@ export class LifecycleWorker {
       name: 'the lifecycle worker',
       jobs: [this.job],
       turn: (leased) => leasedRound(this.job, leased, (run) => this.#checkAll(run)),
+      help: (leased) => leasedRound(this.job, leased, (run) => this.#shared.help(run)),
       pauseMs,
       failure: 'could not execute lifecycle rules; will retry',
       logger: context.logger,
@@ -89,10 +97,7 @@ export class LifecycleWorker {
 
   /** Evaluates other rules as this worker would, and changes nothing. */
   preview(request: LifecyclePreviewRequest): Promise<LifecyclePreview> {
-    return previewLifecycle(this.#context, request, {
-      debugDayMs: this.#debugDayMs,
-      rowsPerPage: this.#rowsPerPage,
-    });
+    return previewLifecycle(this.#context, request, this.#round);
   }
 
   close(): Promise<void> {
@@ -101,6 +106,7 @@ export class LifecycleWorker {
 
   async #checkAll(run: LeasedRun): Promise<boolean> {
     const present = new Set<string>();
+    const due: DueBucket[] = [];
     for await (const page of scanPages(this.#context.state, {
       table: 'buckets',
       prefix: new Uint8Array(0),
@@ -113,43 +119,31 @@ export class LifecycleWorker {
         const bucket = (await findBucket(this.#context, name))?.row;
         if (bucket?.settings.has('lifecycle') !== true) continue;
         present.add(Buffer.from(bucket.id).toString('hex'));
-        await this.#checkBucket(bucket, run);
+        const progress = await this.#dueFrom(bucket);
+        if (progress !== undefined) due.push({ name, id: bucket.id, progress });
         if (!(await mayWork(run))) return false;
       }
     }
     await this.#deleteOldProgress(present);
-    return true;
+    return new LifecycleRound(this.#context, { ...this.#round, due }).run(run, this.#shared);
   }
 
-  async #checkBucket(bucket: LoadedBucket, run: LeasedRun): Promise<void> {
-    const rules = digestOf(bucket.settings.get('lifecycle') ?? '');
+  /** Returns where the bucket's pass begins or continues. Undefined if none is due. */
+  async #dueFrom(bucket: LoadedBucket): Promise<DueBucket['progress'] | undefined> {
+    const { state } = this.#context;
+    const rules = digestOfRules(bucket);
     const roundMs = this.#roundMs();
-    if (roundMs === undefined) return;
-    const before = await this.#progressOf(bucket);
-    const same = before !== undefined && Buffer.compare(before.rules, rules) === 0;
+    if (roundMs === undefined) return undefined;
+    const bytes = await state.get('state', STATE_KEYS.lifecycle(bucket.id));
+    const stored = bytes === undefined ? undefined : decodeProgress(bytes);
+    const before = stored !== undefined && bytesEqual(stored.rules, rules) ? stored : undefined;
     // Ignore a time far in the future: it was stored by a gateway with a wrong clock.
-    const isDone = same && before.place === undefined && before.roundMs >= roundMs;
-    if (isDone && before.roundMs < roundMs + 2 * dayMs) return;
+    const isDone = before !== undefined && before.place === undefined && before.roundMs >= roundMs;
+    if (isDone && before.roundMs < roundMs + 2 * dayMs) return undefined;
+    const expectedRows = before?.expectedRows ?? (await readUsage(state, bucket)).versions;
     // A pass that began before midnight continues from its position. The next pass finds what became due since.
-    const resumed = same && before.place !== undefined ? before : undefined;
-    const round = resumed?.roundMs ?? roundMs;
-    const pass = new LifecyclePass(this.#context, {
-      bucket,
-      debugDayMs: this.#debugDayMs,
-      signal: run.signal,
-      job: this.job,
-      rowsPerPage: this.#rowsPerPage,
-      from: resumed?.place ?? { table: 'versions' },
-      reached: async (place) => {
-        await this.#remember(bucket, { rules, roundMs: round, place });
-        return mayWork(run);
-      },
-    });
-    const outcome = await pass.run();
-    if (outcome === 'done') await this.#remember(bucket, { rules, roundMs: round, place: undefined });
-    if (outcome === 'undone') {
-      await this.#remember(bucket, { rules, roundMs: round, place: { table: 'versions' } });
-    }
+    if (before?.place !== undefined) return { ...before, place: before.place, expectedRows };
+    return { rules, roundMs, place: { table: 'versions' }, rows: 0, expectedRows };
   }
 
   /**
@@ -163,17 +157,6 @@ export class LifecycleWorker {
     return this.#debugDayMs === undefined ? Math.floor(nowMs / dayMs) * dayMs : Math.floor(nowMs);
   }
 
-  async #progressOf(bucket: LoadedBucket): Promise<Progress | undefined> {
-    const bytes = await this.#context.state.get('state', STATE_KEYS.lifecycle(bucket.id));
-    return bytes === undefined ? undefined : decodeProgress(bytes);
-  }
-
-  async #remember(bucket: LoadedBucket, progress: Progress): Promise<void> {
-    const { rules, roundMs, place } = progress;
-    const value = encodeRecord(VERSION, { rules, roundMs, ...place });
-    await this.#context.state.set('state', STATE_KEYS.lifecycle(bucket.id), value);
-  }
-
   /** Deletes the progress of buckets that no longer exist or have no rules. */
   async #deleteOldProgress(present: ReadonlySet<string>): Promise<void> {
     const prefix = STATE_KEYS.lifecyclePrefix();
@@ -182,30 +165,4 @@ export class LifecycleWorker {
       await this.#context.state.delete('state', key);
     }
   }
-}
-
-/** Decodes the row with the progress of a bucket's rules. */
-export function decodeProgress(bytes: Uint8Array): Progress {
-  const fields = decodeRecord(bytes, { kind: 'lifecycle progress', newest: VERSION });
-  const table = fields.optionalText('table');
-  const after = fields.optionalBytes('after');
-  return {
-    rules: fields.bytes('rules'),
-    roundMs: fields.integer('roundMs'),
-    place:
-      table === undefined
-        ? undefined
-        : {
-            table: table === 'multipart' ? 'multipart' : 'versions',
-            ...given({ after }),
-          },
-  };
-}
-
-function digestOf(text: string): Uint8Array {
-  return new Uint8Array(createHash('sha256').update(text, 'utf8').digest().subarray(0, 16));
-}
-
-async function mayWork({ signal, keep }: LeasedRun): Promise<boolean> {
-  return !signal.aborted && (await keep());
 }

@@ -146,6 +146,7 @@ export const STATE_KEYS = {
   lifecyclePrefix: (): Uint8Array => Buffer.from('engine:lifecycle:bucket:'),
   lifecycle: (bucketId: Uint8Array): Uint8Array =>
     Buffer.concat([Buffer.from('engine:lifecycle:bucket:'), bucketId]),
+  taskPrefix: (job: string): Uint8Array => Buffer.from(`engine:task:${job}:`),
   cleanupPrefix: (): Uint8Array => Buffer.from('engine:upload-cleanup:'),
   cleanup: (uploadId: Uint8Array): Uint8Array =>
     Buffer.concat([Buffer.from('engine:upload-cleanup:'), uploadId]),
