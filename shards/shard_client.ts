@@ -55,7 +55,16 @@ interface ShardClientOptions {
   readonly deadlineMs?: number;
   /** Aborts all calls that are under way. */
   readonly signal?: AbortSignal;
+  /** Connection to the same node for the shards of `background`. Default: the one for all other calls. */
+  readonly backgroundPeer?: Pick<Peer, 'call'> | undefined;
 }
+
+const backgroundTransfers: ReadonlySet<string> = new Set([
+  shardMethods.backgroundGet,
+  shardMethods.backgroundPut,
+  shardMethods.getMany,
+  shardMethods.putMany,
+]);
 
 /** Maximum size of bodies that are sent on the lane for small requests. Larger ones use the lane `bulk`. */
 const smallBodyBytes = 64 * 1024;
@@ -84,11 +93,13 @@ export class ShardClient implements ShardStorage {
   };
   readonly #older = bySingleCalls(this);
   readonly #peer: Peer;
+  readonly #backgroundPeer: Pick<Peer, 'call'>;
   readonly #deadlineMs: number;
   readonly #signal: AbortSignal | undefined;
 
   constructor(peer: Peer, options: ShardClientOptions = {}) {
     this.#peer = peer;
+    this.#backgroundPeer = options.backgroundPeer ?? peer;
     this.#deadlineMs = options.deadlineMs ?? 10_000;
     this.#signal = options.signal;
   }
@@ -105,6 +116,7 @@ export class ShardClient implements ShardStorage {
   with(options: ShardClientOptions): ShardClient {
     return new ShardClient(this.#peer, {
       deadlineMs: this.#deadlineMs,
+      backgroundPeer: this.#backgroundPeer,
       ...given({ signal: this.#signal }),
       ...options,
     });
@@ -252,7 +264,8 @@ export class ShardClient implements ShardStorage {
     } = {},
   ): Promise<CallResponse> {
     try {
-      return await this.#peer.call(method, request, {
+      const peer = backgroundTransfers.has(method) ? this.#backgroundPeer : this.#peer;
+      return await peer.call(method, request, {
         deadlineMs: this.#deadlineMs,
         lane: options.lane ?? 'small',
         ...given({ signal: anyOf(this.#signal, options.signal) }),

@@ -1,5 +1,6 @@
 import { takesShards, type Member, type MemberSet } from '../../backend/distributed/members/members.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
+import { systemClock } from '../../base/clock.ts';
 import type { DialedPeer } from '../../transport/peer.ts';
 import { ShardClient } from '../../shards/shard_client.ts';
 import { StoreClosedError } from '../../shards/errors.ts';
@@ -10,8 +11,9 @@ import type { ProcessContext } from '../process/context.ts';
 import { tracedStorage } from '../process/tracing/traced_ports.ts';
 import { dial } from '../process/dial.ts';
 import type { OwnNode } from '../shard_host/shard_nodes.ts';
-import { transportDriver } from '../process/transport_driver.ts';
+import { repairDriver, transportDriver } from '../process/transport_driver.ts';
 import { trustedAuthority, type TrustedAuthority } from '../process/trusted_authority.ts';
+import { PeerOnDemand } from './peer_on_demand.ts';
 
 /**
  * Deadline for the transfer of a whole shard. It is long because a slow client may delay an upload. If a node makes no
@@ -23,6 +25,7 @@ const shardCallMs = 600_000;
 interface Connection {
   readonly address: string;
   readonly peer: DialedPeer;
+  readonly backgroundPeer: PeerOnDemand | undefined;
   readonly storage: ShardClient;
 }
 
@@ -114,18 +117,32 @@ export class LiveNodes {
 
   #dial(member: Member): Connection {
     const { logger, config } = this.#context;
-    const peer = dial(this.#context, {
-      driver: transportDriver(config),
+    const place = {
       host: member.host,
       port: member.port,
       peer: `node-${member.id}`,
       authority: this.#authority,
+    };
+    const peer = dial(this.#context, {
+      ...place,
+      driver: transportDriver(config),
       onState: (state) => logger.info({ node: member.id, state }, 'shard node changed its state'),
     });
+    const driver = repairDriver(config);
+    const backgroundPeer =
+      driver &&
+      new PeerOnDemand({
+        // The first connection alone decides whether the node is up.
+        dial: () => dial(this.#context, { ...place, driver, onState: () => undefined }),
+        idleMs: shardCallMs,
+        clock: systemClock,
+        onCloseError: (err) => logger.warn({ err, peer: peer.id }, 'a connection did not close cleanly'),
+      });
     const connection = {
       address: addressOf(member),
       peer,
-      storage: new ShardClient(peer, { deadlineMs: shardCallMs }),
+      backgroundPeer,
+      storage: new ShardClient(peer, { deadlineMs: shardCallMs, backgroundPeer }),
     };
     this.#connections.set(member.id, connection);
     return connection;
@@ -133,7 +150,7 @@ export class LiveNodes {
 
   async #close(connection: Connection): Promise<void> {
     try {
-      await connection.peer.close();
+      await Promise.all([connection.peer.close(), connection.backgroundPeer?.close()]);
     } catch (error) {
       this.#context.logger.warn(
         { err: error, peer: connection.peer.id },

@@ -17,3 +17,12 @@ export function databaseDriver(config: Config): DriverName | Driver {
   const driver = transportDriver(config);
   return driver === 'auto' ? tcpFirstDriver : driver;
 }
+
+/**
+ * Returns the driver for a second connection to a shard node, which carries the shards of repair and rebalancing.
+ * Undefined if they use the ordinary one. Nobody waits for one of these shards, so what counts is the CPU time for each
+ * byte, and that is far lower over TCP.
+ */
+export function repairDriver(config: Config): Driver | undefined {
+  return transportDriver(config) === 'auto' ? tcpFirstDriver : undefined;
+}
