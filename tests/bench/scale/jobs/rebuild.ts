@@ -1,0 +1,92 @@
+/**
+ * Rebuilds one of twelve disks with real processes. `S3D_BENCH_SETUPS` lists what to measure: transport drivers for three
+ * hosts, and `one-process`. The first of them also serves GETs during a second rebuild.
+ */
+import { rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { writeTestConfig } from '../../../harness/test_config.ts';
+import type { Figure, JobBenchmark } from '../figures.ts';
+import { disks, ThreeHosts, type Rebuild } from '../three_hosts.ts';
+
+const setups = (process.env['S3D_BENCH_SETUPS'] ?? 'auto,http2,one-process').split(',');
+const smallBytes = 16 * 1024;
+const largeBytes = 16 * 1024 ** 2;
+/** Number of small objects that clients read. Both stores have them. */
+const readObjects = 60;
+const diskBytes = 16e12;
+const msPerDay = 86_400_000;
+
+export const benchmark: JobBenchmark = {
+  needsOnlyMetadata: false,
+  measure: async ({ objects, directory }) => {
+    const counts = {
+      small: Math.max(readObjects, Math.min(Math.round(objects / 10), 10_000)),
+      large: Math.max(16, Math.min(Math.round(objects / 1000), 96)),
+    };
+    const config = await writeTestConfig({ nodes: disks, databases: 3 });
+    const cluster = new ThreeHosts(config);
+    const figures: Figure[] = [];
+    try {
+      for (const kind of ['small', 'large'] as const) {
+        await cluster.start('one-process');
+        await cluster.fill('small', {
+          count: kind === 'small' ? counts.small : readObjects,
+          sizeBytes: smallBytes,
+        });
+        if (kind === 'large') await cluster.fill('large', { count: counts.large, sizeBytes: largeBytes });
+        await cluster.stop('SIGTERM');
+        await rename(config.basePath, join(directory, kind));
+        for (const setup of setups) {
+          await cluster.start(setup, join(directory, kind));
+          const name = `rebuild of a disk with a sample of ${kind} objects, ${setup}`;
+          const rebuild = await cluster.lose(0);
+          const cost = kind === 'small' ? smallCost(rebuild) : largeCost(rebuild);
+          figures.push({ name, cpuMs: rebuild.cpuMs, note: `${cost}; ${sharing(rebuild)}` });
+          if (setup === setups[0])
+            figures.push({ name: `${name}, beside GETs`, note: await besideGets(cluster) });
+          await cluster.stop('SIGKILL');
+        }
+      }
+      return figures;
+    } finally {
+      await cluster.stop('SIGKILL');
+      await config.remove();
+    }
+  },
+};
+
+function smallCost({ cpuMs, shards }: Rebuild): string {
+  return `${(cpuMs / shards).toFixed(2)} ms of CPU for each of ${shards} objects (at most 1)`;
+}
+
+function largeCost({ cpuMs, bytes }: Rebuild): string {
+  const secondsPerGb = cpuMs / 1000 / (bytes / 1e9);
+  const days = ((cpuMs / bytes) * diskBytes) / msPerDay;
+  return `${secondsPerGb.toFixed(1)} s of CPU a GB for ${Math.round(bytes / 1e6)} MB (at most 5), so 16 TB take ${days.toFixed(1)} days of one core`;
+}
+
+function sharing({ largestShare, firstShardMs }: Rebuild): string {
+  return `${Math.round(100 * largestShare)}% by one gateway; first shard after ${Math.round(firstShardMs)} ms (at most 5000)`;
+}
+
+/** Compares GETs during the rebuild of a further disk with those before its loss. */
+async function besideGets(cluster: ThreeHosts): Promise<string> {
+  const done = new AbortController();
+  const losing = sleep(3000)
+    .then(async () => ({ lostMs: performance.now(), ...(await cluster.lose(4)) }))
+    .finally(() => done.abort());
+  const [gets, rebuild] = await Promise.all([
+    cluster.read({ bucket: 'small', count: readObjects }, done.signal),
+    losing,
+  ]);
+  const { lostMs, decidedMs, firstShardMs, wallMs, bytes } = rebuild;
+  const p99 = (fromMs: number, toMs: number): string => {
+    const times = gets.flatMap(({ atMs, ms }) => (atMs >= fromMs && atMs < toMs ? [ms] : []));
+    const ms = times.sort((a, b) => a - b)[Math.floor(0.99 * times.length)];
+    return `${ms?.toFixed(1) ?? '-'} ms of ${times.length}`;
+  };
+  const days = (((wallMs - firstShardMs) / bytes) * diskBytes) / msPerDay;
+  // The first seconds of the GETs warm the processes up.
+  return `p99 ${p99(decidedMs, decidedMs + wallMs)} against ${p99(lostMs - 2000, lostMs)} before (at most twice); at this speed, 16 TB take ${days.toFixed(1)} days`;
+}
