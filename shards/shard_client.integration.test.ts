@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash, randomBytes, randomFillSync } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, describe, expect, it } from 'vitest';
 import { LogFullError, WalError } from '../wal/errors.ts';
@@ -15,6 +15,8 @@ import type {
   RecentShards,
   WholeShard,
 } from './shard_storage.ts';
+import { bufferPool } from '../base/buffer_pool.ts';
+import { http2Driver } from '../transport/drivers/http2.ts';
 import { http3Driver } from '../transport/drivers/http3.ts';
 import { PipeNetwork } from '../transport/drivers/pipe.ts';
 import { TransportError } from '../transport/errors.ts';
@@ -25,6 +27,32 @@ import { shardHandlers } from './shard_server.ts';
 import { collect, endless, failing, list, pieces, sha256, watched } from '../transport/testing/bodies.ts';
 import { Rig } from '../transport/testing/rig.ts';
 import type { Peer } from '../transport/transport.ts';
+
+describe.each(['current', 'older'])('pooled blocks that go over http2 to a node that is %s', (age) => {
+  const rig = new Rig({ driver: () => http2Driver, secure: true });
+  afterEach(() => rig.close());
+
+  it('arrive whole, and return to the pool', async () => {
+    const storage = new MemoryShards();
+    const calls = Object.entries(shardHandlers(storage).calls).filter(
+      ([method]) => age === 'current' || !/background|many/.test(method),
+    );
+    const client = new ShardClient(await rig.pair({ calls: Object.fromEntries(calls) }), {
+      deadlineMs: 60_000,
+    });
+    const sizeBytes = 256 * 1024;
+    const blocks = Array.from({ length: 20 }, () =>
+      bufferPool.lend(randomFillSync(bufferPool.take(sizeBytes))),
+    );
+    const digests = blocks.map((block) => sha256(Buffer.from(block)));
+    const stat = { sizeBytes, blockSizeBytes: sizeBytes, epoch: 1n };
+    const shards = blocks.map((block, index) => ({ ...key('a', index), ...stat, pieces: [block] }));
+    await client.background.putMany(shards);
+    const stored = await storage.background.getMany(shards);
+    expect(stored.map((shard) => shard && sha256(Buffer.concat(shard.pieces)))).toEqual(digests);
+    expect(blocks.filter(({ length }) => length === 0).length).toBeGreaterThan(0);
+  });
+});
 
 describe.each([
   ['pipe', { driver: () => new PipeNetwork().driver, secure: false }],

@@ -76,11 +76,7 @@ const smallBodyBytes = 64 * 1024;
 export class ShardClient implements ShardStorage {
   readonly background: BackgroundStorage = {
     put: async (shard, options, body, signal) => {
-      // A body can't be sent twice, so ask first whether the node knows the method.
-      const method = await orOlder(
-        this.#statMany([]).then((): string => shardMethods.backgroundPut),
-        () => Promise.resolve(shardMethods.put),
-      );
+      const method = (await this.#isOlder()) ? shardMethods.put : shardMethods.backgroundPut;
       return this.#put(method, { shard, options, body, signal });
     },
     get: (shard, range) =>
@@ -88,8 +84,8 @@ export class ShardClient implements ShardStorage {
     statMany: (shards) => orOlder(this.#statMany(shards), () => this.#older.statMany(shards)),
     getMany: (shards, signal) =>
       orOlder(this.#getMany(shards, signal), () => this.#older.getMany(shards, signal)),
-    putMany: (shards, signal) =>
-      orOlder(this.#putMany(shards, signal), () => this.#older.putMany(shards, signal)),
+    putMany: async (shards, signal) =>
+      (await this.#isOlder()) ? this.#older.putMany(shards, signal) : this.#putMany(shards, signal),
   };
   readonly #older = bySingleCalls(this);
   readonly #peer: Peer;
@@ -229,6 +225,14 @@ export class ShardClient implements ShardStorage {
     const start = performance.now();
     await this.#call(shardMethods.ping, {});
     return performance.now() - start;
+  }
+
+  /** Asks whether the node lacks the methods of `background`. Writes can't just try, because sending uses their bytes up. */
+  #isOlder(): Promise<boolean> {
+    return orOlder(
+      this.#statMany([]).then(() => false),
+      () => Promise.resolve(true),
+    );
   }
 
   async #statMany(shards: readonly ShardKey[]): Promise<readonly (ShardStat | undefined)[]> {

@@ -55,7 +55,10 @@ export interface BackgroundStorage extends Pick<ShardStorage, 'get' | 'put'> {
   statMany(shards: readonly ShardKey[]): Promise<readonly (ShardStat | undefined)[]>;
   /** Reads and checks whole shards. Undefined stands for one that is missing, damaged or of another size. */
   getMany(shards: readonly WantedShard[], signal?: AbortSignal): Promise<readonly (WholeShard | undefined)[]>;
-  /** Resolves when all shards are durable. After an error, some of them may be stored, each of them completely. */
+  /**
+   * Resolves when all shards are durable. After an error, some of them may be stored, each of them completely. Pieces
+   * that are lent by the buffer pool may be gone afterwards.
+   */
   putMany(shards: readonly NewShard[], signal?: AbortSignal): Promise<void>;
 }
 

@@ -46,6 +46,10 @@ export class DuplexByteStream implements ByteStream {
 
   write(chunk: Uint8Array): boolean {
     if (this.#closed || this.#duplex.writableEnded || this.#duplex.destroyed) return true;
+    return this.send(chunk);
+  }
+
+  protected send(chunk: Uint8Array): boolean {
     return this.#duplex.write(chunk);
   }
 

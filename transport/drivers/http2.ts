@@ -12,6 +12,7 @@ import {
 } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { formatAddress } from '../../base/address.ts';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import { connectAny } from '../connect_any.ts';
 import type {
   AcceptStream,
@@ -129,7 +130,24 @@ export async function listenHttp2(
 }
 
 function byteStreamOf(stream: Http2Stream): ByteStream {
-  return new DuplexByteStream(stream, () => stream.close(constants.NGHTTP2_CANCEL), bindingOf(stream));
+  return new Http2ByteStream(stream);
+}
+
+/** Returns the blocks of shards to the pool when they are sent, which saves most of the garbage collection. */
+class Http2ByteStream extends DuplexByteStream {
+  readonly #stream: Http2Stream;
+
+  constructor(stream: Http2Stream) {
+    super(stream, () => stream.close(constants.NGHTTP2_CANCEL), bindingOf(stream));
+    this.#stream = stream;
+  }
+
+  protected override send(chunk: Uint8Array): boolean {
+    return this.#stream.write(chunk, (error) => {
+      // A write that was cancelled may still be in the socket's queue.
+      if (!error && !this.#stream.destroyed && !this.#stream.closed) bufferPool.sent(chunk);
+    });
+  }
 }
 
 function bind(server: Http2SecureServer, port: number, address: string): Promise<number> {

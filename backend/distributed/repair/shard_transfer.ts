@@ -79,6 +79,8 @@ export class Transfer {
     const wanted = this.#wanted.filter((index) => !read.has(index));
     const present = nodes.map((_, index) => read.get(index));
     const rebuilt = wanted.length === 0 ? [] : codec.reconstruct(present, { wanted, lengthBytes });
+    // Several blocks would share their memory.
+    if (rebuilt.length === 1) for (const block of rebuilt) bufferPool.lend(block);
     for (const [index, pieces] of read) {
       if (!this.#wanted.includes(index)) for (const piece of pieces) bufferPool.sent(piece);
     }
