@@ -6,6 +6,9 @@ import { encodeLocator, type ContentLayout } from '../../../../backend/distribut
 import { defaultTiming } from '../../../../backend/distributed/ports.ts';
 import { NodeLineage } from '../../../../backend/distributed/repair/node_lineage.ts';
 import { OrphanAudit } from '../../../../backend/distributed/repair/orphan_audit.ts';
+import type { RepairPorts } from '../../../../backend/distributed/repair/repair_ports.ts';
+import { retireOperation } from '../../../../backend/distributed/repair/retired_rows.ts';
+import { RetiredSweep } from '../../../../backend/distributed/repair/retired_sweep.ts';
 import { encodeContent } from '../../../../backend/engine/rows/rows.ts';
 import { LocalState } from '../../../../backend/filesystem/local_state.ts';
 import type { GlobalState } from '../../../../backend/global_state.ts';
@@ -26,6 +29,7 @@ import { cpuMsOf, type Figure, type JobBenchmark, type Scale } from '../figures.
 const disks = 12;
 const rs = { data: 4, parity: 2 };
 const newObjects = 100;
+const movedPerDisk = 250;
 const rounds = 5;
 const rowsPerBatch = 10_000;
 const hourMs = 3_600_000;
@@ -91,6 +95,7 @@ async function measure({ objects, directory }: Scale): Promise<readonly Figure[]
     aheadMs += 2 * hourMs;
     recent.push(await costOf(newObjects * bulk.shards));
   }
+  const sweep = await measureSweep({ ...ports, contents, lineage });
   for (const store of stores) await store.close();
   await local.close();
 
@@ -111,7 +116,30 @@ async function measure({ objects, directory }: Scale): Promise<readonly Figure[]
       ...daily,
       note: `10^8 objects: ${cpuHours.toFixed(1)} hours of CPU, paced to ${hours.toFixed(0)} hours (target: under 24)`,
     },
+    sweep,
   ];
+}
+
+async function measureSweep(ports: RepairPorts & { readonly lineage: NodeLineage }): Promise<Figure> {
+  const { state, nodes } = ports;
+  const moved = nodes().flatMap((node) =>
+    Array.from({ length: movedPerDisk }, () => ({ node, shard: { contentId: randomBytes(32), index: 0 } })),
+  );
+  const options = { epoch: 1n, blockSizeBytes: 1 };
+  await Promise.all(moved.map(({ node, shard }) => node.storage.put(shard, options, bodyOf('x'))));
+  const operations = moved.map(({ node, shard }) =>
+    retireOperation({ ...shard, node: node.id }, { retiredMs: 0, epoch: options.epoch }),
+  );
+  await state.batch({ conditions: [], operations });
+  const counted = countedState(state);
+  const contents = new EngineContentIndex(counted.state);
+  const sweep = new RetiredSweep({ ...ports, state: counted.state, contents, delayMs: 0 });
+  const cpuMs = await cpuMsOf(() => sweep.sweep(run));
+  if (sweep.job.status().done !== moved.length) throw new Error('the sweep has left shards');
+  const { rowsRead, writes } = counted.counts;
+  const minutes = ((cpuMs / moved.length) * 1e7) / 60_000;
+  const note = `${writes} database writes; 10^7 shards: ${minutes.toFixed(0)} minutes of CPU`;
+  return { name: `sweep of ${moved.length} moved shards`, rowsRead, cpuMs, note };
 }
 
 /** Writes only the content rows, because the audit reads no other row of an object. */
