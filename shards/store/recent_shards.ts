@@ -53,8 +53,8 @@ export class RecentShardList {
     return this.#coverage?.filling === undefined ? this.#coverage?.firstPeriod : undefined;
   }
 
-  /** Takes over the stored value, before the log is replayed. */
-  set completeFrom(firstPeriod: number) {
+  /** Declares the list complete from this period on. The index calls this with the stored value, before any replay. */
+  trustFrom(firstPeriod: number): void {
     this.#coverage = { firstPeriod, filling: undefined };
   }
 
@@ -82,7 +82,7 @@ export class RecentShardList {
     const firstPeriod = Number(scan.since >> PERIOD_SHIFT);
     const isCovered = (): boolean => (this.completeFrom ?? Infinity) <= firstPeriod;
     if (!isCovered()) return this.#walk(scan, firstPeriod);
-    this.completeFrom = firstPeriod;
+    this.trustFrom(firstPeriod);
     await scan.checkpoint();
     await this.#prune();
     const keys = await this.#listed(firstPeriod, scan.startAfter);

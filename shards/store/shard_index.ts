@@ -487,7 +487,7 @@ export class ShardIndex {
     this.#shards = at(3);
     this.#liveBytes = at(4);
     this.#batch = at(5);
-    if (body.length >= 80) this.recent.completeFrom = at(9);
+    if (body.length >= 80) this.recent.trustFrom(at(9));
     if (newest !== this.#batch || markers !== Math.min(this.#batch, BATCH_MARKERS)) return false;
     for await (const [key] of this.#storage.entries(prefixRange(DROP_PREFIX))) {
       this.#drops.set(Buffer.from(key).readUInt32BE(1), true);
