@@ -127,11 +127,12 @@ it('leaves a small store to the leader, at full speed and without leases', async
 it('shares a store with many objects, and estimates what is left', async () => {
   await writeRows(sharedFromContents * 1.25, 100);
   cluster.setHost('a', 'down');
-  const leader = gateway();
-  for (let turn = 0; turn < 9; turn += 1) await leader.turn(oneStep);
+  // The estimate depends on the partitions that come first, so they are the same in every run.
+  const leader = gateway({ randomBytes: (count) => new Uint8Array(count) });
+  for (let turn = 0; turn < 25; turn += 1) await leader.turn(oneStep);
   expect(leader.wantsHelp).toBe(true);
   const { objects } = rebalanceLeft({ ...(await row()), lap: undefined }, 0);
-  expect(Math.abs(objects / (await holding(0)).length - 1)).toBeLessThan(0.5);
+  expect(Math.abs(objects / (await holding(0)).length - 1)).toBeLessThan(0.3);
 });
 
 it('rebuilds the content that lacks the most shards first', async () => {
