@@ -1,8 +1,3 @@
-/** Returns a text that identifies a shard: the ID of its content and its index. */
-export function shardName(shard: { readonly contentId: Uint8Array; readonly index: number }): string {
-  return `${Buffer.from(shard.contentId).toString('base64')}/${shard.index}`;
-}
-
 /**
  * Returns the content ID that directly precedes this one in byte order, the order in which shards are listed.
  * Undefined if all bytes are 0.
