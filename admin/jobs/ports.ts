@@ -6,6 +6,8 @@ export interface ListedJob extends JobStatus {
   /** ID of the shard node, for a job that each node runs. */
   readonly node?: number | undefined;
   readonly isPausable?: boolean;
+  /** Whether it must do a whole pass in each interval. */
+  readonly hasInterval?: boolean;
   /** How a pause endangers data. Undefined if it doesn't. */
   readonly pauseRisk?: string | undefined;
 }

@@ -113,8 +113,13 @@ export class JobBoard implements JobControl {
         isLocal ? undefined : this.#elsewhere(job),
       ]);
       const paused = { state: 'paused', isPaused: true, leftSeconds: undefined, delay: undefined } as const;
-      const { neverPauses, pauseRisk } = job.options;
-      const about = { node, isPausable: neverPauses === undefined, pauseRisk };
+      const { neverPauses, pauseRisk, interval } = job.options;
+      const about = {
+        node,
+        isPausable: neverPauses === undefined,
+        pauseRisk,
+        hasInterval: interval !== undefined,
+      };
       return { ...job.status(known, others), ...(isPaused === true ? paused : {}), ...about };
     });
     return (await Promise.all(listed)).sort(

@@ -22,3 +22,19 @@ it('has a series for each figure of a job that is known', async () => {
     's3d_job_errors_total{name="scrub",node="0"} 0',
   ]);
 });
+
+it('tells by how much a job with an interval misses it', async () => {
+  const registry = new Registry();
+  const job = { ...new Job({ name: 'scrub', scope: 'node', unit: 'bytes' }).status(), hasInterval: true };
+  const delay = { passSeconds: 30, intervalSeconds: 10, remedy: 'hurry' };
+  jobMetrics(registry, () =>
+    Promise.resolve([
+      { ...job, node: 0 },
+      { ...job, node: 1, delay },
+    ]),
+  );
+  expect((await registry.metrics()).match(/^s3d_job_overrun.*/gm)).toEqual([
+    's3d_job_overrun_ratio{name="scrub",node="0"} 0',
+    's3d_job_overrun_ratio{name="scrub",node="1"} 3',
+  ]);
+});

@@ -41,8 +41,11 @@ export function jobMetrics(registry: Registry, list: () => Promise<readonly List
     ),
     metric(
       's3d_job_overrun_ratio',
-      "Duration of a whole pass divided by the job's interval, only while it can't keep that interval",
-      ({ delay }) => delay && delay.passSeconds / delay.intervalSeconds,
+      "Duration of a whole pass divided by the job's interval if it can't keep that, and otherwise 0",
+      ({ delay, hasInterval }) => {
+        if (hasInterval !== true) return undefined;
+        return delay === undefined ? 0 : delay.passSeconds / delay.intervalSeconds;
+      },
     ),
     metric(
       's3d_job_last_run_timestamp_seconds',

@@ -196,6 +196,27 @@ describe('Upkeep', () => {
     expect(reports.length).toBe(2);
   });
 
+  it('continues a scrub after a restart, at the rate that the use of the disk allows', async () => {
+    for (const name of [1, 2, 3]) {
+      await put(name, name === 3 ? 50_000 : 100);
+      await store.log.roll();
+    }
+    const progress = async (): Promise<unknown> =>
+      JSON.parse(await readFile(path.join(directory, 'scrub.json'), 'utf8'));
+    // At this rate, the third segment takes a minute.
+    let upkeep = start({ scrubBytesPerSecond: 1000 });
+    await expect.poll(progress, { timeout: 10_000 }).toMatchObject({ next: 3 });
+    await upkeep.stop();
+    expect(upkeep.scrubber.job.status().share).toBeGreaterThan(0);
+
+    const use = vi.spyOn(store.pace, 'use', 'get');
+    const scrubbed = Promise.withResolvers<ScrubReport>();
+    upkeep = start({ onScrubbed: scrubbed.resolve });
+    expect(await scrubbed.promise).toMatchObject({ segments: 2, records: 51 });
+    expect(use).toHaveBeenCalled();
+    await upkeep.stop();
+  });
+
   it('scrubs when it is due, and remembers when it was', async () => {
     await put(1);
     let nowMs = 1_000_000;
