@@ -1,5 +1,6 @@
 import { hash, randomBytes } from 'node:crypto';
 import { beforeEach, expect, it, vi } from 'vitest';
+import { systemClock } from '../../../base/clock.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { partitionOf } from '../../partitions.ts';
@@ -9,6 +10,7 @@ import { MemoryNode } from '../testing/memory_node.ts';
 import { RepairQueue, sharedBacklog, type RepairQueueOptions } from './repair_queue.ts';
 import { hasRepairs, repairOperation } from './repair_rows.ts';
 import { sampleRepairs } from './repair_sample.ts';
+import { RepairWorker } from './repair_worker.ts';
 
 const { signal } = new AbortController();
 const run = { signal, outdated: signal, keep: () => Promise.resolve(true) };
@@ -112,6 +114,27 @@ it('shares a few large objects', async () => {
   await queue(20, { sizeBytes: sharedBacklog.bytes / 8 });
   await passWith(worker('a'), [worker('b')]);
   expect(new Set(begun.map(({ by }) => by))).toEqual(new Set('ab'));
+});
+
+it('gets help from the worker of another process', async () => {
+  await queue(20, { sizeBytes: sharedBacklog.bytes });
+  const helped = Promise.withResolvers<undefined>();
+  const workers = ['a', 'b'].map((holder) => {
+    const repairer: RepairQueueOptions['repairer'] = {
+      spareShards: () => 2,
+      repairMany: async (requests) => {
+        // Whoever begins can't finish alone.
+        if (begun.some(({ by }) => by !== holder)) helped.resolve(undefined);
+        begun.push({ id: '', by: holder });
+        await helped.promise;
+        return requests.map(() => ({ status: 'fulfilled', value: 'whole' }));
+      },
+    };
+    const ports = { state, clock: systemClock, logger: quietLogger, randomBytes };
+    return RepairWorker.open({ ...ports, holder, repairer, idleMs: 5 });
+  });
+  await expect.poll(() => hasRepairs(state)).toBe(false);
+  await Promise.all(workers.map((one) => one.close()));
 });
 
 it('orders a large backlog by the nodes that are down, and counts each waiting row once', async () => {
