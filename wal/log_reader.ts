@@ -60,23 +60,28 @@ export async function readRun(
   const [first] = positions;
   if (first === undefined) return [];
   const end = Math.max(...positions.map(({ offset, lengthBytes }) => offset + lengthBytes));
-  const run = Buffer.allocUnsafeSlow(end - first.offset);
+  const run = bufferPool.take(end - first.offset);
   let count = 0;
   try {
     count = await source.files.withFile(first.segment, (file) => file.read(run, first.offset));
   } catch (error) {
     if (!hasCode(error, 'EIO') && !(error instanceof SegmentNotFoundError)) throw error;
   }
-  return positions.map((position) => {
+  const records = positions.map((position) => {
     const from = position.offset - first.offset;
     if (from + position.lengthBytes > count) return undefined;
     try {
-      return checkRecord(source, { bytes: run.subarray(from, from + position.lengthBytes), position });
+      // A copy lets go of the gaps, which can be far larger than the records.
+      const bytes = Buffer.from(run.subarray(from, from + position.lengthBytes));
+      return checkRecord(source, { bytes, position });
     } catch (error) {
       if (error instanceof RecordDamagedError) return undefined;
       throw error;
     }
   });
+  // After an error, the system may still use the memory.
+  if (count > 0) bufferPool.give(run.buffer);
+  return records;
 }
 
 function checkRecord(

@@ -32,7 +32,7 @@ const shardsAtOnce = 64;
 /** Number of reads at a time. A client's read may have to wait for their seeks. */
 const readsAtOnce = 4;
 /** Shards with at most this gap between them are read together, because the gap costs less than another call. */
-const maxGapBytes = 16 * 1024;
+const maxGapBytes = 64 * 1024;
 const maxRunBytes = 512 * 1024;
 
 interface FoundShard {
@@ -142,6 +142,5 @@ function continues(run: Run, { entry, position }: FoundShard): boolean {
 function shardIn(record: StoredRecord | undefined, { key, entry }: FoundShard): WholeShard | undefined {
   if (record?.type !== RECORD_BLOCK) return undefined;
   if (!encodeBlockKey(key, { putId: entry.putId, number: 0 }).equals(record.key)) return undefined;
-  // A copy lets go of the gaps, which can be far larger than the shards.
-  return { epoch: entry.epoch, pieces: [Buffer.from(record.payload)] };
+  return { epoch: entry.epoch, pieces: [record.payload] };
 }
