@@ -1,6 +1,6 @@
 import { formatAddress } from '../../base/address.ts';
 import { mintRequestId } from '../request_id.ts';
-import { ConnectionLostError, messageOf } from './failures.ts';
+import { ConnectionLostError, messageOf, sqlState } from './failures.ts';
 import { PendingBatch } from './pending_batch.ts';
 import { attemptRound } from './round.ts';
 import { readFacts, type ServerFacts } from './server_facts.ts';
@@ -23,6 +23,8 @@ export type ServerStatus = { readonly address: string } & (
       readonly isBlocked?: boolean;
       /** Reasons why writes can be lost or can't succeed, one line each. */
       readonly risks: readonly string[];
+      /** What keeps the server from removing deleted rows, one line each. */
+      readonly oldSnapshots?: readonly string[];
     }
 );
 
@@ -30,12 +32,23 @@ const details = `select case when pg_is_in_recovery() then pg_last_wal_replay_ls
   pg_total_relation_size(to_regclass('s3d_rows')), current_setting('fsync'), current_setting('synchronous_standby_names'),
   to_json(array(select application_name from pg_stat_replication))`;
 
+/** A snapshot is old after this time, or after this many transactions: most users can't see when those of others began. */
+const oldSnapshot = { minutes: 10, transactions: 100_000 };
+const selectOldSnapshots = `select 'the transaction of process ' || pid from pg_stat_activity
+    where usesysid is not null and (datname = current_database() or datname is null)
+      and (greatest(age(backend_xmin), age(backend_xid)) >= $1::int
+        or coalesce(backend_xmin, backend_xid) is not null and xact_start <= now() - make_interval(mins => $2::int))
+  union all select 'the replication slot ' || slot_name from pg_replication_slots where age(xmin) >= $1::int
+  union all select 'the prepared transaction ' || gid from pg_prepared_xacts
+    where database = current_database() and prepared <= now() - make_interval(mins => $2::int)
+  limit 5`;
+
 /** Asks each host of the URL for its state, over a new connection. */
-export function serverStatuses(login: Login): Promise<ServerStatus[]> {
-  return Promise.all(login.url.hosts.map((host) => statusOf(host, login)));
+export function serverStatuses(login: Login, old = oldSnapshot): Promise<ServerStatus[]> {
+  return Promise.all(login.url.hosts.map((host) => statusOf(host, { login, old })));
 }
 
-async function statusOf(host: PostgresHost, login: Login): Promise<ServerStatus> {
+async function statusOf(host: PostgresHost, { login, old }: { readonly login: Login; readonly old: typeof oldSnapshot }): Promise<ServerStatus> {
   const address = formatAddress(host);
   let session: Session | undefined;
   try {
@@ -59,11 +72,27 @@ async function statusOf(host: PostgresHost, login: Login): Promise<ServerStatus>
         ? ['synchronous_standby_names is empty, so a failover can lose acknowledged writes']
         : []),
     ];
-    return { ...status, positionBytes: Number(position), sizeBytes: Number(size), isBlocked, risks };
+    const oldSnapshots = role === 'primary' ? await findOldSnapshots(session, old) : [];
+    return { ...status, positionBytes: Number(position), sizeBytes: Number(size), isBlocked, risks, oldSnapshots };
   } catch (error) {
     return { address, role: 'down', reason: messageOf(error) };
   } finally {
     session?.end('the status was read');
+  }
+}
+
+async function findOldSnapshots(session: Session, old: typeof oldSnapshot): Promise<string[]> {
+  try {
+    const [holders = []] = await session.run([{ text: selectOldSnapshots, values: [old.transactions, old.minutes] }]);
+    return holders.map(
+      ([holder]) =>
+        `${holder ?? ''} holds an old snapshot in PostgreSQL, so deleted rows stay and slow down listings; end it unless it is a backup`,
+    );
+  } catch (error) {
+    // An administrator may withhold these views, and the server is up all the same.
+    const isForbidden = sqlState(error) === '42501';
+    if (isForbidden) return [];
+    throw error;
   }
 }
 

@@ -215,6 +215,7 @@ export async function startDistributed(
         : []),
     ],
     obstacles: async () => [...(await cluster.obstacles()), ...clockObstacles(skew.skewsMs)],
+    warnings: async () => [...((await cluster.warnings?.()) ?? []), ...((await database.warnings?.()) ?? [])],
   };
   clusterMetrics(registry, { view, skewsMs: () => skew.skewsMs });
   const garbage = metadataMetrics(registry, {

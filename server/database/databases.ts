@@ -39,6 +39,8 @@ export interface ConnectedDatabase extends Database {
   readonly status: Pick<DatabaseStatus, 'read'>;
   /** Whether writes fail although reads may work. That can't happen in s3db, where both need the leader and a quorum. */
   readonly isFailing?: boolean;
+  /** Returns what slows the database down, one line each. */
+  readonly warnings?: () => Promise<readonly string[]>;
   /** Returns the replicas that belong to the cluster at present. */
   readonly replicas: () => readonly DbAddress[];
 }

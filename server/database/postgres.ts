@@ -1,6 +1,7 @@
 import type { Registry } from 'prom-client';
 import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 import { reusedFor } from '../../base/reused_for.ts';
+import { withTimeout } from '../../base/waiting.ts';
 import { isPassing, PostgresSetupError } from '../../s3db/postgres/failures.ts';
 import { PostgresDatabase } from '../../s3db/postgres/postgres_database.ts';
 import { serverStatuses, type ServerStatus } from '../../s3db/postgres/status.ts';
@@ -11,6 +12,8 @@ import type { ConnectedDatabase } from './databases.ts';
 
 /** Time for which the state of the servers is reused. Each reading costs them a new process. */
 const statusMs = 5000;
+/** Time for which warnings wait for that state. Readiness probes ask for them, and a silent standby must not delay those. */
+const warningsMs = 300;
 
 /**
  * Connects to the metadata in PostgreSQL.
@@ -39,7 +42,9 @@ export async function connectPostgres(
   }
   const read = async (): Promise<DatabaseView[]> =>
     (await statuses()).map((status, at) => ({ id: at + 1, ...viewOf(status, database.isDiskFull) }));
-  return Object.assign(database, { status: { read }, replicas: () => [] });
+  const warnings = async (): Promise<string[]> =>
+    (await withTimeout(statuses(), { ms: warningsMs, late: () => [] })).flatMap((status) => (status.role === 'down' ? [] : (status.oldSnapshots ?? [])));
+  return Object.assign(database, { status: { read }, warnings, replicas: () => [] });
 }
 
 function viewOf({ role }: ServerStatus, isFull: boolean): Omit<DatabaseView, 'id'> {

@@ -1,5 +1,7 @@
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { UnknownOutcomeError } from '../../../s3db/errors.ts';
+import { serverStatuses } from '../../../s3db/postgres/status.ts';
+import { parsePostgresUrl } from '../../../s3db/postgres/url.ts';
 import { PostgresServer } from '../../harness/postgres_server.ts';
 import { throughPgBouncer } from './pgbouncer.ts';
 import { creation, openDatabase, patience, statusOf } from './support.ts';
@@ -152,4 +154,22 @@ describe('`db status`', () => {
       problems: [expect.stringMatching(/^a test write failed: .*"refusal"/)],
     });
   });
+});
+
+test("names another user's transaction whose snapshot keeps deleted rows", async () => {
+  const database = await open();
+  const oldSnapshots = async (old?: { minutes: number; transactions: number }) => {
+    const [status] = await serverStatuses({ url: parsePostgresUrl(url) }, old);
+    return status?.role === 'primary' ? status.oldSnapshots : status;
+  };
+  const soon = { minutes: 10, transactions: 20 };
+  const reader = await server.connect(name);
+  onTestFinished(() => reader.end());
+  await reader.query('begin isolation level repeatable read');
+  const { rows: [own] } = await reader.query<{ pid: number }>('select pg_backend_pid() as pid');
+  for (let i = 0; i < soon.transactions; i++) await database.batch(newRow());
+  expect(await oldSnapshots()).toEqual([]);
+  expect(await oldSnapshots(soon)).toEqual([expect.stringContaining(`process ${own?.pid} holds an old snapshot`)]);
+  await reader.query('commit');
+  expect(await oldSnapshots(soon)).toEqual([]);
 });
