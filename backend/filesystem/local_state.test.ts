@@ -39,6 +39,9 @@ test('the backend compacts a deleted range by itself', async () => {
     await rm(basePath, { recursive: true });
   });
   const keys = Array.from({ length: 3000 }, (_, row) => Buffer.from(`queue/${row}`));
-  await state.batch({ conditions: [], operations: keys.map((key) => ({ type: 'delete', table: 'state', key })) });
+  await state.batch({
+    conditions: [],
+    operations: keys.map((key) => ({ type: 'delete', table: 'state', key })),
+  });
   await expect.poll(() => compact.mock.settledResults).toEqual([{ type: 'fulfilled', value: undefined }]);
 });

@@ -18,7 +18,7 @@ export interface CheckOptions {
 }
 
 /** Keys that a read has looked at, with both ends. A missing end is open. */
-export interface KeySpan {
+interface KeySpan {
   readonly first: Uint8Array | undefined;
   readonly last: Uint8Array | undefined;
   /** Side on which an iterator has also looked at the next row of each level. */
@@ -258,7 +258,7 @@ export async function forgetCheck(directory: string): Promise<void> {
 }
 
 function linkName({ name }: LiveTable): string {
-  return name.replace(/\w+$/, 'unchecked');
+  return name.replace(/(?:ldb|sst)$/, 'unchecked');
 }
 
 /** Returns the tables of a level that a read has looked at. */

@@ -48,7 +48,10 @@ export function serverStatuses(login: Login, old = oldSnapshot): Promise<ServerS
   return Promise.all(login.url.hosts.map((host) => statusOf(host, { login, old })));
 }
 
-async function statusOf(host: PostgresHost, { login, old }: { readonly login: Login; readonly old: typeof oldSnapshot }): Promise<ServerStatus> {
+async function statusOf(
+  host: PostgresHost,
+  { login, old }: { readonly login: Login; readonly old: typeof oldSnapshot },
+): Promise<ServerStatus> {
   const address = formatAddress(host);
   let session: Session | undefined;
   try {
@@ -73,7 +76,14 @@ async function statusOf(host: PostgresHost, { login, old }: { readonly login: Lo
         : []),
     ];
     const oldSnapshots = role === 'primary' ? await findOldSnapshots(session, old) : [];
-    return { ...status, positionBytes: Number(position), sizeBytes: Number(size), isBlocked, risks, oldSnapshots };
+    return {
+      ...status,
+      positionBytes: Number(position),
+      sizeBytes: Number(size),
+      isBlocked,
+      risks,
+      oldSnapshots,
+    };
   } catch (error) {
     return { address, role: 'down', reason: messageOf(error) };
   } finally {
@@ -83,7 +93,9 @@ async function statusOf(host: PostgresHost, { login, old }: { readonly login: Lo
 
 async function findOldSnapshots(session: Session, old: typeof oldSnapshot): Promise<string[]> {
   try {
-    const [holders = []] = await session.run([{ text: selectOldSnapshots, values: [old.transactions, old.minutes] }]);
+    const [holders = []] = await session.run([
+      { text: selectOldSnapshots, values: [old.transactions, old.minutes] },
+    ]);
     return holders.map(
       ([holder]) =>
         `${holder ?? ''} holds an old snapshot in PostgreSQL, so deleted rows stay and slow down listings; end it unless it is a backup`,

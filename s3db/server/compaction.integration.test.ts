@@ -9,6 +9,8 @@ test('each replica compacts a deleted range by itself', async () => {
   const keys = Array.from({ length: 3000 }, (_, row) => Buffer.from(`queue/${row}`));
   const operations = keys.map((key) => ({ type: 'delete' as const, table: 'state', key }));
   await cluster.servers.get(1)!.database().batch({ conditions: [], operations }, { deadlineMs: 60_000 });
-  await expect.poll(() => compact.mock.settledResults.map(({ type }) => type)).toEqual(['fulfilled', 'fulfilled']);
+  await expect
+    .poll(() => compact.mock.settledResults.map(({ type }) => type))
+    .toEqual(['fulfilled', 'fulfilled']);
   expect(new Set(compact.mock.contexts).size).toBe(2);
 });

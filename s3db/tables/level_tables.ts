@@ -45,7 +45,7 @@ export interface TablesMemory {
   readonly writeBufferBytes?: number;
 }
 
-export type TablesOptions = TablesMemory & Pick<LevelStoreOptions, 'check'>;
+type TablesOptions = TablesMemory & Pick<LevelStoreOptions, 'check'>;
 
 /** Opens a Level database with tables. Creates it if it is missing. */
 export function openBytesLevel(directory: string, options: TablesOptions = {}): Promise<BytesLevel> {

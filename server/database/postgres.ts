@@ -43,7 +43,9 @@ export async function connectPostgres(
   const read = async (): Promise<DatabaseView[]> =>
     (await statuses()).map((status, at) => ({ id: at + 1, ...viewOf(status, database.isDiskFull) }));
   const warnings = async (): Promise<string[]> =>
-    (await withTimeout(statuses(), { ms: warningsMs, late: () => [] })).flatMap((status) => (status.role === 'down' ? [] : (status.oldSnapshots ?? [])));
+    (await withTimeout(statuses(), { ms: warningsMs, late: () => [] })).flatMap((status) =>
+      status.role === 'down' ? [] : (status.oldSnapshots ?? []),
+    );
   return Object.assign(database, { status: { read }, warnings, replicas: () => [] });
 }
 

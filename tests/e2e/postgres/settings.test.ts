@@ -166,10 +166,14 @@ test("names another user's transaction whose snapshot keeps deleted rows", async
   const reader = await server.connect(name);
   onTestFinished(() => reader.end());
   await reader.query('begin isolation level repeatable read');
-  const { rows: [own] } = await reader.query<{ pid: number }>('select pg_backend_pid() as pid');
+  const {
+    rows: [own],
+  } = await reader.query<{ pid: number }>('select pg_backend_pid() as pid');
   for (let i = 0; i < soon.transactions; i++) await database.batch(newRow());
   expect(await oldSnapshots()).toEqual([]);
-  expect(await oldSnapshots(soon)).toEqual([expect.stringContaining(`process ${own?.pid} holds an old snapshot`)]);
+  expect(await oldSnapshots(soon)).toEqual([
+    expect.stringContaining(`process ${own?.pid} holds an old snapshot`),
+  ]);
   await reader.query('commit');
   expect(await oldSnapshots(soon)).toEqual([]);
 });
