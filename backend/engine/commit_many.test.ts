@@ -173,7 +173,7 @@ it.each(['Enabled', 'Suspended'])(
       },
       { requiredKeys: ['key'] },
     );
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(wanted, { minLength: 2, maxLength: 12, size: 'max' }),
       async (all) => {
         const single = await after(async () => {

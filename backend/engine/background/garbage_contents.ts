@@ -221,7 +221,10 @@ export class ContentSweep {
       const request = { table: 'objects', prefix: deletedPrefix(), limit: rowsPerPage } as const;
       const page = await state.scan({ ...request, ...given({ startAfter }) });
       const readMs = monotonicMs() - askedMs;
-      if (this.#isStopped || !(await mayWork(this.#options))) return this.#stop();
+      if (this.#isStopped || !(await mayWork(this.#options))) {
+        this.#stop();
+        return;
+      }
       const all = page.items.flatMap(garbageOf);
       const garbage = all.filter(({ contentId }) => partitionOf(contentId) < (part?.to ?? partitionCount));
       const freed = await visit(garbage);

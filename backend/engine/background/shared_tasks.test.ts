@@ -42,7 +42,9 @@ const deletes = ({ operations }: Batch): boolean =>
 
 /** Opens a gateway that takes no task before `released`, and takes over a silent one's soon. */
 function openLeader(released: () => Promise<unknown>, options: Partial<EngineOptions> = {}): Promise<Engine> {
-  const state = watched(async (batch) => void (hasKey(batch, 'partition-lease') && (await released())));
+  const state = watched(async (batch) => {
+    if (hasKey(batch, 'partition-lease')) await released();
+  });
   return fixture.another({ state, garbageLeaseMs: 100, ...options });
 }
 
