@@ -119,6 +119,7 @@ export async function openDistributed(
   const backend = await openWithKeys(context, () =>
     openEngine({
       type: 'distributed',
+      holder,
       state,
       data,
       region: config.region,
