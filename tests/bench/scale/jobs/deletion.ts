@@ -19,7 +19,8 @@ const bucket = 'scale';
 const region = 'us-east-1';
 const keysPerRequest = 1000;
 const authorize = (): undefined => undefined;
-const expiredShare = 0.03;
+/** Shares of the objects that the rules read and expire. A pass over all would take minutes in the largest store. */
+const shares = { read: 0.1, expired: 0.02 };
 
 export const benchmark: JobBenchmark = {
   needsOnlyMetadata: true,
@@ -85,7 +86,7 @@ export const benchmark: JobBenchmark = {
       return [
         { name: 'DeleteObjects of 1,000 keys', growth: 'flat', ...request },
         {
-          name: 'lifecycle pass over all versions',
+          name: 'lifecycle pass over a tenth of the versions',
           growth: 'linear',
           ...pass,
           note: `${pass.note} ${expired}`,
@@ -103,17 +104,14 @@ export const benchmark: JobBenchmark = {
   },
 };
 
-/** Returns a rule that has all versions read, and rules that expire the first ones. */
 function rulesFor(objects: number): LifecycleRule[] {
   const digits = Math.floor(Math.log10(objects)) - 2;
-  const expiring = Array.from(
-    { length: Math.round((expiredShare * objects) / 10 ** digits) },
-    (_, at): LifecycleRule => {
-      const prefix = objectName(at * 10 ** digits).slice(0, -digits);
-      return { id: prefix, enabled: true, filter: { form: 'filter', prefix }, expiration: { dateMs: 0 } };
-    },
-  );
-  return [{ id: 'all', enabled: true, filter: { form: 'filter' }, expiration: { days: 365 } }, ...expiring];
+  const prefixes = objects / 10 ** digits;
+  return Array.from({ length: Math.round(shares.read * prefixes) }, (_, at) => {
+    const prefix = objectName(at * 10 ** digits).slice(0, -digits);
+    const expiration = at < Math.round(shares.expired * prefixes) ? { dateMs: 0 } : { days: 365 };
+    return { id: prefix, enabled: true, filter: { form: 'filter', prefix }, expiration };
+  });
 }
 
 /** Writes the content rows of all garbage, which `sortedObjects` lacks. Returns their number. */
