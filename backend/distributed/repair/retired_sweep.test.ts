@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { auditHaltedKey } from '../../lineage.ts';
+import type { Row } from '../../state_rows.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
 import { EngineContentIndex } from '../content_index.ts';
 import { encodeLocator } from '../locator.ts';
@@ -167,6 +168,19 @@ describe('with many rows', () => {
     expect(await callsAfter(5000)).toEqual([0, 0]);
     node.current = 'up';
     expect(await callsAfter(0)).toEqual([3, 3]);
+    expect(node.shards.size).toBe(0);
+  });
+
+  it('frees the copies on other nodes within minutes, however many rows a dead node has', async () => {
+    const dead = new MemoryNode(9);
+    dead.current = 'down';
+    members.push(dead);
+    const { key, value } = retireOperation({ ...shard, node: dead.id }, { retiredMs: 0, epoch }) as Row;
+    const page = { items: Array.from({ length: 1000 }, () => ({ key, value })), next: retiredPrefix };
+    const scan = vi.spyOn(state, 'scan');
+    for (let pages = 0; pages < 700; pages += 1) scan.mockResolvedValueOnce(page);
+    await sweeper.sweep(run);
+    await callsAfter(10 * 60_000);
     expect(node.shards.size).toBe(0);
   });
 

@@ -37,6 +37,8 @@ const rowsPerPage = 1000;
 const callsAtOnce = 64;
 /** Each row that a pass had to leave puts the next pass off by this time, which limits reads that achieve nothing. */
 const restPerRowMs = 1;
+/** A dead node can leave a row for each of its shards, and the other nodes need their space all the same. */
+const longestRestMs = 10 * 60_000;
 
 /**
  * Deletes old copies of shards some time after they were moved. No placement references them, because a batch that
@@ -87,7 +89,7 @@ export class RetiredSweep {
     const { nodes, clock } = this.#options;
     const stillAway = nodes().filter((node) => away.has(node.id) && node.state() !== 'up');
     if (stillAway.length < away.size) return true;
-    if (clock.monotonicMs() - endedMs < left * restPerRowMs) return false;
+    if (clock.monotonicMs() - endedMs < Math.min(left * restPerRowMs, longestRestMs)) return false;
     return refusing.size > 0 || this.#isDue(oldestMs);
   }
 
@@ -100,19 +102,19 @@ export class RetiredSweep {
   /** Deletes the copies of a page that are due. Resolves with the rows that are no longer needed. */
   async #freePage(rows: readonly Row[], pass: Pass): Promise<readonly Row[]> {
     const members = new Map(this.#options.nodes().map((node) => [node.id, node]));
-    const due = rows.filter(({ value }) => {
+    const isDue = ({ value }: Row): boolean => {
       const { retiredMs } = decodeRetiredRow(value);
       if (this.#isDue(retiredMs)) return true;
       pass.oldestMs = Math.min(pass.oldestMs, retiredMs);
       return false;
-    });
-    const byNode = Map.groupBy(due, ({ key }) => decodeRetiredKey(key).node);
+    };
+    const byNode = Map.groupBy(rows, ({ key }) => decodeRetiredKey(key).node);
     const freed = await mapInLanes([...byNode], 4, async ([id, own]) => {
       const node = members.get(id);
       // The shards of a former member don't count any more.
-      if (node === undefined) return own;
+      if (node === undefined) return own.filter(isDue);
       if (node.state() !== 'up') pass.away.add(id);
-      else if (!pass.refusing.has(id)) return this.#freeOn(node, { rows: own, pass });
+      else if (!pass.refusing.has(id)) return this.#freeOn(node, { rows: own.filter(isDue), pass });
       return [];
     });
     return freed.flat();
