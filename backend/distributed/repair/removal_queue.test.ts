@@ -69,6 +69,24 @@ it('deletes what is left on a node once it is back, and forgets nodes that never
   await cluster.store.close();
 });
 
+it('gets on where each turn has time for only one step', async () => {
+  const state = new MemoryState();
+  const node = new MemoryNode(0);
+  const operations = [removalOperation({ node: node.id, contentId: randomBytes(32), index: 0 })];
+  await state.batch({ conditions: [], operations });
+  const queue = new RemovalQueue({
+    ...{ state, clock: systemClock, timing: defaultTiming, logger: quietLogger },
+    contents: new EngineContentIndex(state),
+    nodes: () => [node],
+    lineage: { confirms: () => Promise.resolve(true) },
+  });
+  for (let turn = 0; turn < 2; turn += 1) {
+    let steps = 1;
+    await queue.drain({ ...run, keep: () => Promise.resolve(steps-- > 0) });
+  }
+  expect([node.deletes, state.rows.size]).toEqual([1, 0]);
+});
+
 it('reads one row of a node that is down, and goes on behind a node that refuses and over turns', async () => {
   const state = new MemoryState();
   const nodes = [0, 1, 2].map((id) => new MemoryNode(id));

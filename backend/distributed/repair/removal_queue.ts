@@ -57,6 +57,8 @@ export class RemovalQueue {
   readonly #options: RemovalQueueOptions;
   /** Position of the pass that is under way. */
   #startAfter: Uint8Array | undefined;
+  /** Number of rows to read next. The first row of a queue tells whose it is. */
+  #limit = 1;
 
   constructor(options: RemovalQueueOptions) {
     this.#options = options;
@@ -68,20 +70,19 @@ export class RemovalQueue {
    */
   async drain(run: LeasedRun): Promise<void> {
     const { state, nodes } = this.#options;
-    // The first row of a queue tells whose it is.
-    let limit = 1;
     while (!run.signal.aborted && (await run.keep())) {
       const place = given({ startAfter: this.#startAfter });
-      const { items } = await state.scan({ table: 'state', prefix, limit, ...place });
+      const { items } = await state.scan({ table: 'state', prefix, limit: this.#limit, ...place });
       const id = items[0] && nodeOf(items[0]);
       if (id === undefined || (await state.exists('state', auditHaltedKey))) {
         this.#startAfter = undefined;
+        this.#limit = 1;
         return;
       }
       const node = nodes().find((member) => member.id === id);
       const isAway = node !== undefined && node.state() !== 'up';
-      if (!isAway && limit === 1) {
-        limit = rowsPerPage;
+      if (!isAway && this.#limit === 1) {
+        this.#limit = rowsPerPage;
         continue;
       }
       const own = items.filter((row) => nodeOf(row) === id);
@@ -90,7 +91,7 @@ export class RemovalQueue {
       this.job.did(removed.length);
       const hasMore = removed.length === rowsPerPage;
       this.#startAfter = hasMore ? own.at(-1)?.key : Buffer.concat([prefixOf(id), afterAllShards]);
-      if (!hasMore) limit = 1;
+      if (!hasMore) this.#limit = 1;
     }
   }
 
