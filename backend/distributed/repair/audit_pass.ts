@@ -50,7 +50,7 @@ interface Walk {
   found: Orphan[] | undefined;
   /** Orphans that may be deleted now. */
   due: Orphan[];
-  /** Epochs of the shards that were listed, in an audit of recent ones. */
+  /** Ended epochs of the shards that were listed, in an audit of recent ones. */
   readonly epochs: Set<bigint>;
   /** Monotonic time until which the node is left out, because it didn't answer. */
   retryMs: number;
@@ -66,6 +66,14 @@ interface Placements {
   readonly byId: ReadonlyMap<string, ContentLayout['placement']>;
   /** Last ID of the range. Undefined if it has no end. */
   readonly until: Uint8Array | undefined;
+}
+
+/** Shards of one node that were compared with the metadata. */
+interface Step {
+  readonly shards: readonly ShardStat[];
+  readonly orphans: Orphan[];
+  /** Epochs that had not ended, so that their shards were left out. */
+  readonly live: ReadonlySet<bigint>;
 }
 
 const contentsPerStep = 1000;
@@ -113,7 +121,7 @@ export class AuditPass {
     return this.#walks.get(node)?.audit;
   }
 
-  /** Returns the epochs whose shards a node's audit has listed. */
+  /** Returns the epochs that had ended when a node's audit compared shards of them. */
   epochsOf(node: number): ReadonlySet<bigint> {
     return this.#walks.get(node)?.epochs ?? new Set();
   }
@@ -180,7 +188,7 @@ export class AuditPass {
       );
       const orphans = await this.#orphansAmong({ node, walk }, unnamed);
       if (orphans === undefined) continue;
-      this.#record(walk, { shards, orphans });
+      this.#record(walk, { shards, orphans, live });
       checked += shards.length;
     }
     job.did(checked);
@@ -273,18 +281,21 @@ export class AuditPass {
   }
 
   /** Counts the result of a step. It doesn't wait, so that a step that fails can be repeated. */
-  #record(walk: Walk, step: { readonly shards: readonly ShardStat[]; readonly orphans: Orphan[] }): void {
+  #record(walk: Walk, { shards, orphans, live }: Step): void {
     const { maxOrphans = defaultMaxOrphans, isFull } = this.#options;
     const { audit, listing } = walk;
-    const { shards, orphans } = step;
     listing.pass(shards.length);
-    if (!isFull) for (const { epoch } of shards) walk.epochs.add(epoch);
+    if (!isFull) for (const { epoch } of shards) if (!live.has(epoch)) walk.epochs.add(epoch);
     if (audit.stage === 'counting' || audit.mode === 'approved') {
       audit.shards += shards.length;
       audit.orphans += orphans.length;
     }
-    // A second search deletes no more orphans than the first has counted, because only that number was judged.
-    if (audit.stage === 'deleting') walk.due = orphans.slice(0, audit.orphans - audit.handled);
+    // Only the counted number was judged. If a second search finds more, rows may have been lost since.
+    if (audit.stage === 'deleting' && audit.handled + orphans.length > audit.orphans) {
+      this.add({ ...audit, stage: 'counting', at: undefined, shards: 0, orphans: 0, handled: 0 }, walk.checked);
+      return;
+    }
+    if (audit.stage === 'deleting') walk.due = orphans;
     else if (orphans.length > 0) {
       let kept = orphans.length;
       for (const { found } of this.#walks.values()) kept += found?.length ?? 0;

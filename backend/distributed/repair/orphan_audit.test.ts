@@ -481,14 +481,39 @@ describe('an audit that takes many turns', () => {
     expect(shardCount(cluster)).toBe(2 * count);
   });
 
-  it('deletes no more than it has counted when it searches again', async () => {
+  it('counts again when a second search finds more than the first', async () => {
     await addOrphans(10);
     const audit = openAudit({ maxOrphans: 5 });
     do await audit.auditIfDue(turnOf(1));
     while ((await audits())[0]?.stage !== 'deleting');
-    await addOrphans(500, 0.1);
+    for (let i = 1; i < 200; i += 1) await cluster.state.delete('objects', idOf(i));
     await audit.auditIfDue(run);
-    expect(shardCount(cluster)).toBe(2 * count + 500);
+    expect((await report()).awaitingApproval).toMatchObject([{ node: 0, orphans: 209 }]);
+    expect(shardCount(cluster)).toBe(2 * count + 10);
+  });
+
+  it.each([
+    ['by a clock that is behind', -1000, false],
+    ['and ends during it', 1000, true],
+  ])('checks an epoch later that begins during an audit of recent ones, %s', async (_, aheadMs, endsSoon) => {
+    const audit = openAudit();
+    await audit.auditIfDue(run);
+    const epoch = BigInt(clock.nowMs() + aheadMs) << 22n;
+    const node = cluster.nodes[0]!;
+    const scanRecent = node.scanRecent.bind(node);
+    node.scanRecent = async (scan) => {
+      node.scanRecent = scanRecent;
+      await cluster.state.set('state', epochKey(epoch), Buffer.of());
+      await store(0, Buffer.alloc(32, 0xfe), epoch);
+      await name(Buffer.alloc(32, 0xfe));
+      const page = await scanRecent(scan);
+      await store(0, Buffer.alloc(32, 0xfd), epoch);
+      if (endsSoon) await endEpochs();
+      return page;
+    };
+    await audit.audit({ ...run, approved: false });
+    await endEpochs();
+    expect(await audit.audit({ ...run, approved: false })).toMatchObject({ orphans: 1, deleted: 1 });
   });
 
   it('counts again after an operator has resumed with other metadata', async () => {

@@ -247,9 +247,11 @@ export class OrphanAudit {
     if (isApprovalUsed) more.push({ type: 'delete', table: 'state', key: auditApprovedKey });
     if (!(await this.#write(row, more))) return undefined;
     this.#progress = progress;
-    for (const { node, orphans, deleted } of recent) {
+    for (const { node, orphans, deleted, startedMs } of recent) {
       const epochs = deleted < orphans ? [] : [...this.#recent.epochsOf(node)];
-      this.#checked.set(node, new Set(epochs.filter((epoch) => !this.#liveAtStart.has(epoch))));
+      // An epoch that began or ended during the audit may have shards behind the audit's position.
+      const hadEnded = (epoch: bigint): boolean => epoch >> 22n <= startedMs && !this.#liveAtStart.has(epoch);
+      this.#checked.set(node, new Set(epochs.filter(hadEnded)));
     }
     for (const pass of [this.#full, this.#recent]) pass.drop(isOver);
     if (report !== undefined) this.#log(report);
