@@ -292,7 +292,10 @@ export class AuditPass {
     }
     // Only the counted number was judged. If a second search finds more, rows may have been lost since.
     if (audit.stage === 'deleting' && audit.handled + orphans.length > audit.orphans) {
-      this.add({ ...audit, stage: 'counting', at: undefined, shards: 0, orphans: 0, handled: 0 }, walk.checked);
+      this.add(
+        { ...audit, stage: 'counting', at: undefined, shards: 0, orphans: 0, handled: 0 },
+        walk.checked,
+      );
       return;
     }
     if (audit.stage === 'deleting') walk.due = orphans;
