@@ -176,7 +176,8 @@ describe('with many rows', () => {
     dead.current = 'down';
     members.push(dead);
     const { key, value } = retireOperation({ ...shard, node: dead.id }, { retiredMs: 0, epoch }) as Row;
-    const page = { items: Array.from({ length: 1000 }, () => ({ key, value })), next: retiredPrefix };
+    const items = Array.from({ length: 1000 }, () => ({ key, value }));
+    const page = { items, prefixes: [], truncated: true, next: retiredPrefix };
     const scan = vi.spyOn(state, 'scan');
     for (let pages = 0; pages < 700; pages += 1) scan.mockResolvedValueOnce(page);
     await sweeper.sweep(run);
