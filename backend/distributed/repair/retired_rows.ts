@@ -45,15 +45,11 @@ export function retiredPrefixOf(contentId: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns a function that tells whether an earlier copy of the content's shard waits for deletion on a node. No shard
- * may be stored in such a place, because the deletion could hit the new shard instead of the old copy. The batch that
- * places the shard needs `notRetired` as well, because a copy may have been retired in the meantime.
+ * Returns a function that tells for each of the contents whether an earlier copy of its shard waits for deletion on a
+ * node. No shard may be stored in such a place, because the deletion could hit the new shard instead of the old copy. The
+ * batch that places the shard needs `notRetired` as well, because a copy may have been retired in the meantime. One scan
+ * is enough for all contents if few rows lie between theirs.
  */
-export async function findRetired(state: GlobalState, contentId: Uint8Array): Promise<IsRetired> {
-  return (await findRetiredOfMany(state, [contentId]))(contentId);
-}
-
-/** Like `findRetired` for each of the contents. One scan is enough for all of them if few rows lie between theirs. */
 export async function findRetiredOfMany(
   state: GlobalState,
   contentIds: readonly Uint8Array[],

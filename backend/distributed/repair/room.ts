@@ -59,17 +59,6 @@ export class Room {
     return !this.#usage.has(node) || (this.#usage.get(node)?.freeBytes ?? 0) >= RESERVE_BYTES + shardBytes;
   }
 
-  /** Runs `attempt` again while a node turns out to be full. Each attempt must choose its nodes by `fits`. */
-  async passingOver<T>(attempt: () => Promise<T>): Promise<T> {
-    for (let left = this.#options.nodes().length; ; left -= 1) {
-      try {
-        return await attempt();
-      } catch (error) {
-        if (!this.noteFull(error) || left === 0) throw error;
-      }
-    }
-  }
-
   /** Returns whether the error says that a node is full. `fits` then passes over that node. */
   noteFull(error: unknown): boolean {
     if (!(error instanceof NodeFullError)) return false;

@@ -107,9 +107,14 @@ describe('crowded content', () => {
     await open();
     await writeCrowded(30);
     await cluster.scanner().scanIfDue(run);
-    const place = vi.spyOn(cluster.tools.mover, 'place').mockRejectedValue(new Error('no answer'));
+    const placeMany = vi
+      .spyOn(cluster.tools.mover, 'placeMany')
+      .mockImplementation(async (requests) =>
+        requests.map(() => ({ status: 'rejected', reason: new Error('no answer') })),
+      );
     await expect.poll(() => spreader.turn({ ...run, turnMs: 0 }), { interval: 1 }).toBe(false);
-    expect([place.mock.calls.length, cluster.warnings.length]).toEqual([30, 10]);
+    const batches = placeMany.mock.calls.map(([requests]) => requests.length);
+    expect([batches, cluster.warnings.length]).toEqual([[4, 16, 10], 10]);
   });
 
   it('is counted exactly in a short queue, and estimated in a long one', async () => {

@@ -1,7 +1,9 @@
+import assert from 'node:assert/strict';
 import { leasedRound } from '../../leased_loop.ts';
 import { Job } from '../../../base/job.ts';
 import { given } from '../../../base/given.ts';
 import type { Pace } from '../../../base/pace.ts';
+import type { Locator } from '../../data_store.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { removeUnchanged, type Row } from '../../state_rows.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
@@ -11,14 +13,15 @@ import type { ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
 import { isCrowded, isWeaker } from './crowding.ts';
 import { LimitedLog } from './limited_log.ts';
+import { MoveBatches } from './move_batches.ts';
 import type { RepairPorts } from './repair_ports.ts';
 import { crowdedPrefix, decodeRepairRow, rereadPauseMs } from './repair_rows.ts';
-import { findRetired, type IsRetired } from './retired_rows.ts';
+import { findRetiredOfMany, type IsRetired } from './retired_rows.ts';
 import { Room } from './room.ts';
 import type { ShardMover } from './shard_mover.ts';
 
 interface SpreaderOptions extends Omit<RepairPorts, 'timing'> {
-  readonly mover: Pick<ShardMover, 'place'>;
+  readonly mover: Pick<ShardMover, 'placeMany'>;
   /** Limits the number of metadata rows read per second. */
   readonly pace: Pace;
 }
@@ -32,9 +35,22 @@ interface Pass {
   waiting: number;
 }
 
+/** Row whose content is still crowded. */
+interface Crowded {
+  readonly row: Row;
+  readonly locator: Locator;
+  readonly content: ContentLayout;
+  /** Size of one shard. */
+  readonly bytes: number;
+}
+
+/** What the rows of one page are handled with. */
+interface Handling {
+  readonly members: readonly ShardNode[];
+  readonly signal: AbortSignal;
+}
+
 const rowsPerPage = 200;
-/** Number of objects (or parts of multipart objects) moved in parallel. */
-const atOnce = 4;
 
 /**
  * Works off the part of the repair queue that lists crowded content (see crowding.ts). It moves as few shards as
@@ -47,6 +63,7 @@ export class Spreader {
   readonly #placer: Placer;
   readonly #room: Room;
   readonly #log: LimitedLog;
+  readonly #batches: MoveBatches;
   #pass: Pass | undefined;
   /** The next pass begins at this time, or when the states of the members are no longer these. */
   #rest = { untilMs: -Infinity, nodeStates: '' };
@@ -64,6 +81,7 @@ export class Spreader {
     this.#placer = new Placer(options);
     this.#room = new Room('spread', options);
     this.#log = new LimitedLog(options);
+    this.#batches = new MoveBatches(options);
   }
 
   /** Works for about `turnMs` milliseconds. Resolves with whether there is more to do at once. */
@@ -109,49 +127,74 @@ export class Spreader {
     if (items.length === 0) return true;
     await pace.take(items.length, signal);
     await this.#room.refresh();
-    const members = nodes();
-    const left = [...items].reverse();
-    const lanes = Array.from({ length: atOnce }, async () => {
-      for (let row = left.pop(); row !== undefined; row = left.pop()) {
-        pass.at = row.key;
-        if (await this.#handle(row, { members, signal })) this.job.did(1);
-        else pass.waiting += 1;
-        if (signal.aborted || clock.monotonicMs() >= endMs) return;
-      }
-    });
-    await Promise.all(lanes);
+    const handling = { members: nodes(), signal };
+    const checked = await Promise.all(items.map((row) => this.#check(row, handling)));
+    const left = checked.filter((result) => typeof result === 'object');
+    this.job.did(checked.filter((result) => result === 'done').length);
+    while (left.length > 0) {
+      const before = left.length;
+      const moved = await this.#batches.next(left, (batch) => this.#move(batch, handling));
+      this.job.did(moved);
+      pass.waiting += before - left.length - moved;
+      if (signal.aborted || clock.monotonicMs() >= endMs) break;
+    }
     signal.throwIfAborted();
+    const taken = left[0] === undefined ? items.length : items.indexOf(left[0].row);
+    pass.waiting += checked.slice(0, taken).filter((result) => result === 'waits').length;
+    pass.at = items[taken - 1]?.key;
     return left.length === 0 && next === undefined;
   }
 
-  /** Resolves with false if the content waits. Never rejects. */
-  async #handle(
-    row: Row,
-    { members, signal }: { readonly members: readonly ShardNode[]; readonly signal: AbortSignal },
-  ): Promise<boolean> {
-    const { contents, state, mover } = this.#options;
+  /** Removes the row if its content is deleted or no longer crowded. Never rejects. */
+  async #check(row: Row, { members, signal }: Handling): Promise<Crowded | 'done' | 'waits'> {
+    const { contents, state } = this.#options;
     try {
       const queued = decodeLocator(decodeRepairRow(row.value).locator);
       // While a domain is away, its rows cost no request.
-      if (isCrowded(members, queued) && this.#goal(queued, { members }) === undefined) return false;
-      const { contentId } = queued;
-      const locator = await contents.find(contentId);
+      if (isCrowded(members, queued) && this.#goal(queued, { members }) === undefined) return 'waits';
+      const locator = await contents.find(queued.contentId);
       const content = locator && decodeLocator(locator);
-      if (content === undefined || !isCrowded(members, content)) return await removeUnchanged(state, row);
-      const isRetired = await findRetired(state, contentId);
-      return await this.#room.passingOver(async () => {
-        const goal = this.#goal(content, { members, isRetired });
-        if (goal === undefined) return false;
-        // The batch of the move removes the row, or writes it again.
-        return (await mover.place(contentId, { goal: () => goal, signal })).movedBytes > 0;
-      });
+      if (locator !== undefined && content !== undefined && isCrowded(members, content))
+        return { row, locator, content, bytes: shardLength(content) };
+      return (await removeUnchanged(state, row)) ? 'done' : 'waits';
     } catch (error) {
-      const contentId = Buffer.from(row.key.subarray(crowdedPrefix.length)).toString('hex');
-      if (signal.aborted) return false;
-      this.job.failed(error);
-      this.#log.warn({ err: error, contentId }, 'could not spread content over failure domains; will retry');
-      return false;
+      if (!signal.aborted) this.#failed(row, error);
+      return 'waits';
     }
+  }
+
+  /** Resolves with the number of contents that have moved. The batch of a move removes the row, or writes it again. */
+  async #move(batch: readonly Crowded[], { members, signal }: Handling): Promise<number> {
+    const { state, mover } = this.#options;
+    const ids = batch.map(({ content }) => content.contentId);
+    const retiredOf = await findRetiredOfMany(state, ids);
+    let moved = 0;
+    // Each retry leaves out one more full node.
+    for (let left = batch, retries = members.length; left.length > 0; retries -= 1) {
+      const moves = left.flatMap((crowded) => {
+        const { content } = crowded;
+        const nodes = this.#goal(content, { members, isRetired: retiredOf(content.contentId) });
+        return nodes === undefined ? [] : [{ ...crowded, goal: () => nodes }];
+      });
+      const results = await mover.placeMany(moves, { signal });
+      signal.throwIfAborted();
+      const again: Crowded[] = [];
+      for (const [at, move] of moves.entries()) {
+        const result = results[at];
+        assert(result !== undefined, 'the mover has no result for a move');
+        if (result.status === 'fulfilled') moved += result.value.movedBytes > 0 ? 1 : 0;
+        else if (this.#room.noteFull(result.reason) && retries > 0) again.push(move);
+        else this.#failed(move.row, result.reason);
+      }
+      left = again;
+    }
+    return moved;
+  }
+
+  #failed(row: Row, error: unknown): void {
+    const contentId = Buffer.from(row.key.subarray(crowdedPrefix.length)).toString('hex');
+    this.job.failed(error);
+    this.#log.warn({ err: error, contentId }, 'could not spread content over failure domains; will retry');
   }
 
   /** Returns nodes on which the content survives more failures. Undefined if there are none just now. */
