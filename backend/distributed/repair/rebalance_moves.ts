@@ -3,13 +3,13 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Job } from '../../../base/job.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Locator } from '../../data_store.ts';
-import type { ContentIndex } from '../content_index.ts';
 import type { ContentLayout } from '../locator.ts';
 import type { Membership, ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
 import { LimitedLog } from './limited_log.ts';
+import { MoveBatches } from './move_batches.ts';
 import type { Goal } from './rebalance_goal.ts';
-import type { Findings } from './rebalance_lap.ts';
+import { nothing, type Findings } from './rebalance_lap.ts';
 import type { Amount } from './rebalance_row.ts';
 import type { Room } from './room.ts';
 import { wantedPlacement, type ShardMover } from './shard_mover.ts';
@@ -17,7 +17,6 @@ import type { PlacementChange } from './transfers.ts';
 
 export interface MovesOptions {
   readonly mover: Pick<ShardMover, 'placeMany'>;
-  readonly contents: ContentIndex;
   readonly nodes: Membership;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -26,7 +25,7 @@ export interface MovesOptions {
 }
 
 /** Content with its locator as it was read. */
-interface ListedContent {
+export interface ListedContent {
   readonly locator: Locator;
   readonly content: ContentLayout;
 }
@@ -49,25 +48,20 @@ interface Planning {
   readonly findings: Findings;
 }
 
-export const mostAtOnce = 1000;
-/** A batch has this many objects however large they are, because the mover works on several at once. */
-const leastAtOnce = 4;
-const batchBytes = 256 * 1024 ** 2;
-/** Batches grow while they are quicker than this, and shrink when they take four times as long. */
-const quickBatchMs = 2000;
+type Moving = Planning & { readonly signal: AbortSignal };
 
-/**
- * Plans the moves of rebalancing, and hands them to the mover in batches. The first batches are small, so that the first
- * shards are safe at once and a full node refuses few. They stay short in time, because nothing interrupts one.
- */
+/** Plans the moves of rebalancing, and hands them to the mover in batches. */
 export class RebalanceMoves {
   readonly #options: MovesOptions & { readonly job: Job; readonly room: Room };
   readonly #log: LimitedLog;
-  #atOnce = leastAtOnce;
+  readonly #batches: MoveBatches;
+  /** Time from which `moveEarly` moves the next batch. */
+  #earlyFromMs = -Infinity;
 
   constructor(options: MovesOptions & { readonly job: Job; readonly room: Room }) {
     this.#options = options;
     this.#log = new LimitedLog(options);
+    this.#batches = new MoveBatches(options);
   }
 
   /** Plans the move of one object, and notes the full nodes that it should have had a shard on. */
@@ -92,34 +86,38 @@ export class RebalanceMoves {
     return { locator, content, nodes, avoided, before, after, isStuck, bytes };
   }
 
-  /** Removes the next batch from the front of the queue. */
-  takeBatch(queue: PlannedMove[]): PlannedMove[] {
-    const most = Math.min(this.#atOnce, this.#options.atOnce ?? mostAtOnce);
-    let bytes = 0;
-    const end = queue.findIndex(
-      (move, at) => ((bytes += move.bytes) > batchBytes && at >= leastAtOnce) || at === most,
-    );
-    return queue.splice(0, end === -1 ? queue.length : end);
+  /**
+   * Moves the next batch of the queue, and notes the content that still waits afterwards. Resolves with what has moved.
+   * @throws the signal's reason
+   */
+  moveNext(queue: PlannedMove[], work: Moving): Promise<Amount> {
+    return this.#batches.next(queue, (batch) => this.#move(batch, work));
   }
 
   /**
-   * Moves a batch, and notes the content that still waits afterwards. Resolves with what has moved.
-   * @throws the signal's reason
+   * Moves one batch of content that a later lap would move, the smallest first. This takes at most half of the time, so
+   * that the search for more urgent content goes on.
    */
-  async move(
-    batch: readonly PlannedMove[],
-    work: Planning & { readonly signal: AbortSignal },
-  ): Promise<Amount> {
-    const { clock, job, nodes } = this.#options;
+  async moveEarly(contents: readonly ListedContent[], work: Moving): Promise<Amount> {
+    const { clock } = this.#options;
     const startMs = clock.monotonicMs();
+    if (startMs < this.#earlyFromMs) return nothing;
+    const queue = contents.map((content) => this.plan(content, work)).filter(({ bytes }) => bytes > 0);
+    if (queue.length === 0) return nothing;
+    queue.sort((a, b) => a.bytes - b.bytes);
+    const moved = await this.moveNext(queue, work);
+    const endMs = clock.monotonicMs();
+    this.#earlyFromMs = endMs + (endMs - startMs);
+    return moved;
+  }
+
+  async #move(batch: readonly PlannedMove[], work: Moving): Promise<Amount> {
+    const { job, nodes } = this.#options;
     const movedBytes = new Map<ContentLayout, number>();
     // Each retry leaves out one more node.
     for (let left = batch, retries = 2 * nodes().length; left.length > 0; retries -= 1) {
       left = await this.#attempt(left, { ...work, movedBytes, mayRetry: retries > 0 });
     }
-    const tookMs = clock.monotonicMs() - startMs;
-    if (tookMs > 4 * quickBatchMs) this.#atOnce = Math.max(batch.length >> 1, leastAtOnce);
-    else if (tookMs < quickBatchMs) this.#atOnce = Math.max(this.#atOnce, 4 * batch.length);
     job.did(movedBytes.size);
     return { objects: movedBytes.size, bytes: movedBytes.values().reduce((sum, bytes) => sum + bytes, 0) };
   }
@@ -127,8 +125,7 @@ export class RebalanceMoves {
   /** Resolves with the moves to try again with other targets. */
   async #attempt(
     batch: readonly PlannedMove[],
-    work: Planning & {
-      readonly signal: AbortSignal;
+    work: Moving & {
       readonly movedBytes: Map<ContentLayout, number>;
       readonly mayRetry: boolean;
     },
@@ -169,10 +166,7 @@ export class RebalanceMoves {
         (id) => id !== null && (goal.leaving.has(id) || goal.lost.includes(id)),
       );
       if (blocked.length > 0 && isForced && mayRetry) {
-        const now =
-          outcome.movedBytes > 0 ? await this.#options.contents.find(content.contentId) : move.locator;
-        if (now === undefined) continue;
-        again.push(this.plan({ locator: now, content, avoided: [...avoided, ...blocked] }, work));
+        again.push(this.plan({ ...move, avoided: [...avoided, ...blocked] }, work));
         continue;
       }
       // A later pass takes a shard that has avoided a node to where it belongs.

@@ -145,6 +145,29 @@ it('rebuilds the content that lacks the most shards first', async () => {
   expect(new Set(missing)).toEqual(new Set([3, 2, 1, 0]));
 });
 
+it('begins to rebuild at once, and for half of the time, while it finds none of the least protected content', async () => {
+  await writeRows(sharedFromContents * 2, 100);
+  // No object has a shard on both nodes.
+  for (const host of 'ab') cluster.setHost(host, 'down');
+  for (const { contentId, placement } of await holding(0))
+    if (placement.includes(1)) await cluster.state.delete('objects', contentId);
+  const leader = gateway({
+    mover: oneByOne(async (...args) => {
+      await cluster.clock.advance(1000);
+      return place(...args);
+    }),
+  });
+  const movesOfTurns = async (): Promise<number> => {
+    moved = [];
+    for (let turn = 0; turn < 3; turn += 1) await leader.turn(oneStep);
+    expect(moved.filter(({ placement }) => !placement.some((id) => id! < 2))).toEqual([]);
+    return moved.length;
+  };
+  expect([await movesOfTurns(), await movesOfTurns()]).toEqual([4, 0]);
+  await cluster.clock.advance(4000);
+  expect([await movesOfTurns(), (await row()).lap?.number, (await row()).movedObjects]).toEqual([4, 3, 8]);
+});
+
 it('takes over the partition of a process that is gone, and declares no member empty before', async () => {
   await writeRows(100);
   await cluster.remove(0);
@@ -242,6 +265,26 @@ it('rests after a pass that could move nothing, until its time is over or a node
   expect([await triesOfTurn(), await triesOfTurn()]).toEqual([2, 0]);
   cluster.setHost('j', 'down');
   expect(await triesOfTurn()).toBe(2);
+});
+
+it('rests when a repeated pass leaves as much content waiting, although it has moved new content', async () => {
+  cluster.setHost('a', 'down');
+  await writeRows(10, 100);
+  const [stuck] = await holding(0);
+  const mover = oneByOne(async (contentId, options) => {
+    if (Buffer.compare(contentId, stuck!.contentId) !== 0) return place(contentId, options);
+    await cluster.clock.advance(1000);
+    return { state: 'waiting', movedBytes: 0 };
+  });
+  const leader = gateway({ mover });
+  const hasMoved = [];
+  for (let pass = 0; pass < 3; pass += 1) {
+    moved = [];
+    await writeRows(10, 100);
+    await leader.turn(run);
+    hasMoved.push(moved.length > 0);
+  }
+  expect(hasMoved).toEqual([true, true, false]);
 });
 
 it('has the workers of other processes help', async () => {

@@ -5,6 +5,7 @@ import type { GlobalState } from '../../global_state.ts';
 import type { ContentIndex, ContentPage } from '../content_index.ts';
 import { decodeLocator } from '../locator.ts';
 import { shardLength } from '../stripes.ts';
+import { mostAtOnce } from './move_batches.ts';
 import type { Goal } from './rebalance_goal.ts';
 import {
   advanced,
@@ -17,11 +18,11 @@ import {
   splitLap,
   type RunningRow,
 } from './rebalance_lap.ts';
-import { mostAtOnce, noteWaiting, type PlannedMove, type RebalanceMoves } from './rebalance_moves.ts';
+import { noteWaiting, type ListedContent, type PlannedMove, type RebalanceMoves } from './rebalance_moves.ts';
 import { readRebalanceRow, replaceRebalanceRow, type Amount } from './rebalance_row.ts';
 import { positionOf } from './repair_sample.ts';
 import { largestTransfers } from './transfers.ts';
-import { lastLap, urgencyOf, type Outage } from './urgency.ts';
+import { lastLap, rebuilds, urgencyOf, type Outage } from './urgency.ts';
 
 /** Number of contents in the store from which all processes share a lap. */
 export const sharedFromContents = 2000;
@@ -36,6 +37,8 @@ const collectMs = 500;
 const saveMs = 2000;
 /** Number of placements that are computed before requests of clients get their turn. */
 const plansPerTurn = 50;
+/** Number of contents that a step keeps for `moveEarly`. They are planned without a turn for clients. */
+const mostEarly = 200;
 /** Each conflict means that another process has stored its progress, so only a fault causes this many in a row. */
 const maxConflicts = 200;
 
@@ -63,6 +66,8 @@ export interface WalkOptions {
 /** Content that was read, and whose moves are not all done yet. */
 interface Step {
   readonly queue: PlannedMove[];
+  /** The most urgent of the content with a lost shard that was left to later laps. */
+  readonly early: ListedContent[];
   readonly findings: Findings;
   /** Position after this content. Undefined at the end of the walk's part. */
   until: Uint8Array | undefined;
@@ -109,7 +114,7 @@ export class RebalanceWalk {
     for await (const page of this.#pages()) {
       if (step === undefined) {
         await refresh();
-        step = { queue: [], findings: new Findings(), until: this.#cursor };
+        step = { queue: [], early: [], findings: new Findings(), until: this.#cursor };
         collectedMs = Math.min(clock.monotonicMs() + collectMs, endMs);
       }
       const from = step.until;
@@ -164,7 +169,10 @@ export class RebalanceWalk {
       if (goal.isRepairOnly && !goal.lost.some((id) => content.placement.includes(id))) continue;
       const urgency = urgencyOf(content, outage);
       if (urgency < this.#row.lap.number) {
+        if (urgency > findings.nextLap) step.early.length = 0;
         findings.nextLap = Math.max(findings.nextLap, urgency);
+        if (urgency === findings.nextLap && rebuilds(urgency) && step.early.length < mostEarly)
+          step.early.push({ locator, content });
         if (urgency > lastLap)
           findings.later = plus(findings.later, { objects: 1, bytes: shardLength(content) });
         continue;
@@ -187,8 +195,13 @@ export class RebalanceWalk {
     queue.sort((a, b) => a.bytes - b.bytes);
     const isUnknown = queue.length > 0 && (this.#row.ahead?.transfers ?? []).length === 0;
     if (isUnknown && !(await this.#save(step))) return false;
+    // There may be no content as urgent as this lap asks for, and only reading all rows shows that.
+    if (queue.length === 0 && this.#row.lap.found.objects + this.#unsaved.findings.found.objects === 0) {
+      const moved = await moves.moveEarly(step.early, { goal, findings, signal });
+      this.#unsaved.moved = plus(this.#unsaved.moved, moved);
+    }
     while (queue.length > 0) {
-      const moved = await moves.move(moves.takeBatch(queue), { goal, findings, signal });
+      const moved = await moves.moveNext(queue, { goal, findings, signal });
       this.#unsaved.moved = plus(this.#unsaved.moved, moved);
       if (queue.length === 0) break;
       // The objects of one step can take hours, and a node may be lost meanwhile.

@@ -4,6 +4,7 @@ import type { GlobalState } from '../../global_state.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { PartitionLeases } from '../../partitions.ts';
 import { scanPages } from '../../state_rows.ts';
+import type { ContentIndex } from '../content_index.ts';
 import { decodeEpochRow, epochPrefix } from '../epochs.ts';
 import type { Member, MemberSet } from '../members/members.ts';
 import { Placer } from '../members/placer.ts';
@@ -22,6 +23,7 @@ import { Room } from './room.ts';
 import { firstLap, lastLap, rebuilds, type Outage } from './urgency.ts';
 
 export interface RebalancerOptions extends MovesOptions {
+  readonly contents: ContentIndex;
   readonly state: GlobalState;
   readonly members: () => MemberSet;
   /**
@@ -56,7 +58,7 @@ interface Work {
   readonly currentGoal: () => Goal;
 }
 
-/** A pass that could move nothing is repeated after this many times its duration, or when a node comes or goes. */
+/** A pass that got no further is repeated after this many times its duration, or when a node comes or goes. */
 const restFactor = 4;
 const longestRestMs = 3_600_000;
 
@@ -88,6 +90,8 @@ export class Rebalancer {
   /** Lap that this process leads. Undefined while none runs. */
   #lap: RebalanceLap | undefined;
   #rest: { readonly untilMs: number; readonly down: string } | undefined;
+  /** Number of contents that waited before the running pass, if this process began it as a repetition. Otherwise 0. */
+  #waitedBefore = 0;
   /** Name of the last goal whose empty members this process has reported. */
   #reportedGoal: string | undefined;
 
@@ -287,6 +291,7 @@ export class Rebalancer {
     const { clock, logger } = this.#options;
     if (before === undefined) logger.info({ reasons: goal.reasons }, 'rebalancing started');
     this.#rest = undefined;
+    this.#waitedBefore = before?.waiting ?? 0;
     return {
       goal: goal.name,
       reasons: goal.reasons,
@@ -337,7 +342,8 @@ export class Rebalancer {
 
   async #finish(row: RebalanceRow, { isStopped }: Work): Promise<RebalanceOutcome> {
     const { clock, logger } = this.#options;
-    if (row.passMoved === 0) {
+    // Each pass may find new content to move. That is no reason to read all rows again and again at full speed.
+    if (row.passMoved === 0 || (this.#waitedBefore > 0 && row.waiting >= this.#waitedBefore)) {
       const restMs = Math.min(restFactor * (row.finishedMs - row.passStartedMs), longestRestMs);
       this.#rest = { untilMs: clock.monotonicMs() + restMs, down: this.#downNodes().join() };
     }
