@@ -6,6 +6,8 @@ import type { PlannedCluster } from './cluster.ts';
 /** What the machines can do. All times are in seconds. */
 export interface Speeds {
   readonly diskBytesPerSecond: number;
+  /** What the disks of one host write together. */
+  readonly hostBytesPerSecond: number;
   /** CPU time of a gateway for each rebuilt byte. */
   readonly cpuPerByte: number;
   /** Time from the failure until s3d rebuilds the shards on other disks. */
@@ -32,7 +34,7 @@ interface Loss {
 
 /**
  * Rebuilds the sample's shards on the lost disks in s3d's order: the least protected first, and among equals each host
- * takes one partition after the other. A disk serves one transfer at a time.
+ * takes one partition after the other. A disk serves one transfer at a time, and a host writes one.
  */
 export function rebuild(cluster: PlannedCluster, sample: readonly ContentLayout[], loss: Loss): Rebuilt[] {
   const { lost, speeds, shardBytes } = loss;
@@ -42,7 +44,7 @@ export function rebuild(cluster: PlannedCluster, sample: readonly ContentLayout[
   const laps = Map.groupBy(hit, (content) => urgencyOf(content, outage));
   const rebalance = cluster.rebalancing(lost);
   const hosts = new Set(cluster.nodes.filter(({ id }) => !isLost(id)).map(({ host }) => host)).size;
-  const busyUntil = new Map<number | null, number>(lost.map((id) => [id, speeds.replacement]));
+  const busyUntil = new Map<number | string | null, number>(lost.map((id) => [id, speeds.replacement]));
   const rebuilt: Rebuilt[] = [];
   let lapStart = speeds.decision;
   for (const [, contents] of [...laps].sort(([a], [b]) => b - a)) {
@@ -65,9 +67,13 @@ export function rebuild(cluster: PlannedCluster, sample: readonly ContentLayout[
       const targets = after.filter((id, at) => isLost(id) || id !== content.placement[at]);
       const start = Math.max(worker.now, ...targets.filter(isLost).map(() => speeds.replacement));
       worker.now = start + targets.length * shardBytes * speeds.cpuPerByte;
-      for (const id of [...sources, ...targets]) {
-        const end = Math.max(start, busyUntil.get(id) ?? 0) + shardBytes / speeds.diskBytesPerSecond;
-        busyUntil.set(id, end);
+      const uses = [
+        ...[...sources, ...targets].map((id) => [id, speeds.diskBytesPerSecond] as const),
+        ...targets.map((id) => [cluster.nodes[id ?? -1]?.host ?? null, speeds.hostBytesPerSecond] as const),
+      ];
+      for (const [used, bytesPerSecond] of uses) {
+        const end = Math.max(start, busyUntil.get(used) ?? 0) + shardBytes / bytesPerSecond;
+        busyUntil.set(used, end);
         worker.now = Math.max(worker.now, end);
       }
       rebuilt.push({ spare: content.parity - content.placement.filter(isLost).length, seconds: worker.now });

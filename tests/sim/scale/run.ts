@@ -5,6 +5,7 @@
  */
 import { parseArgs } from 'node:util';
 import type { ContentLayout } from '../../../backend/distributed/locator.ts';
+import { busyRepairBytesPerSecond } from '../../../shards/store/disk_pace.ts';
 import { Random } from '../random.ts';
 import { balanceOf, movedShare } from './balance.ts';
 import { contentIdAt, PlannedCluster, zones, type Shape } from './cluster.ts';
@@ -21,6 +22,7 @@ const defaults = {
   objects: 1e9,
   sample: 40_000,
   'disk-mb-per-second': 100,
+  'host-mb-per-second': Math.round(busyRepairBytesPerSecond / 1e6),
   'cpu-seconds-per-gb': 5,
   'rows-per-second': 200_000,
   'down-after-hours': 0.5,
@@ -39,6 +41,7 @@ const disksPerHost = options['disks-per-host'];
 const hour = 3600;
 const speeds: Speeds = {
   diskBytesPerSecond: options['disk-mb-per-second'] * 1e6,
+  hostBytesPerSecond: options['host-mb-per-second'] * 1e6,
   cpuPerByte: options['cpu-seconds-per-gb'] / 1e9,
   decision: options['down-after-hours'] * hour,
   replacement: options['replacement-hours'] * hour,

@@ -6,7 +6,14 @@ import { fatalGroups, lossByFormula, lossBySimulation } from './loss.ts';
 import { rebuild } from './rebuilding.ts';
 
 const shape = { disks: 18, disksPerHost: 2, data: 4, parity: 2, hasSets: false };
-const speeds = { diskBytesPerSecond: 1, cpuPerByte: 0, decision: 100, replacement: 5000, pass: 0 };
+const speeds = {
+  diskBytesPerSecond: 1,
+  hostBytesPerSecond: Infinity,
+  cpuPerByte: 0,
+  decision: 100,
+  replacement: 5000,
+  pass: 0,
+};
 
 function sampleOf(cluster: PlannedCluster, count: number) {
   const random = new Random(1);
