@@ -1,6 +1,6 @@
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { randomBytes } from 'node:crypto';
-import { appendFile, cp, mkdtemp, rename, rm, truncate } from 'node:fs/promises';
+import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -10,8 +10,8 @@ import { PositionKeeper } from '../../backend/distributed/repair/position_keeper
 import { pendingComparisons } from '../../backend/distributed/repair/scan_cursor.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
+import { reindexStore } from '../../shards/store/inspect.ts';
 import type { ShardStore } from '../../shards/store/shard_store.ts';
-import { identifyLogFiles } from './log_files.ts';
 import { doubtOfRecovery } from './node_positions.ts';
 import { segmentFileName } from '../../wal/format.ts';
 import { diskOf, openStampedStore } from './shard_nodes.ts';
@@ -36,15 +36,13 @@ interface RunningNode {
 }
 
 /** Opens the directory's store and compares it with the metadata. */
-async function start(everyMs = 5, { hasBooted = false } = {}): Promise<RunningNode> {
+async function start(everyMs = 5): Promise<RunningNode> {
   const before = await startsKnown();
   const store = await openStampedStore(directory, { clusterId: 'c', nodeId: 1 });
   const keeper = PositionKeeper.open({
     node: 1,
     opened: diskOf(store),
     disk: () => diskOf(store),
-    files: async (segment) =>
-      hasBooted ? randomBytes(16) : identifyLogFiles({ directory, segment }, quietLogger),
     found: doubtOfRecovery(store.recovery, diskOf(store)),
     state,
     clock: systemClock,
@@ -171,50 +169,15 @@ test('a restore of the metadata is noticed by a node that goes on running', asyn
   await stop(node);
 });
 
-const segmentIn = (place: string): string => join(place, 'log', segmentFileName(1));
-
-/**
- * Runs a node that acknowledges writes after its last recorded position and is then killed. Resolves with a copy of its
- * directory at that position.
- */
-async function killAfterWrites(): Promise<{ readonly copy: string; readonly recordedBytes: number }> {
+async function reasonOfNextStart(): Promise<string> {
   await stop(await start(60_000));
-  const copy = join(root, 'copy');
-  await cp(directory, copy, { recursive: true });
-  const node = await start(60_000);
-  const recordedBytes = node.store.log.end.offset;
-  await put(node.store);
-  await kill(node);
-  await reasons();
-  return { copy, recordedBytes };
-}
-
-async function reasonOfNextStart(options = { hasBooted: false }): Promise<string> {
-  await stop(await start(60_000, options));
   return reasons();
 }
 
-test('a node whose process was killed asks for nothing where the system can tell that', async () => {
-  await killAfterWrites();
-  expect(await reasonOfNextStart()).toMatch(
-    process.platform === 'linux' ? /^none$/ : /did not stop in order/,
-  );
-});
-
-test('a node asks after a power failure', async () => {
-  await killAfterWrites();
-  expect(await reasonOfNextStart({ hasBooted: true })).toContain('it did not stop in order');
-});
-
-test.each<[string, (before: Awaited<ReturnType<typeof killAfterWrites>>) => Promise<unknown>]>([
-  ['files were overwritten by an older copy', ({ copy }) => cp(copy, directory, { recursive: true })],
-  ['last segment was replaced by an older copy', ({ copy }) => rename(segmentIn(copy), segmentIn(directory))],
-  ['log was cut between two records', ({ recordedBytes }) => truncate(segmentIn(directory), recordedBytes)],
-  ['log ends with a torn record', () => appendFile(segmentIn(directory), randomBytes(100))],
-  ['index is gone', () => rm(join(directory, 'index'), { recursive: true })],
-])('a killed node asks if its %s', async (_, change) => {
-  await change(await killAfterWrites());
-  expect(await reasonOfNextStart()).toMatch(/^node 1: /);
+test('a node that was killed asks, because its file system may have been rolled back', async () => {
+  await kill(await start(60_000));
+  await reasons();
+  expect(await reasonOfNextStart()).toContain('it did not stop in order');
 });
 
 test('a node asks after its index was rebuilt, although it stopped in order', async () => {
@@ -226,10 +189,24 @@ test('a node asks after its index was rebuilt, although it stopped in order', as
   expect(await reasonOfNextStart()).toContain('its index was rebuilt');
 });
 
-test('a node asks after its disk has failed', async () => {
+test('a node asks after a restore of the metadata while it was stopped', async () => {
   const node = await start(60_000);
-  await kill(node);
-  await node.keeper.noteFailure();
+  const backup = (await state.get('state', positionKey(1)))!;
+  await put(node.store);
+  await stop(node);
   await reasons();
-  expect(await reasonOfNextStart()).toContain('it did not stop in order');
+  await state.set('state', positionKey(1), backup);
+  expect(await reasonOfNextStart()).toMatch(/^node 1: /);
+});
+
+test('a node asks after another process has rebuilt its index from less than it had', async () => {
+  const log = { segmentSizeBytes: 8192 };
+  const store = await openStampedStore(directory, { clusterId: 'c', nodeId: 1 }, { log });
+  await put(store, 20);
+  await store.close();
+  await stop(await start(60_000));
+  await reasons();
+  await rm(join(directory, 'log', segmentFileName(1)));
+  await reindexStore({ directory });
+  expect(await reasonOfNextStart()).toMatch(/^node 1: /);
 });

@@ -6,7 +6,6 @@ import type { GlobalState } from '../../backend/global_state.ts';
 import type { StoreRecovery } from '../../shards/store/shard_store.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { identifyLogFiles } from './log_files.ts';
 import { diskOf, type OwnNode } from './shard_nodes.ts';
 
 /**
@@ -19,32 +18,28 @@ export function keepPositions(
   parts: { readonly state: GlobalState; readonly own: InService<OwnNode> },
 ): void {
   const { logger } = context;
-  parts.own.accompany('positions of the shard nodes', ({ node: { id, path }, store, opened, stop }) => {
+  parts.own.accompany('positions of the shard nodes', ({ node: { id }, store, opened, stop }) => {
     const keeper = PositionKeeper.open({
       node: id,
       opened,
       disk: () => diskOf(store),
-      files: (segment) => identifyLogFiles({ directory: path, segment }, logger),
       found: doubtOfRecovery(store.recovery, opened),
       state: parts.state,
       clock: systemClock,
       logger,
       randomBytes,
     });
-    const note = (end: Promise<void>): Promise<void> =>
-      end.catch((error: unknown) => {
-        logger.info({ err: error, node: id }, 'could not record how the log ended');
-      });
-    const hasFailed = (): boolean => store.failure !== undefined;
     return async () => {
       await keeper.close();
-      if (hasFailed()) {
-        // The row comes first, because the store doesn't close while its disk hangs.
-        await note(keeper.noteFailure());
-        await stop();
-      } else {
-        await stop();
-        await note(hasFailed() ? keeper.noteFailure() : keeper.noteStop());
+      await stop();
+      if (store.failure !== undefined) return;
+      try {
+        await keeper.noteStop();
+      } catch (error) {
+        logger.info(
+          { err: error, node: id },
+          'could not record where the log ended: the next start compares all objects',
+        );
       }
     };
   });

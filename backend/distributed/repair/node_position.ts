@@ -21,11 +21,6 @@ export interface NodePosition extends NodeDisk {
   readonly isStopped: boolean;
   /** Number of times the node was started. */
   readonly starts: number;
-  /**
-   * Identity of the running system and of the log's files up to `end`. It changes with a reboot and when files are
-   * replaced. Undefined if it isn't known, after a failure of the disk, and in rows of earlier versions.
-   */
-  readonly files?: Uint8Array | undefined;
 }
 
 const version = 1;
@@ -35,8 +30,8 @@ export function positionKey(node: number): Uint8Array {
   return Buffer.from(`node-position/${node}`);
 }
 
-export function encodePosition({ logId, end, isStopped, starts, files }: NodePosition): Uint8Array {
-  return encode([version, logId, end.segment, end.offset, isStopped, starts, files ?? null]);
+export function encodePosition({ logId, end, isStopped, starts }: NodePosition): Uint8Array {
+  return encode([version, logId, end.segment, end.offset, isStopped, starts]);
 }
 
 /** @throws Error when the bytes are not a position that this version can read */
@@ -47,7 +42,6 @@ export function decodePosition(row: Uint8Array): NodePosition {
     end: { segment: fields.number(), offset: fields.number() },
     isStopped: fields.boolean(),
     starts: fields.number(),
-    files: fields.optionalBytes(),
   };
 }
 
@@ -60,15 +54,11 @@ export interface Doubt {
 }
 
 /**
- * Compares an opened disk with the node's recorded position. A log that reaches the position has lost nothing before it,
- * but nothing records what was acknowledged later. So this returns undefined in two cases only: the disk is exactly as a
- * clean stop left it, or only the process has ended, while the system and the files stayed. After a reboot the disk may
- * have lost its cache, and other files may be an older copy.
+ * Compares an opened disk with the node's recorded position. Returns undefined only if the disk is exactly as a clean
+ * stop left it. Otherwise it could be an older copy that reaches the recorded position but lacks what was written
+ * later. And if the row comes from a backup, the metadata may reference shards that were moved or deleted since.
  */
-export function doubtOf(
-  known: NodePosition | undefined,
-  disk: NodeDisk & Pick<NodePosition, 'files'>,
-): Doubt | undefined {
+export function doubtOf(known: NodePosition | undefined, disk: NodeDisk): Doubt | undefined {
   if (known === undefined) return { why: 'nothing tells what it had before', isLoss: false };
   if (Buffer.compare(known.logId, disk.logId) !== 0) {
     return { why: 'it started with an empty disk or a different one', isLoss: true };
@@ -81,8 +71,6 @@ export function doubtOf(
     };
   }
   if (known.isStopped && difference === 0) return undefined;
-  const isSame = known.files && disk.files && Buffer.compare(known.files, disk.files) === 0;
-  if (!known.isStopped && isSame === true) return undefined;
   return { why: 'it did not stop in order, so the end of its log may be missing', isLoss: false };
 }
 

@@ -20,8 +20,6 @@ interface PositionKeeperOptions {
   readonly opened: NodeDisk;
   /** Returns the ID and current end of the node's log. */
   readonly disk: () => NodeDisk;
-  /** Returns `NodePosition.files` for a log that ends in this segment. Never rejects. */
-  readonly files: (segment: number) => Promise<Uint8Array | undefined>;
   /** What was found when the disk was opened. It always causes a scan of all content. */
   readonly found?: Doubt | undefined;
   readonly state: GlobalState;
@@ -43,8 +41,8 @@ const maxSent = 16;
 
 /**
  * Keeps up to date the metadata row that records where a shard node's log ends. At the start it compares the disk with
- * the row. Unless the disk is as the node's process left it, the keeper requests a scan that compares all metadata
- * with the shards on this node.
+ * the row. Unless the disk is exactly as the node's process left it, the keeper requests a scan that compares all
+ * metadata with the shards on this node.
  */
 export class PositionKeeper {
   readonly #options: PositionKeeperOptions;
@@ -90,25 +88,12 @@ export class PositionKeeper {
    * Records a clean stop. Call it after `close`, when the log is closed and complete.
    * @throws ConditionFailedError when the row was changed by somebody else, and errors of the state
    */
-  noteStop(): Promise<void> {
-    return this.#noteEnd({ ...this.#options.disk(), isStopped: true });
-  }
-
-  /**
-   * Records that the disk has failed, so that the next start doesn't take it for the end of a process. Call it after
-   * `close`.
-   * @throws like `noteStop`
-   */
-  noteFailure(): Promise<void> {
-    return this.#noteEnd({ files: undefined });
-  }
-
-  async #noteEnd(change: Partial<NodePosition>): Promise<void> {
+  async noteStop(): Promise<void> {
     const written = this.#written;
     if (written === undefined) return;
-    const { node, state } = this.#options;
+    const { node, state, disk } = this.#options;
     const key = positionKey(node);
-    const value = encodePosition({ ...written, ...change });
+    const value = encodePosition({ ...written, ...disk(), isStopped: true });
     // The condition fails if this write arrives only after the next start. The row must not say that the node has
     // stopped while it is running again.
     await state.batch(
@@ -121,16 +106,15 @@ export class PositionKeeper {
   }
 
   async #record(): Promise<void> {
-    const { node, state, disk, files, randomBytes } = this.#options;
+    const { node, state, disk, randomBytes } = this.#options;
     this.#start ??= await this.#compare();
     const { starts, doubt } = this.#start;
     const before = this.#written;
-    const now = disk();
+    const position = { ...disk(), starts, isStopped: false };
     const why = before === undefined ? doubt?.why : await this.#restored();
-    const isMoved = before?.end.segment !== now.end.segment || before.end.offset !== now.end.offset;
+    const isMoved = before?.end.segment !== position.end.segment || before.end.offset !== position.end.offset;
     if (!isMoved && why === undefined) return;
     const isLoss = before === undefined && doubt?.isLoss === true;
-    const position = { ...now, starts, isStopped: false, files: await files(now.end.segment) };
     const value = encodePosition(position);
     this.#sent = [...this.#sent, value].slice(-maxSent);
     await state.batch({
@@ -156,10 +140,10 @@ export class PositionKeeper {
   }
 
   async #compare(): Promise<{ readonly starts: number; readonly doubt: Doubt | undefined }> {
-    const { node, state, opened, files, found, logger } = this.#options;
+    const { node, state, opened, found, logger } = this.#options;
     const row = await state.get('state', positionKey(node));
     const known = row === undefined ? undefined : decodePosition(row);
-    const doubts = [found, doubtOf(known, { ...opened, files: known && (await files(known.end.segment)) })];
+    const doubts = [found, doubtOf(known, opened)];
     const doubt = doubts.find((each) => each?.isLoss) ?? doubts.find((each) => each !== undefined);
     if (doubt !== undefined) {
       const message = 'comparing all objects with the shards on the node, because some may be missing';

@@ -19,7 +19,6 @@ import { LocalState } from '../../../../backend/filesystem/local_state.ts';
 import { systemClock } from '../../../../base/clock.ts';
 import { Pace } from '../../../../base/pace.ts';
 import { quietLogger } from '../../../../base/testing/quiet_logger.ts';
-import { identifyLogFiles } from '../../../../server/shard_host/log_files.ts';
 import { doubtOfRecovery } from '../../../../server/shard_host/node_positions.ts';
 import { diskOf, openStampedStore } from '../../../../server/shard_host/shard_nodes.ts';
 import type { ShardStorage } from '../../../../shards/shard_storage.ts';
@@ -79,7 +78,6 @@ async function measure({ objects, directory }: Scale): Promise<Figure[]> {
       node: 0,
       opened: diskOf(store),
       disk: () => diskOf(store),
-      files: (segment) => identifyLogFiles({ directory: place, segment }, quietLogger),
       found: doubtOfRecovery(store.recovery, diskOf(store)),
     });
     for (let tries = 0; ; tries += 1) {
@@ -132,7 +130,7 @@ async function measure({ objects, directory }: Scale): Promise<Figure[]> {
     assert.deepEqual([queue.progress.repaired, await hasRepairs(state)], [missedWrites, false]);
     figures.push({
       name: `a node catches up on ${missedWrites} writes after a ${how}`,
-      growth: 'flat',
+      growth: how === 'restart' ? 'flat' : 'linear',
       ...costs,
     });
   }
