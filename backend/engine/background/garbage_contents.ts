@@ -15,6 +15,8 @@ import { measure, noteSizes, type DeletedContent, type MeasuredContent } from '.
 import { scarceDelayMs, type EarlyStep } from './scarce_space.ts';
 
 const rowsPerPage = 1000;
+/** Removals in a later page that show a backlog. After an interrupted pass, the first page may have none of it. */
+const backlogPerPage = 100;
 /**
  * Share of the limit to which kept garbage is reduced once it exceeds the limit. Otherwise, every pass would have to
  * remove a little.
@@ -214,7 +216,8 @@ export class ContentSweep {
     scope: { readonly part?: SweepPart; readonly isShared?: boolean } = {},
   ): Promise<void> {
     const { state, monotonicMs } = this.#context;
-    const { part, isShared = false } = scope;
+    const { part } = scope;
+    let mayShare = scope.isShared === true;
     let startAfter = part && deletedKey(beforePartition(part.from));
     do {
       const askedMs = monotonicMs();
@@ -231,30 +234,36 @@ export class ContentSweep {
       this.#options.job?.did(freed);
       // Weighed by a full page, so that one slow answer about a few rows doesn't cause a long pause.
       this.#fruitlessMs += (readMs * (garbage.length - freed)) / rowsPerPage;
-      const last = page.next === undefined ? undefined : garbage.at(-1);
-      if (part === undefined && last !== undefined) {
+      const [first, last] = [garbage.at(0), garbage.at(-1)];
+      if (part === undefined && page.next !== undefined && first !== undefined && last !== undefined) {
         this.#options.job?.reached(shareBefore(last.contentId));
-        if (isShared && startAfter === undefined)
-          await this.#shareIfLarge(freed / shareBefore(last.contentId));
+        if (mayShare && (startAfter === undefined || freed >= backlogPerPage))
+          mayShare = !(await this.#shareIfLarge({ freed, first: first.contentId, last: last.contentId }));
       }
       startAfter = garbage.length < all.length ? undefined : page.next;
     } while (startAfter !== undefined);
   }
 
-  /** @param backlog number of contents to remove, as the first page suggests */
-  async #shareIfLarge(backlog: number): Promise<void> {
+  /** Shares what follows a page, if that page suggests a large backlog. Returns whether it did. */
+  async #shareIfLarge(page: {
+    readonly freed: number;
+    readonly first: Uint8Array;
+    readonly last: Uint8Array;
+  }): Promise<boolean> {
     const { share } = this.#options;
+    const backlog = page.freed / (shareBefore(page.last) - shareBefore(page.first));
     // Each part costs a few writes, so it should have a page of work.
     const count = Math.min(Math.floor(backlog / rowsPerPage), partitionCount);
-    if (share === undefined || count < 2) return;
     const bound = (at: number): number => Math.floor((at * partitionCount) / count);
     const releasedBeforeMs = this.#releasedBeforeMs === -Infinity ? undefined : this.#releasedBeforeMs;
     const parts = Array.from({ length: count }, (_, at) => ({
       from: bound(at),
       to: bound(at + 1),
       releasedBeforeMs,
-    }));
+    })).filter(({ to }) => to > partitionOf(page.last));
+    if (share === undefined || parts.length < 2) return false;
     if (!(await share(parts))) this.#stop();
+    return true;
   }
 
   #stop(): void {

@@ -10,7 +10,7 @@ import { abortMultipartUpload } from '../uploads/abort_upload.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import type { EngineContext } from '../context.ts';
 import { uploadIdText } from '../ids.ts';
-import { commitMany } from '../commit_many.ts';
+import { commitMany, type Change } from '../commit_many.ts';
 import { rest } from './engine_lease.ts';
 import { changeFor, type DueVersion } from './lifecycle_actions.ts';
 import type { PassPlace } from './lifecycle_progress.ts';
@@ -187,8 +187,16 @@ export class LifecyclePass {
   }
 
   async #doAll(due: readonly DueVersion[]): Promise<void> {
-    if (due.length === 0 || this.#options.signal.aborted) return;
-    const outcomes = await commitMany(this.#context, due.map(changeFor));
+    if (due.length === 0) return;
+    const changes = due.map(changeFor).map(({ object, attempt }): Change<boolean> => ({
+      object,
+      // While the database is away, each attempt waits for it. A stop must not wait for all of them.
+      attempt: async (context, round) =>
+        this.#options.signal.aborted
+          ? { conditions: [], operations: [], result: false }
+          : attempt(context, round),
+    }));
+    const outcomes = await commitMany(this.#context, changes);
     this.#context.wakeGarbage();
     for (const [at, { key }] of due.entries()) {
       const outcome = outcomes[at];

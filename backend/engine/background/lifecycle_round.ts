@@ -108,7 +108,8 @@ export class LifecycleRound {
   async *#tasks(buckets: readonly Begun[]): AsyncGenerator<Task> {
     const { rowsPerPage } = this.#options;
     for (const begun of buckets) {
-      const which = { name: begun.name, id: begun.id, rules: begun.progress.rules };
+      const { rules, roundMs } = begun.progress;
+      const which = { name: begun.name, id: begun.id, rules };
       for (let from: PassPlace | undefined = begun.progress.place; from !== undefined;) {
         const bucket = await ruledBucket(this.#context, which);
         // The next round begins again with the new rules.
@@ -122,7 +123,7 @@ export class LifecycleRound {
         });
         const place: PassPlace | undefined = until && { table: 'versions', after: until };
         yield {
-          order: { ...which, ...from, ...given({ until }), rowsPerSecond: this.#rowsPerSecond() },
+          order: { ...which, ...from, ...given({ until }), roundMs, rowsPerSecond: this.#rowsPerSecond() },
           ended: (hasSucceeded) => {
             begun.mustRepeat ||= !hasSucceeded;
             return this.#advance(begun, { place, rows });

@@ -62,6 +62,8 @@ export class LifecycleWorker {
       job: 'lifecycle',
       leaseMs: leaseMs / 2,
       askForHelp: (wantsHelp) => this.#loop.askForHelp(wantsHelp),
+      // Before the round's midnight it would find nothing due, and the range would count as done for that day.
+      canHelp: (order) => (this.#roundMs() ?? -Infinity) >= order.integer('roundMs'),
       work: (order, run) => doLifecycleTask(context, { ...this.#round, order, run }),
     });
     const pauseMs =

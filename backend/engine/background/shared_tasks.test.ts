@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { Batch, Operation } from '../../../s3db/database.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
@@ -75,7 +76,7 @@ async function valuesUnder(table: Table, prefix: Uint8Array): Promise<Uint8Array
 const taskRows = (job: string): Promise<unknown[]> => valuesUnder('state', STATE_KEYS.taskPrefix(job));
 
 /** Adds rows of deleted content of one byte each. */
-async function addGarbage(count: number, ageMs: number): Promise<void> {
+async function addGarbage(count: number, ageMs: number, firstByteMask = 0): Promise<void> {
   const value = encodeDeleted({
     deletedMs: nowMs - ageMs,
     storedMs: nowMs - ageMs,
@@ -83,8 +84,9 @@ async function addGarbage(count: number, ageMs: number): Promise<void> {
     isInline: false,
   });
   const operations = Array.from({ length: count }, (_, at): Operation => {
-    const key = deletedKey(createHash('sha256').update(`${ageMs}/${at}`).digest());
-    return { type: 'put', table: 'objects', key, value };
+    const id = createHash('sha256').update(`${ageMs}/${at}`).digest();
+    id[0]! |= firstByteMask;
+    return { type: 'put', table: 'objects', key: deletedKey(id), value };
   });
   await fixture.state.batch({ conditions: [], operations });
 }
@@ -149,6 +151,20 @@ it('the leader frees a small backlog without tasks, however much garbage is kept
   expect(await garbageByAge()).toEqual({ 0: 2500 });
 });
 
+it.each([0, 2200])(
+  'shares the half of a backlog that an interrupted pass has left, beside %i kept contents',
+  async (kept) => {
+    await open();
+    await addGarbage(4500, 2 * hourMs, 0x80);
+    if (kept > 0) await addGarbage(kept, 0);
+    let hasShared = false;
+    const leader = await openLeader(async () => (hasShared = true));
+    expect(await leader.collectGarbage()).toBe(true);
+    expect(hasShared).toBe(true);
+    expect(await garbageByAge()).toEqual(kept > 0 ? { 0: kept } : {});
+  },
+);
+
 const buckets = ['large', 'small'];
 const lifecycle = { rowsPerPage: 2, tickMs: hourMs };
 
@@ -204,6 +220,29 @@ it('gateways share the rules of one bucket, and the leader takes over from a kil
   await expectDone(staying);
 });
 
+it('a gateway whose clock is before the midnight of the round takes no range of it', async () => {
+  await open({ lifecycle });
+  const staying = await addVersions();
+  const helpLate = async (): Promise<void> => {
+    const lookedAgain = Promise.withResolvers<undefined>();
+    const tasks = Buffer.from(STATE_KEYS.taskPrefix('lifecycle'));
+    let looks = 0;
+    const onScan: Fixture['state']['onScan'] = ({ prefix }) => {
+      if (tasks.equals(prefix) && ++looks === 2) lookedAgain.resolve(undefined);
+    };
+    await fixture.another({
+      state: Object.assign(Object.create(fixture.state) as GlobalState, { onScan }),
+      clock: () => nowMs - 3 * dayMs,
+      runsBackgroundJobs: true,
+      garbageLeaseMs: hourMs,
+    });
+    await lookedAgain.promise;
+  };
+  const leader = await openLeader(once(helpLate));
+  expect(await leader.runLifecycle()).toBe(true);
+  await expectDone(staying);
+});
+
 it('another leader continues shared rules behind the ranges that have ended', async () => {
   await open({ lifecycle });
   const staying = await addVersions();
@@ -233,4 +272,23 @@ it('a range in which an action fails makes its bucket due again', async () => {
   fixture.state.onBatch = (_batch, apply) => apply();
   await fixture.engine.runLifecycle();
   await expectDone(staying);
+});
+
+it('a gateway that stops begins no further action of its page, each of which may wait for the database', async () => {
+  await open({ lifecycle: { tickMs: hourMs } });
+  await addVersions();
+  for (let i = 0; i < 20; i++) await put(fixture.engine, { bucket: 'large', key: 'a0' }, '');
+  nowMs += 3 * dayMs;
+  let closing: Promise<void> | undefined;
+  let reads = 0;
+  fixture.state.onGet = async (table, key) => {
+    if (table !== 'objects' || !Buffer.from(key).includes('a0')) return;
+    reads++;
+    closing ??= fixture.engine.close();
+    await setImmediate();
+    throw new UnavailableError('away');
+  };
+  expect(await fixture.engine.runLifecycle()).toBe(false);
+  await closing;
+  expect(reads).toBe(1);
 });

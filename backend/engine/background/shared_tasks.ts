@@ -25,6 +25,8 @@ interface SharedTasksOptions {
   readonly job: string;
   readonly leaseMs: number;
   readonly askForHelp: (wantsHelp: boolean) => void;
+  /** Whether this gateway can do a task for the leader. Default: it can do all. */
+  readonly canHelp?: (order: RecordFields) => boolean;
   /**
    * Does a task. That must do no harm twice, also at the same time.
    * @returns whether it has succeeded; `stopped` if it was interrupted, and must be done again
@@ -76,7 +78,11 @@ export class SharedTasks {
 
   /** Does tasks for as long as the leader wants help. */
   async help(run: LeasedRun): Promise<boolean> {
-    while (await mayWork(run)) await this.#doOne(run);
+    const { canHelp = () => true } = this.#options;
+    while (await mayWork(run)) {
+      const rows = (await this.#rows()).filter(({ order }) => order !== undefined && canHelp(order));
+      await this.#doOne(run, rows);
+    }
     return false;
   }
 
@@ -115,8 +121,8 @@ export class SharedTasks {
   }
 
   /** Does the first task that is free, or else pauses. */
-  async #doOne(run: LeasedRun, rows?: readonly TaskRow[]): Promise<void> {
-    for (const row of rows ?? (await this.#rows())) {
+  async #doOne(run: LeasedRun, rows: readonly TaskRow[]): Promise<void> {
+    for (const row of rows) {
       const { order, number } = row;
       if (order === undefined) continue;
       const partition = number % partitionCount;
