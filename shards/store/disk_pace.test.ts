@@ -1,5 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
+import { streamOf } from '../single_calls.ts';
 import { DiskPace, SharedThread, type DiskRate, type RepairCost } from './disk_pace.ts';
 import { automaticScrubRate } from './scrubber.ts';
 
@@ -47,6 +49,14 @@ describe('DiskPace', () => {
       202,
       -1,
     );
+  });
+
+  it('counts a block whose memory has gone back to the pool', async () => {
+    const pace = new DiskPace(undefined, new ManualClock());
+    const repair = vi.spyOn(pace, 'repair');
+    const body = streamOf([bufferPool.lend(bufferPool.take(MIB))]);
+    for await (const block of pace.paced(body, { isWrite: false })) bufferPool.sent(block);
+    expect(repair.mock.calls.map(([{ bytes }]) => bytes)).toEqual([0, MIB]);
   });
 
   it('has no limit without clients, and falls back with the first one', async () => {

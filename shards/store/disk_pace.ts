@@ -83,8 +83,10 @@ export class DiskPace {
   ): AsyncGenerator<Uint8Array> {
     await this.repair({ bytes: 0, operations: 1, isWrite }, signal);
     for await (const chunk of body) {
+      // A chunk is empty once its reader has returned it to the pool.
+      const bytes = chunk.length;
       yield chunk;
-      await this.repair({ bytes: chunk.length, isWrite }, signal);
+      await this.repair({ bytes, isWrite }, signal);
     }
   }
 }
