@@ -4,7 +4,7 @@ import type { Peer } from '../../transport/transport.ts';
 
 interface PeerOnDemandOptions {
   readonly dial: () => Pick<Peer, 'call' | 'close'>;
-  /** The connection is closed when no call has begun for this long. No call may take longer. */
+  /** The connection is closed this long after the last answer has begun. Its body must be read by then. */
   readonly idleMs: number;
   readonly clock: Clock;
   readonly onCloseError: (error: unknown) => void;
@@ -15,6 +15,7 @@ export class PeerOnDemand implements Pick<Peer, 'call' | 'close'> {
   readonly #options: PeerOnDemandOptions;
   #peer: Pick<Peer, 'call' | 'close'> | undefined;
   #stopTimer: (() => void) | undefined;
+  #unanswered = 0;
   #isClosed = false;
 
   constructor(options: PeerOnDemandOptions) {
@@ -22,17 +23,26 @@ export class PeerOnDemand implements Pick<Peer, 'call' | 'close'> {
   }
 
   async call(...args: Parameters<Peer['call']>): ReturnType<Peer['call']> {
-    const { dial, clock, idleMs, onCloseError } = this.#options;
     if (this.#isClosed) throw new TransportError('unreachable', 'the connection is closed');
     this.#stopTimer?.();
-    this.#stopTimer = clock.after(idleMs, () => void this.#hangUp().catch(onCloseError));
-    this.#peer ??= dial();
-    return this.#peer.call(...args);
+    this.#peer ??= this.#options.dial();
+    this.#unanswered += 1;
+    try {
+      return await this.#peer.call(...args);
+    } finally {
+      this.#unanswered -= 1;
+      if (this.#unanswered === 0) this.#hangUpLater();
+    }
   }
 
   close(): Promise<void> {
     this.#isClosed = true;
     return this.#hangUp();
+  }
+
+  #hangUpLater(): void {
+    const { clock, idleMs, onCloseError } = this.#options;
+    if (!this.#isClosed) this.#stopTimer = clock.after(idleMs, () => void this.#hangUp().catch(onCloseError));
   }
 
   async #hangUp(): Promise<void> {
