@@ -133,7 +133,7 @@ export class LiveNodes {
       driver &&
       new PeerOnDemand({
         // The first connection alone decides whether the node is up.
-        dial: () => dial(this.#context, { ...place, driver, onState: () => undefined }),
+        dial: () => dial(this.#context, { ...place, driver, purpose: 'repair', onState: () => undefined }),
         idleMs: shardCallMs,
         clock: systemClock,
         onCloseError: (err) => logger.warn({ err, peer: peer.id }, 'a connection did not close cleanly'),

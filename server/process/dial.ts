@@ -13,6 +13,8 @@ interface Dialed {
   /** ID of the process that must answer, such as `node-2` or `db-1`. Its certificate must prove this ID. */
   readonly peer: string;
   readonly authority: TrustedAuthority;
+  /** Gives the connection a name of its own, because a server limits the lanes of each name. */
+  readonly purpose?: 'repair';
   readonly onState: (state: PeerState) => void;
 }
 
@@ -21,13 +23,14 @@ export function dial(
   { roles, identity, logger, mainThread, meters }: ProcessContext,
   dialed: Dialed,
 ): DialedPeer {
-  const { authority, ...place } = dialed;
+  const { authority, purpose, ...place } = dialed;
   const [own] = roles.nodes;
+  const name = own === undefined ? 'gateway' : `node-${own.id}`;
   return dialPeer({
     ...place,
     driver: meters?.traffic.metered(place.driver) ?? place.driver,
     ...(mainThread?.peers.has(dialed.peer) === true ? { driver: mainThread.driver } : {}),
-    self: own === undefined ? 'gateway' : `node-${own.id}`,
+    self: purpose === undefined ? name : `${name}-${purpose}`,
     clusterId: identity.clusterId,
     secret: identity.secret,
     // Each new connection reads the CA from this object, which changes on SIGHUP.
