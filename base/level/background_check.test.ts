@@ -1,7 +1,10 @@
-import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, link, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
+import { DiskCalls } from '../files/disk_calls.ts';
+import { BackgroundCheck } from './background_check.ts';
+import { checkedCursor } from './checked_cursor.ts';
 import { LevelDamagedError } from './damage.ts';
 import { checkAllButTables, checkLevel, checkTable } from './level_check.ts';
 import { emptyLevel, LevelStore } from './level_store.ts';
@@ -102,6 +105,20 @@ test.each<[string, (store: LevelStore) => Promise<unknown>]>([
   await expect(LevelStore.open(directory, { check })).rejects.toThrow(number);
 });
 
+test('a page whose damaged key lies before the target of a seek waits for the table of that target', async () => {
+  const number = await damage();
+  const calls = new DiskCalls({ busy: () => new Error('busy') });
+  const running = new BackgroundCheck(directory, { calls, options: check });
+  await running.beforeOpen();
+  await running.afterOpen();
+  // LevelDB doesn't compare the first key of a block with the target if the seek ends in the block before.
+  const cursor = { nextv: async () => [keyOf(0, 0)], seek: () => undefined, close: async () => undefined };
+  const keys = checkedCursor(cursor, { check: running, range: {}, keyOf: (key) => key });
+  keys.seek(victim);
+  await expect(keys.nextv(1)).rejects.toThrow(number);
+  await running.close();
+});
+
 test('a read of other tables does not wait for the rest', async () => {
   const number = await damage();
   const { promise, resolve } = Promise.withResolvers<undefined>();
@@ -157,14 +174,27 @@ test('a stop during the check leaves no links, so the next start is quick too', 
   expect(await links()).toEqual([]);
 });
 
-test('goes on with damage that is tolerated, and keeps only the link of that table', async () => {
+test.each([
+  ['in the background', { foregroundBytes: 0, hasCrashed: false }],
+  ['before the database opens', { foregroundBytes: Infinity, hasCrashed: false }],
+  ['after a crash', { foregroundBytes: 0, hasCrashed: true }],
+])('goes on with tolerated damage that is found %s, and keeps only its link', async (_when, how) => {
   const number = await damage();
-  for (const start of ['background', 'foreground']) {
-    const store = await LevelStore.open(directory, { check: { ...check, toleratesDamage: true } });
+  if (how.hasCrashed) {
+    for (const { name } of (await checkAllButTables(directory)).tables)
+      await link(join(directory, name), join(directory, name.replace('.ldb', '.unchecked')));
+  }
+  const options = { check: { foregroundBytes: how.foregroundBytes, toleratesDamage: true } };
+  for (const start of ['first', 'after the compaction']) {
+    const store = await LevelStore.open(directory, options);
     await expect(store.checked, start).rejects.toThrow(number);
     expect(await store.get(keyOf(0, 0))).toBeDefined();
     await store.compact(keyOf(0, 0), keyOf(tableCount, 0));
     await store.close();
     expect(await links()).toEqual([`${number}.unchecked`]);
   }
+  await rm(join(directory, `${number}.unchecked`));
+  const accepted = await LevelStore.open(directory, options);
+  expect(await accepted.checked).toBe(true);
+  await accepted.close();
 });

@@ -44,7 +44,7 @@ export class BackgroundCheck {
   readonly #unchecked = new Map<LiveTable, Promise<void> | undefined>();
   /** Tables that are still where they were at the start, for each level in the order of their keys. */
   #levels: LiveTable[][] = [];
-  /** Links of an earlier process that have passed. They are removed only under the database's lock. */
+  /** Links of an earlier process that aren't needed any more. They are removed only under the database's lock. */
   #oldLinks: string[] = [];
   #manifest = '';
   /** Resolves when the tables have passed that this much of the MANIFEST says were compacted. */
@@ -74,24 +74,41 @@ export class BackgroundCheck {
    */
   async beforeOpen(): Promise<void> {
     const { signal, foregroundBytes = 8 * 1024 * 1024 } = this.#options;
+    let oldLinks: string[] = [];
+    /** Name of the table or link that is being checked. */
+    let suspect: string | undefined;
     try {
       const { tables, names } = await checkAllButTables(this.#directory);
-      const oldLinks = names.filter((name) => LINK.test(name));
+      oldLinks = names.filter((name) => LINK.test(name));
       const isLarge = tables.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > foregroundBytes;
       // Level 0 has a few tables, and nearly every read looks at them.
       if (isLarge && oldLinks.length === 0) await this.#link(tables.filter(({ level }) => level > 0));
       for (const table of tables) {
         signal?.throwIfAborted();
-        if (!this.#unchecked.has(table)) await checkTable(join(this.#directory, table.name), table.sizeBytes);
+        suspect = table.name;
+        if (!this.#unchecked.has(table)) await checkTable(join(this.#directory, suspect), table.sizeBytes);
       }
-      const live = new Set(tables.map(linkName));
-      for (const name of oldLinks) if (!live.has(name)) await checkTable(join(this.#directory, name));
+      const live = new Set(tables.map(({ name }) => linkName(name)));
+      for (suspect of oldLinks) if (!live.has(suspect)) await checkTable(join(this.#directory, suspect));
       this.#oldLinks = oldLinks;
     } catch (error) {
       await this.removeLinks();
       if (!this.#tolerates(error)) throw error;
       this.#fail(error);
+      if (suspect !== undefined) await this.#keepDamaged(suspect, oldLinks);
     }
+  }
+
+  /** Keeps a damaged table for later starts, which would find no damage once LevelDB has compacted it. */
+  async #keepDamaged(name: string, oldLinks: readonly string[]): Promise<void> {
+    const kept = linkName(name);
+    // The other links would keep the space of every compacted table.
+    this.#oldLinks = oldLinks.filter((other) => other !== kept);
+    // If the link is there already, or the disk is full or has no hard links, the damage is reported all the same.
+    await link(join(this.#directory, name), join(this.#directory, kept)).then(
+      () => syncDirectory(this.#directory),
+      () => undefined,
+    );
   }
 
   /** Begins the check of the linked tables. Must be called directly after LevelDB has opened the database. */
@@ -244,7 +261,7 @@ export class BackgroundCheck {
   }
 
   #linkOf(table: LiveTable): string {
-    return join(this.#directory, linkName(table));
+    return join(this.#directory, linkName(table.name));
   }
 }
 
@@ -257,7 +274,7 @@ export async function forgetCheck(directory: string): Promise<void> {
   for (const name of names) if (LINK.test(name)) await rm(join(directory, name));
 }
 
-function linkName({ name }: LiveTable): string {
+function linkName(name: string): string {
   return name.replace(/(?:ldb|sst)$/, 'unchecked');
 }
 

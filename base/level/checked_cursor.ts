@@ -22,8 +22,11 @@ export function checkedCursor<T>(
       const page = await cursor.nextv(size);
       if (!check.isPending || left === 0) return page;
       left -= page.length;
-      // Damaged keys can be out of order. An empty page says that the rest of the range has no rows.
-      const keys = page.map(keyOf).sort((a, b) => Buffer.compare(a, b));
+      // Damaged keys can be out of order, and can lie before the start.
+      const keys = page.map(keyOf);
+      if (from !== undefined && keys.length > 0) keys.push(from);
+      keys.sort((a, b) => Buffer.compare(a, b));
+      // An empty page says that the rest of the range has no rows.
       const to = keys.at(isReverse ? 0 : -1) ?? end;
       position = to;
       await check.cover([
