@@ -6,7 +6,8 @@ import type { Operation } from '../../../s3db/database.ts';
 import { openBytesLevel, toLevelOperation } from '../../../s3db/tables/level_tables.ts';
 import { cpuMsOf } from './figures.ts';
 
-const rowsPerBatch = 5000;
+const rowsPerBatch = 1000;
+const idBytes = 32;
 const mtimeMs = Date.now();
 
 export function objectName(i: number): string {
@@ -33,35 +34,64 @@ export function* sortedObjects(
   bucket: Pick<BucketRow, 'id' | 'name' | 'owner'>,
   objects: number,
 ): Generator<Operation[]> {
-  const contentId = randomBytes(32);
+  const contentId = randomBytes(idBytes);
+  const fillRandomly = randomSource();
   const withNewId = (template: Uint8Array): (() => Buffer) => {
     const at = Buffer.from(template).indexOf(contentId);
-    return () => randomFillSync(Buffer.from(template), at, contentId.length);
+    return () => fillRandomly(copyOf(template), at);
+  };
+  const withName = (template: Uint8Array): ((i: number) => Buffer) => {
+    const at = Buffer.from(template).indexOf(objectName(0));
+    return (i) => {
+      const key = copyOf(template);
+      key.write(objectName(i), at, 'latin1');
+      return key;
+    };
+  };
+  const keys = {
+    current: withName(currentKey(bucket.name, objectName(0))),
+    version: withName(versionKey(bucket.name, { key: objectName(0), mtimeMs })),
   };
   const metadata = { system: { contentType: 'application/octet-stream' }, user: {} };
   const content = withNewId(encodeContent({ sizeBytes: 1, locator: contentId, metadata }));
   const { id: bucketId, owner } = bucket;
   const fields = { versionId: 'null', mtimeMs, sizeBytes: 1, etag: '0'.repeat(32), storageClass: 'STANDARD' };
   const version = withNewId(encodeVersion({ ...fields, bucketId, contentId, owner }));
-  const kinds = [
-    (i: number) => {
-      const key = randomBytes(32);
+  const kinds: ((i: number) => Operation)[] = [
+    (i) => {
+      const key = fillRandomly(copyOf(contentId), 0);
       key.writeUIntBE(i, 0, 6);
-      return { table: 'objects', key, value: content() };
+      return { type: 'put', table: 'objects', key, value: content() };
     },
-    (i: number) => ({ table: 'objects', key: currentKey(bucket.name, objectName(i)), value: version() }),
-    (i: number) => ({
-      table: 'versions',
-      key: versionKey(bucket.name, { key: objectName(i), mtimeMs }),
-      value: version(),
-    }),
+    (i) => ({ type: 'put', table: 'objects', key: keys.current(i), value: version() }),
+    (i) => ({ type: 'put', table: 'versions', key: keys.version(i), value: version() }),
   ];
   for (const rowOf of kinds) {
     for (let from = 0; from < objects; from += rowsPerBatch) {
       const length = Math.min(rowsPerBatch, objects - from);
-      yield Array.from({ length }, (_, at) => ({ type: 'put', ...rowOf(from + at) }));
+      yield Array.from({ length }, (_, at) => rowOf(from + at));
     }
   }
+}
+
+function copyOf(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafe(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+
+/** Returns a function that writes a random ID into a buffer. A call of the system's generator for each would be slow. */
+function randomSource(): (target: Buffer, at: number) => Buffer {
+  const pool = Buffer.alloc(4096 * idBytes);
+  let used = pool.length;
+  return (target, at) => {
+    if (used === pool.length) {
+      randomFillSync(pool);
+      used = 0;
+    }
+    used += pool.copy(target, at, used, used + idBytes);
+    return target;
+  };
 }
 
 /** Writes the batches into a closed Level database, and lets LevelDB finish its compactions. */
