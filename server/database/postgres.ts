@@ -12,8 +12,8 @@ import type { ConnectedDatabase } from './databases.ts';
 
 /** Time for which the state of the servers is reused. Each reading costs them a new process. */
 const statusMs = 5000;
-/** Time for which warnings wait for that state. Readiness probes ask for them, and a silent standby must not delay those. */
-const warningsMs = 300;
+/** Readiness probes ask for warnings. So these are reused for long, and wait only briefly for a server. */
+const warningTimes = { reusedMs: 60_000, waitMs: 300 };
 
 /**
  * Connects to the metadata in PostgreSQL.
@@ -42,10 +42,18 @@ export async function connectPostgres(
   }
   const read = async (): Promise<DatabaseView[]> =>
     (await statuses()).map((status, at) => ({ id: at + 1, ...viewOf(status, database.isDiskFull) }));
-  const warnings = async (): Promise<string[]> =>
-    (await withTimeout(statuses(), { ms: warningsMs, late: () => [] })).flatMap((status) =>
-      status.role === 'down' ? [] : (status.oldSnapshots ?? []),
-    );
+  // Each server is asked by itself, so that a silent standby doesn't hide the answer of the primary.
+  const answers = reusedFor(warningTimes.reusedMs, () =>
+    login.url.hosts.map((host) =>
+      serverStatuses({ ...login, url: { ...login.url, hosts: [host] } }).then((found) =>
+        found.flatMap((status) => (status.role === 'down' ? [] : (status.oldSnapshots ?? []))),
+      ),
+    ),
+  );
+  const warnings = async (): Promise<string[]> => {
+    const limit = { ms: warningTimes.waitMs, late: () => [] };
+    return (await Promise.all(answers().map((answer) => withTimeout(answer, limit)))).flat();
+  };
   return Object.assign(database, { status: { read }, warnings, replicas: () => [] });
 }
 

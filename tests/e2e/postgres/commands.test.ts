@@ -22,7 +22,8 @@ test('a store moves from s3db to PostgreSQL and back, with all its objects', asy
   const [onPostgres, back, wrong] = ['postgres', 'back', 'wrong'].map((name) =>
     join(config.directory, `${name}.toml`),
   ) as [string, string, string];
-  const withPostgres = text.replace(/\[\[db\]\][^[]*/, `${postgresTable(await postgres.createDatabase())}\n`);
+  const database = await postgres.createDatabase();
+  const withPostgres = text.replace(/\[\[db\]\][^[]*/, `${postgresTable(database)}\n`);
   await writeFile(onPostgres, withPostgres);
   await writeFile(wrong, withPostgres.replace(postgresPassword, 'wrong'));
   await writeFile(back, text.replace('db/node-1', 'db/new'));
@@ -71,6 +72,10 @@ test('a store moves from s3db to PostgreSQL and back, with all its objects', asy
   expect((await runS3d(['-config', wrong])).stderr).toMatch(
     /metadata\.url: \S+ password authentication failed/,
   );
+  // A snapshot is old after so many transactions.
+  const reader = await postgres.connect(database.name);
+  await reader.query('begin isolation level repeatable read; select 1');
+  await postgres.sql('do $$ begin for i in 1..100000 loop perform txid_current(); commit; end loop; end $$');
   store = await start('-config', onPostgres);
   await addAndVerify();
   expect(await db('status', '-config', onPostgres)).toMatch(/primary {2}PostgreSQL.*exit 0$/s);
@@ -80,6 +85,10 @@ test('a store moves from s3db to PostgreSQL and back, with all its objects', asy
     writable: true,
     replication: [{ role: 'leader', up: true }],
   });
+  await expect.poll(health, patience).toMatchObject({
+    body: { warnings: expect.arrayContaining([expect.stringContaining('holds an old snapshot')]) as unknown },
+  });
+  await reader.end();
   await postgres.reload('synchronous_standby_names', 'gone');
   const throughGateway = ['-config', onPostgres, '-url', `https://127.0.0.1:${config.port + 1000}`];
   await expect
