@@ -40,6 +40,7 @@ import { withDefaults, type LogOptions } from './log_options.ts';
 import { readRecord, readRun, scanSegments, type ReadSource } from './log_reader.ts';
 import type { RecoveryReport } from './recovery.ts';
 import type { SegmentFiles } from './segment_files.ts';
+import { measureOlder } from './segment_sizes.ts';
 import type { Summaries } from './summaries.ts';
 import { isNoSpace } from '../base/files/system_errors.ts';
 
@@ -164,14 +165,11 @@ export class Log implements AppendLog {
 
   /**
    * Does what `open` leaves out because it takes long in a large log: opens each segment to learn its size, and removes
-   * summaries that belong to no segment.
+   * summaries that belong to no segment. If a segment fails, the next `open` opens all of them itself.
    * @throws system errors, and the reason of an aborted `signal`
    */
   async checkSegments(signal: AbortSignal): Promise<void> {
-    for (const segment of this.#files.list()) {
-      signal.throwIfAborted();
-      if (this.has(segment.id)) await this.#files.measure(segment);
-    }
+    await measureOlder(this.#options, { files: this.#files, signal });
     await this.#summaries?.sweep(signal);
   }
 

@@ -10,10 +10,8 @@ import {
   type RecoveryReport,
 } from './recovery.ts';
 import { SegmentFiles } from './segment_files.ts';
+import { measureAtOpening } from './segment_sizes.ts';
 import { Summaries } from './summaries.ts';
-
-/** Number of newest segments whose size is read at once, so that a small log never shows an estimate. */
-const MEASURED_AT_OPENING = 16;
 
 /** State of a log after recovery, from which a `Log` object is created. */
 export interface OpenParts {
@@ -46,7 +44,7 @@ export async function openLocked(options: Required<LogOptions>, lock: DirectoryL
       files.add({ id, sizeBytes: options.segmentSizeBytes, sealed: true, isEstimated: true });
     }
   }
-  for (const segment of files.list().slice(-MEASURED_AT_OPENING)) await files.measure(segment);
+  await measureAtOpening(options, files);
 
   const sequence = newest?.nextSequence ?? (await sequenceBehind(options, { identity, segments: ids }));
   const segment = newest === undefined ? undefined : files.get(newest.segment);

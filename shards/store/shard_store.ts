@@ -624,13 +624,13 @@ export class ShardStore implements ShardStorage {
 
   async #close(): Promise<void> {
     clearInterval(this.#timer);
-    const stopped = this.#startCheck.stop();
+    // The check needs the open log to tell the next start that it was stopped, and has not failed.
+    await this.#startCheck.stop();
     try {
       // Close the log first: the last checkpoint must include everything that the log still acknowledges.
       await this.#log.close();
       if (this.failure === undefined) await this.checkpoint();
     } finally {
-      await stopped;
       await this.#index.close().finally(() => this.#log.released());
     }
   }

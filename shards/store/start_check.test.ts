@@ -58,6 +58,40 @@ it('a segment that cannot be opened fails the store afterwards', async () => {
   expect(store.failure).toMatchObject({ code: 'ENOENT' });
 });
 
+it('a segment that has failed the check keeps the store from serving again, until it can be opened', async () => {
+  const { disk, check, open } = await rig(20);
+  check.resolve(undefined);
+  const inner = disk.open.bind(disk);
+  const opened = vi.spyOn(disk, 'open').mockImplementation(async (name, mode) => {
+    if (name.endsWith('01.seg')) throw new Error('unreadable inode');
+    return inner(name, mode);
+  });
+  {
+    await using store = await open();
+    await expect(store.checked()).rejects.toThrow('unreadable inode');
+  }
+  await expect(open()).rejects.toThrow('unreadable inode');
+  await expect(open()).rejects.toThrow('unreadable inode');
+  opened.mockRestore();
+  await using store = await open();
+  await store.check(numberedShard(0));
+  expect(disk.names()).not.toContain('/node/log/checking');
+});
+
+it('a stop while the segments are opened does not slow down the next start', async () => {
+  const { disk, check, open } = await rig(20);
+  const store = await open();
+  const inner = disk.open.bind(disk);
+  const closed = Promise.withResolvers<undefined>();
+  vi.spyOn(disk, 'open').mockImplementation((name, mode) => {
+    if (name.endsWith('01.seg')) store.close().then(() => closed.resolve(undefined), closed.reject);
+    return inner(name, mode);
+  });
+  check.resolve(undefined);
+  await closed.promise;
+  expect(disk.names()).not.toContain('/node/log/checking');
+});
+
 it('compaction drops nothing before the check has passed', async () => {
   const { check, open } = await rig(2);
   await using store = await open();
