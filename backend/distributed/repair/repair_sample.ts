@@ -26,8 +26,6 @@ const maxRows = 5000;
 const rowsPerPage = 1000;
 /** Number of rows to read of each partition of a long queue. */
 const rowsPerPartition = 80;
-/** Number of rows of each level from which `nodesInQueue` judges. */
-const rowsForNodes = 100;
 
 interface WeighedRow {
   readonly row: Row;
@@ -37,7 +35,7 @@ interface WeighedRow {
 /** Returns the content in the repair queue, the most endangered first. Of a long queue, it returns a sample. */
 export async function sampleRepairs(state: Pick<GlobalState, 'scan'>): Promise<readonly QueuedRepair[]> {
   const repairs = new Map<string, QueuedRepair>();
-  for await (const { rows, longLevel } of levelStarts(state, rowsPerPage)) {
+  for await (const { rows, longLevel } of levelStarts(state)) {
     const whole = rows.filter(({ key }) => levelOf(key) !== longLevel).map((row) => ({ row, weight: 1 }));
     const sampled = longLevel === undefined ? [] : await sampleLevel(state, longLevel);
     for (const { row, weight } of [...whole, ...sampled]) {
@@ -51,26 +49,25 @@ export async function sampleRepairs(state: Pick<GlobalState, 'scan'>): Promise<r
   return [...repairs.values()];
 }
 
-/** Returns the nodes whose shards the first rows of each level miss. A node that lacks many shards is among them. */
+/**
+ * Returns the nodes whose shards are missing in a sample of the queue. A node that lacks many shards is among them. The
+ * front of the queue would not do, because a scan for another node fills it.
+ */
 export async function nodesInQueue(state: Pick<GlobalState, 'scan'>): Promise<Set<number>> {
-  const nodes = new Set<number>();
-  for await (const { rows } of levelStarts(state, rowsForNodes)) {
-    for (const { locator, missing } of rows.map(({ value }) => decodeRepairRow(value))) {
-      const { placement } = decodeLocator(locator);
-      for (const id of missing.flatMap((index) => placement[index] ?? [])) nodes.add(id);
-    }
-  }
-  return nodes;
+  const repairs = await sampleRepairs(state);
+  return new Set(
+    repairs.flatMap(({ content, missing }) => missing.flatMap((index) => content.placement[index] ?? [])),
+  );
 }
 
 /** Yields pages of the queue. The rest of the level in which a page ends, its `longLevel`, is skipped. */
 async function* levelStarts(
   state: Pick<GlobalState, 'scan'>,
-  limit: number,
 ): AsyncGenerator<{ readonly rows: readonly Row[]; readonly longLevel: number | undefined }> {
+  const request = { table: 'state', prefix: repairPrefix, limit: rowsPerPage } as const;
   let startAfter: Uint8Array | undefined;
   do {
-    const page = await state.scan({ table: 'state', prefix: repairPrefix, limit, ...given({ startAfter }) });
+    const page = await state.scan({ ...request, ...given({ startAfter }) });
     const longLevel = page.next && levelOf(page.next);
     yield { rows: page.items, longLevel };
     startAfter = longLevel === undefined ? undefined : afterPartition(longLevel);

@@ -118,6 +118,20 @@ it('queues content as more urgent that also lacks a shard on a node which is sti
   expect((await sampleRepairs(state)).filter(({ missing }) => missing.length === 2)).toHaveLength(count / 3);
 });
 
+it('still asks a node that is being filled when its rows are no longer at the front of the queue', async () => {
+  const isFilled = (contentId: Uint8Array): boolean => contentId[0]! < 128;
+  const shards = [...nodes[1]!.shards];
+  await lose(1);
+  for (const [key, shard] of shards) if (isFilled(shard.stat.contentId)) nodes[1]!.shards.set(key, shard);
+  await scanner().scanIfDue(run);
+  await lose(0);
+  for (let page = 0; page < 3; page += 1) await scanner().scanIfDue(forPages(1));
+  const onBoth = ids.filter((id, i) => !isFilled(id) && [0, 5].includes(i % 6));
+  expect((await sampleRepairs(state)).filter(({ missing }) => missing.length === 2)).toHaveLength(
+    onBoth.length,
+  );
+});
+
 it('waits a moment for a silent node, and asks one that stays away when it is back', async () => {
   const own = scanner();
   await lose(0);
