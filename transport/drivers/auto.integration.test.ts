@@ -1,10 +1,11 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import type { Driver } from '../driver.ts';
 import { TransportError } from '../errors.ts';
 import { mib } from '../limits.ts';
-import { Turns, until } from '../testing/bodies.ts';
+import { collect, list, Turns, until } from '../testing/bodies.ts';
 import { useEndlessHeadStart } from '../testing/head_start.ts';
 import { RecordingLogger, Rig, echo } from '../testing/rig.ts';
 import { autoDriver, tcpFirstDriver } from './auto.ts';
@@ -233,6 +234,15 @@ describe('auto', () => {
     const blocked = rig.dial(await relayOnlyUdp(server.port), { driver: tcpFirstDriver });
     for (const peer of [open, blocked]) await peer.call('echo', {}, { deadlineMs: 60_000 });
     expect([open.via, blocked.via]).toEqual(['http2', 'http3']);
+  });
+
+  it('returns the blocks that it has sent over HTTP/2 to the pool', async () => {
+    const block = bufferPool.take(mib).fill(7);
+    const server = await rig.serve({ get: async () => ({ body: list([bufferPool.lend(block)]) }) });
+    const peer = rig.dial(server.port, { driver: http2Driver });
+    const { body } = await peer.call('get', {}, { deadlineMs: 60_000 });
+    expect((await collect(body)).equals(Buffer.alloc(mib, 7))).toBe(true);
+    await until(() => block.length === 0);
   });
 
   it('keeps a connection on which much waits for a slow link', async () => {

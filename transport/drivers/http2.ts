@@ -11,6 +11,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { AddressInfo } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { formatAddress } from '../../base/address.ts';
 import { bufferPool } from '../../base/buffer_pool.ts';
 import { connectAny } from '../connect_any.ts';
@@ -114,7 +115,7 @@ export async function listenHttp2(
     }
     stream.respond({ ':status': 200 });
     const address = stream.session?.socket.remoteAddress ?? '';
-    accept(byteStreamOf(stream), {
+    accept(new Http2ByteStream(stream), {
       address,
       drop: () => {
         if (stream.session === undefined) stream.close(constants.NGHTTP2_CANCEL);
@@ -129,16 +130,14 @@ export async function listenHttp2(
   return { host: options.host, port, server, close: () => closeServer(server, sessions) };
 }
 
-function byteStreamOf(stream: Http2Stream): ByteStream {
-  return new Http2ByteStream(stream);
-}
-
 /** Returns the blocks of shards to the pool when they are sent, which saves most of the garbage collection. */
-class Http2ByteStream extends DuplexByteStream {
+export class Http2ByteStream extends DuplexByteStream {
   readonly #stream: Http2Stream;
 
-  constructor(stream: Http2Stream) {
-    super(stream, () => stream.close(constants.NGHTTP2_CANCEL), bindingOf(stream));
+  /** @param wrapper a library's stream around `stream`, through which everything but the writes goes */
+  constructor(stream: Http2Stream, wrapper?: { readonly duplex: Duplex; readonly abort: () => void }) {
+    const abort = wrapper?.abort ?? (() => stream.close(constants.NGHTTP2_CANCEL));
+    super(wrapper?.duplex ?? stream, abort, bindingOf(stream));
     this.#stream = stream;
   }
 
@@ -240,7 +239,7 @@ class Http2Connection implements Connection {
   async openStream(): Promise<ByteStream> {
     if (this.#session.destroyed) throw new TransportError('unreachable', 'the HTTP/2 connection is closed');
     const stream = this.#session.request({ ':method': 'POST', ':path': lanePath }, { endStream: false });
-    return byteStreamOf(stream);
+    return new Http2ByteStream(stream);
   }
 
   onLost(listener: (error: Error) => void): void {

@@ -21,7 +21,6 @@ import { closeGraceMs, mib, receiveBudgetBytes } from '../limits.ts';
 import { listenAny, requireFreePort } from '../listen_any.ts';
 import { DuplexByteStream } from './duplex.ts';
 import {
-  bindingOf,
   checkServerTls,
   http2ConnectionWindowBytes,
   http2StreamWindowBytes,
@@ -33,6 +32,7 @@ import {
   requireClientTls,
   requireServerTls,
 } from './http.ts';
+import { Http2ByteStream } from './http2.ts';
 
 /**
  * HTTP/3 over QUIC (Cloudflare's quiche). The library is loaded on first use, because it has no binary for some
@@ -182,11 +182,11 @@ class Http3Listener implements Listener {
     }
     stream.respond({ ':status': '200' });
     const abort = (): void => stream.close(session === undefined ? 0 : requestCancelled);
-    const binding = '_h2Stream' in stream ? bindingOf(stream._h2Stream as Http2Stream) : undefined;
-    this.#accept(new DuplexByteStream(stream, abort, binding), {
-      address: session?.remoteAddress ?? '',
-      drop,
-    });
+    const bytes =
+      '_h2Stream' in stream
+        ? new Http2ByteStream(stream._h2Stream as Http2Stream, { duplex: stream, abort })
+        : new DuplexByteStream(stream, abort);
+    this.#accept(bytes, { address: session?.remoteAddress ?? '', drop });
   }
 
   #settle(closing: Promise<void>): void {
