@@ -27,7 +27,7 @@ import { lastLap, rebuilds, urgencyOf, type Outage } from './urgency.ts';
 /** Number of contents in the store from which all processes share a lap. */
 export const sharedFromContents = 2000;
 /** A lap over fewer contents is shared if it moves this much. */
-const sharedFromBytes = 1024 ** 3;
+const sharedFromBytes = 256 * 1024 ** 2;
 /** Clients wait while a page is decoded, so it is no larger than is needed to hide the round trip. */
 const urgentPageRows = 500;
 const pacedPageRows = 200;
