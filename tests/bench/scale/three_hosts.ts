@@ -18,6 +18,7 @@ export const disks = 12;
 const downAfterMs = 4000;
 const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'] as const;
 const sampleMs = 50;
+const calmSeconds = 8;
 const longestWaitMs = 120_000;
 
 /** The rebuild of one disk, from the moment at which it has been gone for `down_after` to its last shard. */
@@ -25,8 +26,11 @@ export interface Rebuild {
   readonly shards: number;
   readonly bytes: number;
   /** By `performance.now`. */
+  readonly lostMs: number;
   readonly decidedMs: number;
   readonly cpuMs: number;
+  /** Part of `cpuMs` that the processes would have used without any work, mostly for heartbeats. */
+  readonly idleCpuMs: number;
   readonly wallMs: number;
   /** Includes the time in which the processes notice that the disk is gone. */
   readonly firstShardMs: number;
@@ -109,6 +113,8 @@ export class ThreeHosts extends BaseCluster {
     const wanted = sum(before);
     assert(sum(workBefore) === 0 || this.#hasLost, 'shards were rebuilt too early: the machine is too busy');
     this.#hasLost = true;
+    const idleShare = await this.#idleShare();
+    const lostMs = performance.now();
     await rename(this.#diskPath(disk), `${this.#diskPath(disk)}.lost`);
     await sleep(downAfterMs);
     const start = await this.#sample();
@@ -136,11 +142,25 @@ export class ThreeHosts extends BaseCluster {
       shards,
       bytes: last.bytes - start.bytes,
       cpuMs: last.cpuMs - start.cpuMs,
+      idleCpuMs: idleShare * (last.atMs - start.atMs),
       wallMs: last.atMs - start.atMs,
       firstShardMs: first.atMs - start.atMs,
       largestShare: Math.max(...work) / sum(work),
+      lostMs,
       decidedMs: start.atMs,
     };
+  }
+
+  /** Returns the share of a core that the processes use in their calmest second, by when the work of a start is done. */
+  async #idleShare(): Promise<number> {
+    let least = Infinity;
+    for (let seconds = 0; seconds < calmSeconds; seconds += 1) {
+      const before = await this.#sample();
+      await sleep(1000);
+      const after = await this.#sample();
+      least = Math.min(least, (after.cpuMs - before.cpuMs) / (after.atMs - before.atMs));
+    }
+    return least;
   }
 
   async #writeConfig(driver: string): Promise<string> {
