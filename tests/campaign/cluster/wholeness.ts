@@ -1,4 +1,5 @@
 import { given } from '../../../base/given.ts';
+import { mapInLanes } from '../../../base/lanes.ts';
 import { EngineContentIndex } from '../../../backend/distributed/content_index.ts';
 import { DistributedState } from '../../../backend/distributed/distributed_state.ts';
 import { decodeLocator } from '../../../backend/distributed/locator.ts';
@@ -7,6 +8,9 @@ import { shardLength } from '../../../backend/distributed/stripes.ts';
 import { dialPeer, type DialedPeer } from '../../../transport/peer.ts';
 import { ShardClient } from '../../../shards/shard_client.ts';
 import type { Fleet } from './fleet.ts';
+
+/** One at a time, the round trips for a few thousand contents take minutes on a busy machine. */
+const contentsAtOnce = 32;
 
 /** Differences between the metadata and the shards on all nodes. */
 export interface Findings {
@@ -79,35 +83,39 @@ export class Wholeness {
     let startAfter: Uint8Array | undefined;
     do {
       const page = await index.list({ startAfter, limit: 500 });
-      for (const { contentId, locator } of page.contents) {
-        const content = decodeLocator(locator);
-        if (content.sizeBytes === 0) continue;
-        contents += 1;
-        const name = Buffer.from(contentId).toString('hex');
-        content.placement.forEach((node, i) => named.add(`${node ?? '-'} ${name}/${i}`));
-        // Deleted content isn't moved. Garbage collection may have removed it since the page was read.
-        if ((await index.find(contentId)) === undefined) continue;
-        const found = await Promise.all(
-          content.placement.map(async (node, i) => {
-            const client = node === null ? undefined : clients.get(node);
-            if (client === undefined) {
-              misplaced.push(`${name}/${i} on node ${node ?? '-'}`);
-              return false;
-            }
-            const shard = { contentId, index: i };
-            return isThere(client, shard, { ...options, sizeBytes: shardLength(content) });
-          }),
-        );
-        unanswered += found.filter((there) => there === undefined).length;
-        const lacks = found.flatMap((there, i) =>
-          there === true ? [] : [`${name}/${i} on node ${content.placement[i] ?? '-'}`],
-        );
-        const nodes = content.placement.flatMap((node, i) =>
-          node !== null && found[i] === true ? [node] : [],
-        );
-        if (lacks.length > 0) suspects.push({ contentId, locator, lacks, nodes });
-        else holders.push(nodes);
-      }
+      await mapInLanes(
+        page.contents,
+        options.readAll ? 4 : contentsAtOnce,
+        async ({ contentId, locator }) => {
+          const content = decodeLocator(locator);
+          if (content.sizeBytes === 0) return;
+          contents += 1;
+          const name = Buffer.from(contentId).toString('hex');
+          content.placement.forEach((node, i) => named.add(`${node ?? '-'} ${name}/${i}`));
+          // Deleted content isn't moved. Garbage collection may have removed it since the page was read.
+          if ((await index.find(contentId)) === undefined) return;
+          const found = await Promise.all(
+            content.placement.map(async (node, i) => {
+              const client = node === null ? undefined : clients.get(node);
+              if (client === undefined) {
+                misplaced.push(`${name}/${i} on node ${node ?? '-'}`);
+                return false;
+              }
+              const shard = { contentId, index: i };
+              return isThere(client, shard, { ...options, sizeBytes: shardLength(content) });
+            }),
+          );
+          unanswered += found.filter((there) => there === undefined).length;
+          const lacks = found.flatMap((there, i) =>
+            there === true ? [] : [`${name}/${i} on node ${content.placement[i] ?? '-'}`],
+          );
+          const nodes = content.placement.flatMap((node, i) =>
+            node !== null && found[i] === true ? [node] : [],
+          );
+          if (lacks.length > 0) suspects.push({ contentId, locator, lacks, nodes });
+          else holders.push(nodes);
+        },
+      );
       startAfter = page.next;
     } while (startAfter !== undefined);
     for (const { contentId, locator, lacks, nodes } of suspects) {

@@ -1,6 +1,7 @@
 /** Gives the background jobs so much work that the gateways share it, and kills gateways in the middle of their parts. */
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { mapInLanes } from '../../../../base/lanes.ts';
 import type { S3Answer, S3Caller } from '../../../harness/s3_caller.ts';
 import { FaultNotPossibleError } from '../../fault.ts';
 import type { NodeFleet } from '../node_fleet.ts';
@@ -94,12 +95,7 @@ async function callSurely(scene: Scene<NodeFleet>, call: Parameters<S3Caller['ca
 }
 
 async function forEachKey(action: (key: string) => Promise<unknown>): Promise<void> {
-  const left = keys.values();
-  await Promise.all(
-    Array.from({ length: callsAtOnce }, async () => {
-      for (const key of left) await action(key);
-    }),
-  );
+  await mapInLanes(keys, callsAtOnce, action);
 }
 
 function bodyOf(key: string): Buffer {
