@@ -31,7 +31,9 @@ export async function withBacklog(
   );
   await whole(scene, 'the writes of a backlog');
   const kills: boolean[] = [];
-  await fault(async () => void kills.push(await killInPartition(scene, job)));
+  await fault(async () => {
+    kills.push(await killInPartition(scene, job));
+  });
   await whole(scene, `a kill in a partition of ${job}`);
   await forEachKey(async (key) => {
     const { body } = await callSurely(scene, { method: 'GET', path: `/${bucket}/${key}` });
