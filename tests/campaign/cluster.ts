@@ -153,7 +153,11 @@ async function campaign(on: TestNetwork): Promise<object> {
     onViolation: violate,
   };
   try {
-    const nemesis = await Nemesis.open(scene, { only: values.only, restMs: Number(values.rest) * 1000 });
+    const nemesis = await Nemesis.open(scene, {
+      only: values.only,
+      restMs: Number(values.rest) * 1000,
+      minutes,
+    });
     plans.push(nemesis.plan);
     await makeBucket(fleet);
     const startMs = performance.now();

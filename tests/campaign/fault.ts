@@ -3,6 +3,8 @@ export interface Fault {
   readonly name: string;
   /** How often it is injected in relation to the others, an integer; default: 1. */
   readonly weight?: number;
+  /** Whether it takes several minutes, so that only a long campaign draws it unless it is asked for. */
+  readonly isLong?: boolean;
   /** @throws FaultNotPossibleError if nothing happened */
   run(): Promise<void>;
 }

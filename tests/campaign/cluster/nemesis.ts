@@ -15,12 +15,16 @@ import { checkProtection, heal, whole } from './recovery.ts';
 
 /** Minutes that a fault may take on average on a very busy machine. Usually, it takes half a minute. */
 const minutesPerFault = 5;
+/** Length from which a campaign has time for the long faults. */
+const longFromMinutes = 20;
 
 export interface NemesisOptions {
   /** Names of the faults to use; default: all. */
   readonly only: string | undefined;
   /** Milliseconds of one cycle: fault, recovery and rest. */
   readonly restMs: number;
+  /** Planned length of the campaign. */
+  readonly minutes: number;
 }
 
 /** Injects one fault after another. After each, waits until every object is as well protected as the layout allows. */
@@ -40,8 +44,10 @@ export class Nemesis {
    * Creates a nemesis.
    * @throws RangeError if `only` names an unsupported fault
    */
-  static async open(scene: Scene<NodeFleet | HostFleet>, { only, restMs }: NemesisOptions): Promise<Nemesis> {
-    const faults = chosen(await faultsOf(scene), only);
+  static async open(scene: Scene<NodeFleet | HostFleet>, options: NemesisOptions): Promise<Nemesis> {
+    const { only, restMs, minutes } = options;
+    const hasTime = only !== undefined || minutes >= longFromMinutes;
+    const faults = chosen(await faultsOf(scene), only).filter(({ isLong }) => hasTime || isLong !== true);
     return new Nemesis(
       scene,
       new FaultPlan({ faults, random: scene.random.fork(), minutesPerFault }),

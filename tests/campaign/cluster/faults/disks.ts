@@ -16,7 +16,7 @@ export function diskFaults(scene: Scene<NodeFleet>): Fault[] {
   const { smallDisk } = scene.fleet;
   const faults: Fault[] = [
     { name: 'a wiped disk', run: () => wipe(scene) },
-    { name: 'workers killed in partitions of a repair', run: () => wipeWithKills(scene) },
+    { name: 'workers killed in partitions of a repair', isLong: true, run: () => wipeWithKills(scene) },
     { name: 'a disk from an older copy', run: () => useOlderCopy(scene) },
     { name: 'bit flips in segments', run: () => flipBits(scene) },
     { name: 'a slow disk', run: () => slow(scene) },

@@ -20,7 +20,7 @@ export class Membership {
       { name: 'a node that joins', run: () => this.#join() },
       { name: 'a node that is removed', run: async () => this.#remove(await this.#extraNode()) },
       { name: 'a drain that is taken back', run: () => this.#drainAndBack() },
-      { name: 'workers killed in partitions of a move', run: () => this.#removeWithKills() },
+      { name: 'workers killed in partitions of a move', isLong: true, run: () => this.#removeWithKills() },
     ];
   }
 
