@@ -50,7 +50,8 @@ export async function withBacklog(
 /** Kills a gateway while it holds a partition of the job, and starts it again. Resolves with whether it caught one. */
 async function killInPartition({ fleet, wholeness, log }: Scene<NodeFleet>, job: string): Promise<boolean> {
   const untilMs = performance.now() + sharedWithinMs;
-  for (; performance.now() < untilMs; await sleep(pollMs)) {
+  while (performance.now() < untilMs) {
+    await sleep(pollMs);
     const [lease] = await wholeness.partitionLeases(job);
     if (lease === undefined) continue;
     const name = fleet.nameOf(lease.gateway);
