@@ -4,7 +4,7 @@ import type { Registry } from 'prom-client';
 import type { AccountDirectory, Credential } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
-import type { Usage } from '../backend/quotas/usage_rows.ts';
+import type { Usage } from '../backend/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
 import type { LoginThrottle } from '../base/login_throttle.ts';
 import type { Directory } from '../iam/store/directory.ts';

@@ -16,7 +16,7 @@ import {
   USAGE_LEASE_KEY,
   usagePrefix,
   type Usage,
-} from './usage_rows.ts';
+} from '../usage_rows.ts';
 
 const rowsPerPage = 2000;
 

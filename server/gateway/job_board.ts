@@ -3,7 +3,7 @@ import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import type { GatewayReport } from '../../admin/history/source.ts';
 import type { JobControl, JobOrder, ListedJob } from '../../admin/jobs/ports.ts';
 import { describeJob } from '../../admin/jobs/routes.ts';
-import { jobElsewhere, lateWarnings } from '../../admin/jobs/shared_jobs.ts';
+import { jobElsewhere, lateWarnings } from '../../admin/history/shared_jobs.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { readJobOrders, writeJobPause, writeJobRequest, type JobOrders } from '../../backend/job_rows.ts';
 import { systemClock, type Clock } from '../../base/clock.ts';

@@ -2,7 +2,7 @@ import { Job } from '../../../base/job.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
-import { readUsage } from '../../quotas/read_usage.ts';
+import { readUsage } from '../../read_usage.ts';
 import { scanPages } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { engineLease, mayWork } from './engine_lease.ts';

@@ -1,9 +1,9 @@
 /** What the reports of the other gateways add to the jobs of this one. */
 import type { JobElsewhere } from '../../base/job.ts';
-import type { GatewayReport } from '../history/source.ts';
-import { ageOf } from '../history/store_jobs.ts';
-import type { DescribedJob } from './api.ts';
-import { lateText } from './late_text.ts';
+import type { GatewayReport } from './source.ts';
+import { ageOf } from './store_jobs.ts';
+import type { DescribedJob } from '../jobs/api.ts';
+import { lateText } from '../jobs/late_text.ts';
 
 /** A gateway that works reports every 10 s, and its speed is that of the last minute. */
 const speedLastsSeconds = 90;

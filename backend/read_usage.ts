@@ -1,5 +1,5 @@
-import type { GlobalState } from '../global_state.ts';
-import { scanPages } from '../state_rows.ts';
+import type { GlobalState } from './global_state.ts';
+import { scanPages } from './state_rows.ts';
 import {
   bucketIdOfUsage,
   decodeUsage,
