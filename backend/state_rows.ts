@@ -1,7 +1,10 @@
+import { mapInLanes } from '../base/lanes.ts';
 import { abortable } from '../base/waiting.ts';
 import type { ReadOptions, ScanPage, ScanRequest } from '../s3db/database.ts';
 import { ConditionFailedError } from '../s3db/errors.ts';
 import type { GlobalState, Table } from './global_state.ts';
+
+const removalsAtOnce = 64;
 
 /** Key and value of a row, as a scan returned them. */
 export interface Row {
@@ -43,6 +46,23 @@ export async function removeUnchanged(
   } catch (error) {
     if (error instanceof ConditionFailedError) return false;
     throw error;
+  }
+}
+
+/** Deletes those of the rows of table `state` that are unchanged: in one batch, or else one by one. */
+export async function removeAllUnchanged(
+  state: Pick<GlobalState, 'batch'>,
+  rows: readonly Row[],
+): Promise<void> {
+  if (rows.length === 0) return;
+  try {
+    await state.batch({
+      conditions: rows.map(({ key, value }) => ({ table: 'state', key, equals: value })),
+      operations: rows.map(({ key }) => ({ type: 'delete', table: 'state', key })),
+    });
+  } catch (error) {
+    if (!(error instanceof ConditionFailedError)) throw error;
+    await mapInLanes(rows, removalsAtOnce, (row) => removeUnchanged(state, row));
   }
 }
 

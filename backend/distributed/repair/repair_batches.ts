@@ -1,9 +1,8 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Job } from '../../../base/job.ts';
 import type { Logger } from '../../../base/logger.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { GlobalState } from '../../global_state.ts';
-import { removeUnchanged, type Row } from '../../state_rows.ts';
+import { removeAllUnchanged, type Row } from '../../state_rows.ts';
 import { decodeLocator } from '../locator.ts';
 import { LimitedLog } from './limited_log.ts';
 import { decodeRepairRow, levelOf, repairPrefix } from './repair_rows.ts';
@@ -133,7 +132,8 @@ export class RepairBatches {
     });
     this.#job.did(done.length);
     try {
-      await this.#remove(done);
+      // A row that has changed stays, because new damage was found then.
+      await removeAllUnchanged(this.#options.state, done);
     } catch (error) {
       this.#job.failed(error);
       logger.warn({ err: error }, 'could not remove finished repairs from the queue; will retry');
@@ -145,21 +145,6 @@ export class RepairBatches {
     if (ms > 2 * batchMs) this.#perBatch = Math.max(Math.ceil((batch.length * batchMs) / ms), leastPerBatch);
     else if (ms < batchMs) this.#perBatch = Math.max(this.#perBatch, 2 * done.length);
     return batch.length - done.length;
-  }
-
-  /** Removes the rows, except those that have changed, because new damage was found then. */
-  async #remove(rows: readonly Row[]): Promise<void> {
-    const { state } = this.#options;
-    if (rows.length === 0) return;
-    try {
-      await state.batch({
-        conditions: rows.map(({ key, value }) => ({ table: 'state', key, equals: value })),
-        operations: rows.map(({ key }) => ({ type: 'delete', table: 'state', key })),
-      });
-    } catch (error) {
-      if (!(error instanceof ConditionFailedError)) throw error;
-      await Promise.all(rows.map((row) => removeUnchanged(state, row)));
-    }
   }
 
   #report({ key }: Row, error: unknown): void {

@@ -1,10 +1,9 @@
 import { given } from '../../../base/given.ts';
 import { Job } from '../../../base/job.ts';
 import { mapInLanes } from '../../../base/lanes.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { auditHaltedKey } from '../../lineage.ts';
-import { removeUnchanged, type Row } from '../../state_rows.ts';
+import { removeAllUnchanged, type Row } from '../../state_rows.ts';
 import type { RepairPorts } from './repair_ports.ts';
 import { decodeLocator } from '../locator.ts';
 import type { NodeLineage } from './node_lineage.ts';
@@ -76,7 +75,7 @@ export class RetiredSweep {
       const place = given({ startAfter: pass.startAfter });
       const page = await state.scan({ table: 'state', prefix: retiredPrefix, limit: rowsPerPage, ...place });
       const freed = await this.#freePage(page.items, pass);
-      await this.#drop(freed);
+      await removeAllUnchanged(this.#options.state, freed);
       this.job.did(freed.length);
       pass.left += page.items.length - freed.length;
       pass.startAfter = page.next;
@@ -173,20 +172,5 @@ export class RetiredSweep {
     }
     await withDeadline(node.storage.delete(key, { epoch }), { clock, ms });
     return true;
-  }
-
-  /** Deletes those of the rows that are unchanged: in one batch, or else one by one. */
-  async #drop(rows: readonly Row[]): Promise<void> {
-    const { state } = this.#options;
-    if (rows.length === 0) return;
-    try {
-      await state.batch({
-        conditions: rows.map(({ key, value }) => ({ table: 'state', key, equals: value })),
-        operations: rows.map(({ key }) => ({ type: 'delete', table: 'state', key })),
-      });
-    } catch (error) {
-      if (!(error instanceof ConditionFailedError)) throw error;
-      await mapInLanes(rows, callsAtOnce, (row) => removeUnchanged(state, row));
-    }
   }
 }
