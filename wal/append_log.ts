@@ -94,7 +94,7 @@ export interface LogPoint {
 
 export interface SegmentInfo {
   readonly id: number;
-  /** Of an old segment, this is an estimate until the segment is scanned or `Log.checkSegments` has reached it. */
+  /** Size in bytes. For an old segment, an estimate until a scan or `Log.checkSegments` has measured it. */
   readonly sizeBytes: number;
   readonly sealed: boolean;
 }

@@ -3,7 +3,7 @@ import { foregroundClock, type Clock } from '../../base/clock.ts';
 import { Pace } from '../../base/pace.ts';
 
 const MIB = 1024 * 1024;
-/** What an operation costs beside its bytes, for the seek and the CPU time. */
+/** Fixed cost of an operation in bytes, which stands for its seek and its CPU time. */
 const operationBytes = 128 * 1024;
 /** Rate of repair beside clients. It writes 16 TB in 4 * 10^7 shards in 44 hours. */
 export const busyRepairBytesPerSecond = 128 * MIB;

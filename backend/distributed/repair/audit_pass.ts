@@ -33,7 +33,7 @@ interface PassOptions extends AuditPorts {
   readonly intervalMs: number;
 }
 
-/** What an audit of recent epochs leaves out on a node. */
+/** Epochs of a node that are already checked, which the recent audit skips. */
 interface Checked {
   /** First epoch to list. */
   readonly since: bigint;

@@ -27,7 +27,7 @@ interface AuditRun extends LeasedRun {
   readonly approved: boolean;
 }
 
-/** What a turn knows about the metadata when it begins. */
+/** State of the metadata at the start of a turn. */
 interface Situation {
   readonly approved: boolean;
   readonly standings: ReadonlyMap<number, Standing>;

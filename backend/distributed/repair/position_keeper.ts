@@ -20,7 +20,7 @@ interface PositionKeeperOptions {
   readonly opened: NodeDisk;
   /** Returns the ID and current end of the node's log. */
   readonly disk: () => NodeDisk;
-  /** What was found when the disk was opened. It always causes a scan of all content. */
+  /** Sign of data loss from the opening of the disk. It always causes a scan of all content. */
   readonly found?: Doubt | undefined;
   readonly state: GlobalState;
   readonly clock: Clock;

@@ -11,7 +11,7 @@ import { lastLap } from './urgency.ts';
 /** Row of a pass that has not ended. */
 export type RunningRow = RebalanceRow & { readonly at: Uint8Array; readonly lap: RebalanceLap };
 
-/** What a process has found in some content, and what became of it. */
+/** Counts and results of the moves that a process has planned for a range of content. */
 export class Findings {
   /** Content that this lap moves. */
   found = nothing;

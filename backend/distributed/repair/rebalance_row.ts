@@ -80,7 +80,7 @@ export interface RebalanceLap {
   readonly down: readonly number[];
   /** Full nodes for which shards wait. */
   readonly awaited: readonly number[];
-  /** What was found before the cursors: for this lap, and for later ones. */
+  /** Content to move that lies before the cursors: `found` in this lap, `later` in later laps. */
   readonly found: Amount;
   readonly later: Amount;
 }

@@ -48,7 +48,7 @@ export type RebalanceOutcome = 'settled' | 'more' | 'helped' | 'waiting';
 
 type Turn = LeasedRun & { readonly turnMs: number };
 
-/** What a process works on in one turn. */
+/** Inputs of one turn of rebalancing. */
 interface Work {
   readonly run: LeasedRun;
   readonly endMs: number;

@@ -5,7 +5,7 @@ import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { GlobalState } from '../../global_state.ts';
 import { partitionCount } from '../../partitions.ts';
 
-/** What a round has left in the queue. */
+/** Summary of the rows that are still in the repair queue after a round. */
 export interface RoundResult {
   /** Lowest number of spare shards among the content that was left for a later round, or `noSpare`. */
   readonly nextSpare: number;

@@ -8,7 +8,7 @@ import type { ContentLayout } from '../locator.ts';
 export interface Outage {
   /** Members that are down, for however long. */
   readonly down: ReadonlySet<number>;
-  /** Those of `down` whose shards are rebuilt elsewhere: they are down for too long, or are being emptied. */
+  /** Members in `down` whose shards are rebuilt elsewhere, because they are down too long or being emptied. */
   readonly lost: ReadonlySet<number>;
   /** Members that are being emptied. */
   readonly leaving: ReadonlySet<number>;
