@@ -21,6 +21,8 @@ const jobsDirectory = join(import.meta.dirname, 'scale', 'jobs');
 const sizes = values.objects.split(',').map(Number);
 /** A cost counts as flat or linear if it is at most this many times what that would mean. */
 const allowedFactor = 2;
+/** The options that bin/s3d gives to Node.js, so that collecting garbage costs what it does in a server. */
+const heapOptions = ['--external-memory-accounted-in-global-limit', '--max-semi-space-size=8'];
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 if (values.child === undefined) await measureAll();
@@ -57,7 +59,16 @@ async function measureAll(): Promise<void> {
 /** Each measurement gets a new process, so that none inherits another's heap or compiled code. */
 async function inChild(job: string, objects: number): Promise<readonly Figure[]> {
   const flags = values['metadata-only'] ? ['--metadata-only'] : [];
-  const args = ['--expose-gc', import.meta.filename, '--child', job, '--objects', String(objects), ...flags];
+  const args = [
+    '--expose-gc',
+    ...heapOptions,
+    import.meta.filename,
+    '--child',
+    job,
+    '--objects',
+    String(objects),
+    ...flags,
+  ];
   const { stdout } = await promisify(execFile)(process.execPath, args);
   return JSON.parse(stdout.trimEnd().split('\n').at(-1) ?? '') as Figure[];
 }

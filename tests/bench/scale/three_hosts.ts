@@ -8,6 +8,7 @@ import { inSlices } from '../../../base/in_slices.ts';
 import { BaseCluster } from '../../harness/base_cluster.ts';
 import { clusterStatus } from '../../harness/cluster_status.ts';
 import { rawRequest } from '../../harness/raw_request.ts';
+import { runS3d } from '../../harness/run_s3d.ts';
 import { S3Caller } from '../../harness/s3_caller.ts';
 import type { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion, type TestConfig } from '../../harness/test_config.ts';
@@ -40,6 +41,7 @@ export interface Rebuild {
 
 export class ThreeHosts extends BaseCluster {
   readonly #config: Pick<TestConfig, 'file' | 'basePath' | 'port'>;
+  readonly #hostsFile: string;
   #servers: readonly ServerProcess[] = [];
   #callers: readonly S3Caller[] = [];
   #hasLost = false;
@@ -48,6 +50,7 @@ export class ThreeHosts extends BaseCluster {
   constructor(config: Pick<TestConfig, 'file' | 'basePath' | 'port'>) {
     super({ basePath: config.basePath, logDirectory: join(dirname(config.file), 'logs') });
     this.#config = config;
+    this.#hostsFile = join(dirname(config.file), 'three_hosts.toml');
   }
 
   /**
@@ -58,7 +61,8 @@ export class ThreeHosts extends BaseCluster {
     const { basePath, port } = this.#config;
     await rm(basePath, { recursive: true, force: true });
     if (from !== undefined) await cp(from, basePath, { recursive: true });
-    const file = await this.#writeConfig(setup === 'one-process' ? 'auto' : setup);
+    const file = this.#hostsFile;
+    await this.#writeConfig(setup === 'one-process' ? 'auto' : setup);
     await this.prepare(file);
     this.#hasLost = false;
     const roles = setup === 'one-process' ? [[]] : hosts.map((host) => ['-node-host', host]);
@@ -105,8 +109,18 @@ export class ThreeHosts extends BaseCluster {
     return gets;
   }
 
-  /** Takes a disk away, and waits until the others have its shards. */
-  async lose(disk: number): Promise<Rebuild> {
+  /** Sets `[repair] disk_rate` in the running processes. */
+  async limitRate(rate: string): Promise<void> {
+    const setting = `repair.disk_rate=${rate}`;
+    const { code, stderr } = await runS3d(['admin', 'config', 'set', setting, '-config', this.#hostsFile]);
+    assert(code === 0, stderr);
+  }
+
+  /**
+   * Takes a disk away, and waits until the others have its shards.
+   * @param mostMs ends the measurement of a slow rebuild early; then `shards` isn't what was rebuilt
+   */
+  async lose(disk: number, mostMs = Infinity): Promise<Rebuild> {
     const before = await this.#shardCounts();
     const workBefore = await this.#work();
     const shards = before[disk] ?? 0;
@@ -120,7 +134,7 @@ export class ThreeHosts extends BaseCluster {
     const start = await this.#sample();
     let [first, last, asked] = [start, start, start];
     // The sizes of the logs show the progress, because asking the processes would add to their CPU time.
-    for (;;) {
+    while (last.atMs - start.atMs < mostMs) {
       await sleep(sampleMs);
       const now = await this.#sample();
       assert(
@@ -163,16 +177,14 @@ export class ThreeHosts extends BaseCluster {
     return least;
   }
 
-  async #writeConfig(driver: string): Promise<string> {
+  async #writeConfig(driver: string): Promise<void> {
     const tables = (await readFile(this.#config.file, 'utf8')).split(/(?=\[\[)/).map((table) => {
       const [, kind, id] = /^\[\[(db|nodes)\]\]\nid = (\d+)/.exec(table) ?? [];
       const host = hosts[kind === 'db' ? Number(id) - 1 : Math.floor(Number(id) / 4)];
       return host === undefined ? table : table.replace(hosts[0], host);
     });
     const settings = `\n[transport]\ndriver = "${driver}"\n[repair]\ndown_after = "${downAfterMs}ms"\n`;
-    const file = join(dirname(this.#config.file), 'three_hosts.toml');
-    await writeFile(file, tables.join('') + settings, { mode: 0o600 });
-    return file;
+    await writeFile(this.#hostsFile, tables.join('') + settings, { mode: 0o600 });
   }
 
   async #call(call: Parameters<S3Caller['call']>[0]): Promise<void> {
