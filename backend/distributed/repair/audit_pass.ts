@@ -20,7 +20,7 @@ export interface AuditPorts extends RepairPorts {
   readonly lineage: NodeLineage;
   /** Lowest number of shards checked per second on all nodes together. A large store is checked faster. */
   readonly shardsPerSecond: number;
-  /** Maximum number of orphans that a pass keeps in memory. If there are more, it searches for them a second time. */
+  /** Maximum number of orphans that a pass keeps in memory. The others wait for a later audit. */
   readonly maxOrphans?: number;
 }
 
@@ -45,9 +45,12 @@ interface Checked {
 interface Walk {
   readonly audit: NodeAudit;
   readonly checked: Checked;
-  listing: ShardListing;
-  /** All orphans that were counted. Undefined if some aren't in memory. */
-  found: Orphan[] | undefined;
+  readonly listing: ShardListing;
+  /**
+   * Orphans that this process has counted, as far as they fit. Without an approval, no others are deleted: a second
+   * search could find shards whose rows were lost after the count.
+   */
+  found: Orphan[];
   /** Orphans that may be deleted now. */
   due: Orphan[];
   /** Ended epochs of the shards that were listed, in an audit of recent ones. */
@@ -133,7 +136,7 @@ export class AuditPass {
       audit,
       checked,
       listing: new ShardListing({ since: checked.since, startAfter: audit.at }),
-      found: audit.stage === 'counting' && audit.orphans === 0 ? [] : undefined,
+      found: [],
       due: [],
       epochs: new Set(),
       retryMs: -Infinity,
@@ -153,7 +156,7 @@ export class AuditPass {
     for (let walks = this.#available(); walks.length > 0; walks = this.#available()) {
       if (run.signal.aborted || !(await run.keep())) return;
       const deleting = walks.find(({ walk }) => walk.due.length > 0);
-      const ended = walks.find(({ walk }) => walk.listing.hasEnded || isUsedUp(walk.audit));
+      const ended = walks.find(({ walk }) => walk.listing.hasEnded || isJudged(walk.audit));
       if (deleting !== undefined) await this.#deleteSome(deleting);
       else if (ended !== undefined) await this.#endStage(ended);
       else await this.#compareSome(isFull ? walks : walks.slice(0, recentNodesAtOnce), run.signal);
@@ -286,23 +289,13 @@ export class AuditPass {
     const { audit, listing } = walk;
     listing.pass(shards.length);
     if (!isFull) for (const { epoch } of shards) if (!live.has(epoch)) walk.epochs.add(epoch);
-    if (audit.stage === 'counting' || audit.mode === 'approved') {
-      audit.shards += shards.length;
-      audit.orphans += orphans.length;
-    }
-    // Only the counted number was judged. If a second search finds more, rows may have been lost since.
-    if (audit.stage === 'deleting' && audit.handled + orphans.length > audit.orphans) {
-      this.add(
-        { ...audit, stage: 'counting', at: undefined, shards: 0, orphans: 0, handled: 0 },
-        walk.checked,
-      );
-      return;
-    }
-    if (audit.stage === 'deleting') walk.due = orphans;
+    audit.shards += shards.length;
+    audit.orphans += orphans.length;
+    if (audit.mode === 'approved') walk.due = orphans;
     else if (orphans.length > 0) {
-      let kept = orphans.length;
-      for (const { found } of this.#walks.values()) kept += found?.length ?? 0;
-      walk.found = kept > maxOrphans ? undefined : walk.found?.concat(orphans);
+      let room = maxOrphans;
+      for (const { found } of this.#walks.values()) room -= found.length;
+      walk.found.push(...orphans.slice(0, room));
     }
     if (walk.due.length === 0) audit.at = listing.at;
   }
@@ -310,7 +303,6 @@ export class AuditPass {
   async #deleteSome({ node, walk }: NodeWalk): Promise<void> {
     const orphans = walk.due.slice(0, orphansPerCheck);
     walk.audit.deleted += await removeOrphans(this.#options, { node, orphans });
-    walk.audit.handled += orphans.length;
     walk.due = walk.due.slice(orphans.length);
     if (walk.due.length === 0) walk.audit.at = walk.listing.at;
   }
@@ -333,11 +325,9 @@ export class AuditPass {
       audit.stage = 'done';
     } else {
       audit.stage = 'deleting';
-      audit.at = undefined;
-      if (found === undefined) walk.listing = new ShardListing({ since: walk.checked.since });
-      else walk.due = found;
+      walk.due = found;
     }
-    walk.found = undefined;
+    walk.found = [];
   }
 
   /** Returns how many shards the node has, or those that were checked if it doesn't answer. */
@@ -361,9 +351,9 @@ export class AuditPass {
   }
 }
 
-/** Returns whether an audit has dealt with as many orphans as it may delete. */
-function isUsedUp({ stage, mode, handled, orphans }: NodeAudit): boolean {
-  return stage === 'deleting' && mode !== 'approved' && handled >= orphans;
+/** Returns whether an audit has ended its count and only deletes what it has found. */
+function isJudged({ stage, mode }: NodeAudit): boolean {
+  return stage === 'deleting' && mode !== 'approved';
 }
 
 function leastOf(ids: readonly (Uint8Array | undefined)[]): Uint8Array | undefined {

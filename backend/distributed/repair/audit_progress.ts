@@ -35,8 +35,6 @@ export interface NodeAudit {
   /** Shards that were checked. In the stage `suspicious`, all that the node has. */
   shards: number;
   orphans: number;
-  /** Orphans that were deleted, or kept for a reason. */
-  handled: number;
   deleted: number;
 }
 
@@ -53,7 +51,7 @@ export function encodeProgress({ nodes, audits }: AuditProgress): Uint8Array {
     audits.map((audit) => [
       ...[audit.node, audit.startedMs, epochBytes(audit.since), audit.decision, audit.mode, audit.stage],
       audit.at === undefined ? null : Buffer.concat([audit.at.contentId, Buffer.of(audit.at.index)]),
-      ...[audit.shards, audit.orphans, audit.handled, audit.deleted],
+      ...[audit.shards, audit.orphans, 0, audit.deleted],
     ]),
   ]);
 }
@@ -71,12 +69,15 @@ export function decodeProgress(value: Uint8Array): AuditProgress {
       mode: oneOf(modes, audit.text()),
       stage: oneOf(stages, audit.text()),
       at: shardOf(audit.optionalBytes()),
-      shards: audit.number(),
-      orphans: audit.number(),
-      handled: audit.number(),
-      deleted: audit.number(),
+      ...countsOf(audit),
     })),
   };
+}
+
+function countsOf(fields: ListFields): Pick<NodeAudit, 'shards' | 'orphans' | 'deleted'> {
+  // Only version 0.6.0 uses the third number.
+  const [shards, orphans, , deleted] = [fields.number(), fields.number(), fields.number(), fields.number()];
+  return { shards, orphans, deleted };
 }
 
 function epochBytes(epoch: bigint): Buffer {

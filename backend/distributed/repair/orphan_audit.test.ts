@@ -23,6 +23,7 @@ import { ManualClock } from '../../../base/testing/manual_clock.ts';
 const { signal } = new AbortController();
 const keep = (): Promise<boolean> => Promise.resolve(true);
 const minute = 60_000;
+const day = 24 * 60 * minute;
 
 let cluster: TestCluster;
 let contents: EngineContentIndex;
@@ -60,7 +61,7 @@ function openAudit(options: Partial<OrphanAuditOptions> = {}): OrphanAudit {
     logger: quietLogger,
     lineage,
     shardsPerSecond: Infinity,
-    everyMs: 24 * 60 * minute,
+    everyMs: day,
     ...options,
   });
 }
@@ -126,7 +127,6 @@ describe('OrphanAudit', () => {
   it('checks only what was written since the last audit, until all shards are due again', async () => {
     await nameHundred();
     await endEpochs();
-    const day = 24 * 60 * minute;
     const audit = openAudit({ everyMs: 7 * day });
     await audit.auditIfDue({ signal, keep });
     expect((await report()).shards).toBe(500);
@@ -474,22 +474,41 @@ describe('an audit that takes many turns', () => {
     });
   });
 
-  it('finds the orphans again that another process has counted', async () => {
+  it('leaves the orphans that another process has counted to the next audit', async () => {
     await addOrphans(30);
     await finishByOthers();
-    expect(await report()).toMatchObject({ shards: 2 * count + 30, orphans: 30, deleted: 30 });
+    expect(await report()).toMatchObject({ shards: 2 * count + 30, orphans: 30 });
+    await clock.advance(day);
+    await openAudit().auditIfDue(run);
     expect(shardCount(cluster)).toBe(2 * count);
   });
 
-  it('counts again when a second search finds more than the first', async () => {
-    await addOrphans(10);
+  it('deletes more orphans than it keeps in memory in several audits', async () => {
+    await addOrphans(8);
+    const audit = openAudit({ maxOrphans: 5 });
+    await audit.auditIfDue(run);
+    expect(await report()).toMatchObject({ orphans: 8, deleted: 5 });
+    await clock.advance(day);
+    await audit.auditIfDue(run);
+    expect(shardCount(cluster)).toBe(2 * count);
+  });
+
+  it.each([
+    ['the same process', true],
+    ['another process', false],
+  ])('keeps shards whose rows are lost after the count, if %s goes on', async (_, isSame) => {
+    await addOrphans(20, 0.5);
     const audit = openAudit({ maxOrphans: 5 });
     do await audit.auditIfDue(turnOf(1));
     while ((await audits())[0]?.stage !== 'deleting');
-    for (let i = 1; i < 200; i += 1) await cluster.state.delete('objects', idOf(i));
+    const lost = Array.from({ length: 50 }, (_, i) => idOf(i * 60));
+    for (const contentId of lost) await cluster.state.delete('objects', contentId);
+    await (isSame ? audit : openAudit()).auditIfDue(run);
+    const stats = await Promise.all(lost.map((contentId) => cluster.nodes[0]!.stat({ contentId, index: 0 })));
+    expect(stats).not.toContain(undefined);
+    await clock.advance(day);
     await audit.auditIfDue(run);
-    expect((await report()).awaitingApproval).toMatchObject([{ node: 0, orphans: 209 }]);
-    expect(shardCount(cluster)).toBe(2 * count + 10);
+    expect((await report()).awaitingApproval).toMatchObject([{ node: 0 }, { node: 1 }]);
   });
 
   it.each([

@@ -342,7 +342,7 @@ export class OrphanAudit {
 
 function newAudit(start: Pick<NodeAudit, 'node' | 'startedMs' | 'since' | 'decision' | 'mode'>): NodeAudit {
   const stage = start.mode === 'approved' ? 'deleting' : 'counting';
-  return { ...start, stage, at: undefined, shards: 0, orphans: 0, handled: 0, deleted: 0 };
+  return { ...start, stage, at: undefined, shards: 0, orphans: 0, deleted: 0 };
 }
 
 function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
