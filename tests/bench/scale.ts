@@ -77,7 +77,7 @@ function growthOf(small: Figure, large: { readonly figure: Figure; readonly time
   const { figure, times } = large;
   if (figure.growth === undefined) return '';
   const limit = allowedFactor * (figure.growth === 'flat' ? 1 : times);
-  const factors = (['rowsRead', 'cpuMs'] as const).flatMap((cost) => {
+  const factors = (['rowsRead', 'cpuMs', 'wallMs'] as const).flatMap((cost) => {
     const [before, now] = [small[cost], figure[cost]];
     return before === undefined || now === undefined ? [] : [Math.max(now, 1) / Math.max(before, 1)];
   });

@@ -8,6 +8,8 @@ export interface Figure {
   readonly rowsRead?: number;
   /** CPU time of all processes and threads. */
   readonly cpuMs?: number;
+  /** Time that a user waits. Its growth is judged like that of the other costs; the note shows it. */
+  readonly wallMs?: number;
   /** Further results, in words and with their targets. */
   readonly note?: string;
 }

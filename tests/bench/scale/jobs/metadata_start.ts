@@ -55,21 +55,26 @@ export const benchmark: JobBenchmark = {
   },
 };
 
-/** Returns the median of several starts. It includes what the background check uses meanwhile. */
+/**
+ * Returns the medians of several starts: the CPU time until the store is open, and the time until it has read and written.
+ * A replica waits for its election in between, and the background check uses that time.
+ */
 async function measureStart(objects: number, start: () => Promise<Started>): Promise<Omit<Figure, 'name'>> {
   const key = currentKey(bucket.name, objectName(Math.floor(objects / 2)));
   const costs: { readonly cpuMs: number; readonly wallMs: number }[] = [];
   for (let i = 0; i < starts; i++) {
     const startMs = performance.now();
-    let started: Started | undefined;
-    const cpuMs = await cpuMsOf(async () => {
-      started = await start();
-      if (!(await started.state.exists('objects', key))) throw new Error('an object is missing');
-      await started.state.set('state', Buffer.from('bench'), Uint8Array.of(i));
-    });
+    let starting: Promise<Started> | undefined;
+    const cpuMs = await cpuMsOf(() => (starting = start()));
+    const { state, close } = await starting!;
+    if (!(await state.exists('objects', key))) throw new Error('an object is missing');
+    await state.set('state', Buffer.from('bench'), Uint8Array.of(i));
     costs.push({ cpuMs, wallMs: performance.now() - startMs });
-    await started?.close();
+    await close();
   }
-  const { cpuMs = 0, wallMs = 0 } = costs.toSorted((a, b) => a.cpuMs - b.cpuMs)[starts >> 1] ?? {};
-  return { growth: 'flat', cpuMs, note: `first read and write after ${Math.round(wallMs)} ms` };
+  const median = (cost: 'cpuMs' | 'wallMs'): number =>
+    costs.map((each) => each[cost]).sort((a, b) => a - b)[starts >> 1] ?? 0;
+  const wallMs = median('wallMs');
+  const note = `first read and write after ${Math.round(wallMs)} ms`;
+  return { growth: 'flat', cpuMs: median('cpuMs'), wallMs, note };
 }

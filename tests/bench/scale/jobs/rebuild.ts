@@ -104,6 +104,8 @@ async function besideGets(cluster: ThreeHosts, disk: number, mostMs?: number): P
     return `${ms?.toFixed(1) ?? '-'} ms of ${times.length}`;
   };
   const days = (((wallMs - firstShardMs) / bytes) * diskBytes) / msPerDay;
+  // Gateways count their work when a batch ends, which may be later than a measurement that is cut short.
+  const share = mostMs === undefined ? `; ${sharing(rebuild)}` : '';
   // The first seconds of the GETs warm the processes up.
-  return `p99 ${p99(decidedMs, decidedMs + wallMs)} against ${p99(lostMs - 5000, lostMs)} before (at most twice); at this speed, 16 TB take ${days.toFixed(1)} days; ${sharing(rebuild)}`;
+  return `p99 ${p99(decidedMs, decidedMs + wallMs)} against ${p99(lostMs - 5000, lostMs)} before (at most twice); at this speed, 16 TB take ${days.toFixed(1)} days${share}`;
 }
