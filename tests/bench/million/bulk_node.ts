@@ -45,8 +45,8 @@ export class BulkNode implements ShardNode, ShardStorage {
     this.#store = store;
   }
 
-  /** Gives the node its shards of these contents. */
-  hold(bulk: BulkObjects): void {
+  /** Gives the node its shards of these contents, or none. A scan has to skip the shards that `isLost` names one by one. */
+  hold(bulk: BulkObjects | undefined): void {
     this.#bulk = bulk;
   }
 

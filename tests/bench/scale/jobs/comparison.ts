@@ -136,7 +136,7 @@ async function measure({ objects, directory }: Scale): Promise<Figure[]> {
   }
 
   const emptied = install(nodeCount - 1, new MemoryNode(nodeCount - 1));
-  emptied.isLost = () => true;
+  emptied.hold(undefined);
   const reportLoss = (): Promise<unknown> => {
     const request = scanWanted({ node: emptied.id, why: 'empty', isLoss: true, nonce: randomBytes(8) });
     return state.batch({ conditions: [], operations: [request] });

@@ -91,7 +91,7 @@ async function measureOpening(objects: number, start: () => Promise<Started>): P
   return { growth: 'linear', cpuMs, note: `first read and write after ${Math.round(wallMs)} ms` };
 }
 
-/** Measures a real process until its ready line, with what the background check has used by then. */
+/** Measures a real process until its ready line. Its CPU time isn't judged, because the background check fills all waits. */
 async function measureProcess(
   role: 'database' | 'filesystem',
   objects: number,
@@ -114,8 +114,9 @@ async function measureProcess(
     await fillLevel(level, sortedObjects(bucket, objects));
     const costs: Cost[] = [];
     for (let i = 0; i < starts; i++) costs.push(await start());
-    const cost = medians(costs);
-    return { growth: 'flat', ...cost, note: `ready after ${Math.round(cost.wallMs)} ms` };
+    const { cpuMs, wallMs } = medians(costs);
+    const note = `ready after ${Math.round(wallMs)} ms, with ${Math.round(cpuMs)} ms of CPU time`;
+    return { growth: 'flat', wallMs, note };
   } finally {
     await config.remove();
   }
