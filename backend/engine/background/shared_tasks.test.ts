@@ -42,9 +42,12 @@ const deletes = ({ operations }: Batch): boolean =>
   operations.some(({ type, table }) => type === 'delete' && table !== 'state');
 
 /** Opens a gateway that takes no task before `released`, and takes over a silent one's soon. */
-function openLeader(released: () => Promise<unknown>, options: Partial<EngineOptions> = {}): Promise<Engine> {
+function openLeader(
+  released: (batch: Batch) => Promise<unknown>,
+  options: Partial<EngineOptions> = {},
+): Promise<Engine> {
   const state = watched(async (batch) => {
-    if (hasKey(batch, 'partition-lease')) await released();
+    if (hasKey(batch, 'partition-lease')) await released(batch);
   });
   return fixture.another({ state, garbageLeaseMs: 100, ...options });
 }
@@ -246,9 +249,9 @@ it('a gateway whose clock is before the midnight of the round takes no range of 
 it('another leader continues shared rules behind the ranges that have ended', async () => {
   await open({ lifecycle });
   const staying = await addVersions();
-  let leases = 0;
-  const leader = await openLeader(async () => {
-    if (++leases > 8) throw new UnavailableError('killed');
+  // The leader does four keys alone and two in each task, so its first two tasks end with key a3.
+  const leader = await openLeader(async (batch) => {
+    if (hasKey(batch, 'lifecycle/2')) throw new UnavailableError('killed');
   });
   await expect(leader.runLifecycle()).rejects.toThrow('killed');
   await leader.close();
@@ -258,7 +261,7 @@ it('another leader continues shared rules behind the ranges that have ended', as
     table === 'versions' && starts.push(Buffer.from(startAfter).toString());
   const next = await fixture.another({ garbageLeaseMs: 100 });
   expect(await next.runLifecycle()).toBe(true);
-  expect(starts[0]).toMatch(/^large\0a\d/);
+  expect(starts[0]).toMatch(/^large\0a3\D/);
   await expectDone(staying);
 });
 
