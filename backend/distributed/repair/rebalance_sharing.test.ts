@@ -152,6 +152,8 @@ it('begins to rebuild at once, and for half of the time, while it finds none of 
   for (const { contentId, placement } of await holding(0))
     if (placement.includes(1)) await cluster.state.delete('objects', contentId);
   const leader = gateway({
+    // One byte chooses the partition. It is fixed, because a step in some of them finds less than a whole batch.
+    randomBytes: (count) => (count === 1 ? Buffer.of(20) : randomBytes(count)),
     mover: oneByOne(async (...args) => {
       await cluster.clock.advance(1000);
       return place(...args);
