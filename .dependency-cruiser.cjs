@@ -7,10 +7,10 @@
 const floors = {
   backend: [
     'cache',
-    ...['requests', 'checksums', 'compression', 'encryption', 'frames', 'lifecycle', 'engine', 'distributed'],
-    ...['filesystem', 'notifications', 'quotas'],
+    ...['requests', 'remotes', 'checksums', 'compression', 'encryption', 'frames', 'lifecycle', 'engine'],
+    ...['distributed', 'filesystem', 'notifications', 'quotas', 'migration', 'replication'],
   ],
-  'backend/engine': ['rows', 'versions', 'content', 'objects', 'uploads', 'buckets', 'background'],
+  'backend/engine': ['rows', 'versions', 'content', 'objects', 'uploads', 'buckets', 'transitions', 'background'],
   'backend/distributed': ['erasure', 'members', 'read', 'write', 'repair', 'heal'],
   s3db: [
     'tables',
@@ -29,7 +29,7 @@ const floors = {
   ],
   s3: [
     ...['xml', 'http', 'access', 'request', 'access_log', 'cors', 'middleware', 'lifecycle', 'website'],
-    ...['operations', 'watch', 'client'],
+    ...['replication', 'operations', 'watch', 'client'],
   ],
   's3/operations': ['bucket_settings', 'buckets', 'objects', 'uploads'],
   iam: ['store', 'credentials', 'users', 'minio', 'providers', 'login', 'query', 'api', 'sts'],
@@ -46,6 +46,10 @@ const floors = {
     'access',
     'account',
     'apply',
+    'remotes',
+    'migration',
+    'replication',
+    'tiers',
     'maintenance',
     'jobs',
     'history',

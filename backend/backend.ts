@@ -45,6 +45,7 @@ import type {
 } from './requests/uploads.ts';
 
 export type * from './requests/buckets.ts';
+export type * from './requests/foreign.ts';
 export type * from './requests/objects.ts';
 export type * from './requests/listings.ts';
 export type * from './requests/lifecycle.ts';

@@ -15,6 +15,7 @@ import type { ContentRowCache } from './rows/content_row_cache.ts';
 import type { LifecycleRules } from '../lifecycle/rules.ts';
 import type { LockClock } from './lock_clock.ts';
 import type { ChangeObserver } from '../object_changes.ts';
+import type { Remotes } from '../remotes/remote.ts';
 
 /** Configuration of encryption and compression. */
 export interface ProtectionContext {
@@ -36,6 +37,13 @@ export interface ProtectionContext {
 export interface EngineContext {
   readonly state: GlobalState;
   readonly data: DataStore;
+  readonly remotes: Remotes;
+  /**
+   * Resolves if every process of the store can read format version 3: foreign versions, remote content, replication and
+   * transitions. Call it before the first such row or setting is written.
+   * @throws BackendError ServiceUnavailable
+   */
+  readonly requireFormat: () => Promise<void>;
   /** Compresses and encrypts content on its way to `data` and reverses this when reading. */
   readonly vault: Vault;
   readonly protection: ProtectionContext;

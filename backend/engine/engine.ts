@@ -51,6 +51,7 @@ import { listParts } from './uploads/list_parts.ts';
 import { listMultipartUploads } from './uploads/list_uploads.ts';
 import { listObjectVersions } from './objects/list_versions.ts';
 import type { ChangeObserver } from '../object_changes.ts';
+import { noRemotes, type Remotes } from '../remotes/remote.ts';
 import { putObject } from './objects/put_object.ts';
 import { Inspector } from './inspector.ts';
 import { translateErrors } from './translate_errors.ts';
@@ -66,6 +67,10 @@ export interface EngineOptions {
   readonly type: api.Backend['type'];
   readonly state: GlobalState;
   readonly data: DataStore;
+  /** Opens the remotes that the metadata names. Absent: there are none. */
+  readonly remotes?: (state: GlobalState) => Remotes;
+  /** See `EngineContext`. Absent: this is the store's only process. */
+  readonly requireFormat?: () => Promise<void>;
   readonly region: string;
   readonly logger: Logger;
   /** Minimum time between the deletion of content and the removal of its bytes. 0: remove them at once. */
@@ -131,10 +136,10 @@ export interface EngineOptions {
    */
   readonly observers?: readonly ((ports: EnginePorts) => ChangeObserver)[];
   /** Functions that create background workers. The workers are started with the engine and closed before its state. */
-  readonly workers?: readonly ((ports: EnginePorts) => EngineWorker)[];
+  readonly workers?: readonly ((context: EngineContext) => EngineWorker)[];
 }
 
-/** Parts of the engine that observers and workers may use. */
+/** Parts of the engine that observers may use. */
 export type EnginePorts = Pick<EngineContext, 'state' | 'logger' | 'clock' | 'randomBytes'>;
 
 export interface EngineWorker {
@@ -253,6 +258,8 @@ async function openContext(
   const context: EngineContext = {
     state: options.state,
     data: options.data,
+    remotes: options.remotes?.(state) ?? noRemotes,
+    requireFormat: options.requireFormat ?? (() => Promise.resolve()),
     vault: new Vault({ data: options.data, ring: () => keys?.ring, randomBytes: random }),
     protection: {
       keys,

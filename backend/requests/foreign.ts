@@ -1,0 +1,33 @@
+import type { Condition, Operation } from '../../s3db/database.ts';
+import type { ObjectLock } from './buckets.ts';
+
+/** What places a version in the history of its key. Versions are ordered by time, then sequence, then a hash of the ID. */
+export interface VersionIdentity {
+  readonly versionId: string;
+  readonly mtimeMs: number;
+  /** Rank among the key's versions with the same time; a higher one is newer. Default: 0. */
+  readonly sequence?: number;
+}
+
+/**
+ * Version that was created in another store. A request with it keeps that store's ID, time and ETag, and inserts the
+ * version at its place in the history, which may be below newer ones. If the key already has a version with this ID, the
+ * request fails with VersionAlreadyExists and changes nothing.
+ */
+export interface ForeignVersion extends VersionIdentity {
+  /**
+   * Why the version is written. `replica`: another store replicates it. `import`: a migration copies it. `content`: a
+   * migration brings the bytes of a version that was read from its source until now. Nothing else of that version
+   * changes, and the request fails with NoSuchVersion if it was deleted meanwhile.
+   */
+  readonly kind: 'replica' | 'import' | 'content';
+  /** Default: the ETag that the content gets here. */
+  readonly etag?: string;
+  /** Lock in the other store, in place of the request's. Its retention may have ended. */
+  readonly lock?: ObjectLock;
+  /** Returns more conditions and operations for the batch. Called at each attempt to commit; throws to refuse. */
+  readonly rows?: () => Promise<{
+    readonly conditions: readonly Condition[];
+    readonly operations: readonly Operation[];
+  }>;
+}
