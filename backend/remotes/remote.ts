@@ -145,7 +145,7 @@ export interface RemoteWritten {
 /** A call to a remote failed. Clients whose request needed it get ServiceUnavailable. */
 export class RemoteError extends Error {
   override readonly name = 'RemoteError';
-  /** S3's error code, `NoAnswer` or `NoSuchRemote`. An answer to HEAD has none, and gets `status 404` or the like. */
+  /** S3's error code, `NoAnswer`, `InvalidAnswer` or `NoSuchRemote`. An answer to HEAD has none, and gets `status 404` or the like. */
   readonly code: string;
   /** Whether this is an outage and not a refusal. The call may have been applied. */
   readonly isTransient: boolean;

@@ -1,13 +1,14 @@
 import { hash } from 'node:crypto';
-import { request as requestHttp, type IncomingMessage } from 'node:http';
-import { request as requestHttps } from 'node:https';
+import type { IncomingMessage } from 'node:http';
 import { sha256Hex } from '../../auth/signature.ts';
 import { sleep } from '../../base/clock.ts';
 import { given } from '../../base/given.ts';
 import { readWhole } from '../../base/read_whole.ts';
+import { S3Error } from '../errors.ts';
 import { encodeForListing } from '../http/percent.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';
 import { RequestError } from './errors.ts';
+import { httpSender, type HttpAnswer, type HttpSender } from './http_sender.ts';
 import { signedHeaders, type Signer } from './signing.ts';
 
 /** Where a store listens, and how requests to it are signed. */
@@ -29,14 +30,17 @@ export interface BucketCall {
   readonly query?: Readonly<Record<string, string | undefined>>;
   /** Names in lower case; values with one character per byte. */
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Uint8Array;
+  /** The signature doesn't cover a stream, and a call with one can't be repeated. */
+  readonly body?: Uint8Array | { readonly pieces: AsyncIterable<Uint8Array>; readonly length: number };
   /** Ends the request as a connection that failed. Without it, only silence does. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 interface BucketOptions extends BucketAccess {
   /** Pause before each repetition of a request. */
   readonly retryPausesMs?: readonly number[];
+  /** Default: the connections that the process shares, which trust `ca`. */
+  readonly sender?: HttpSender;
 }
 
 export interface BucketAnswer {
@@ -46,6 +50,7 @@ export interface BucketAnswer {
 }
 
 const idleMs = 120_000;
+const transientStatuses = [408, 429, 500, 502, 503, 504];
 const defaultPausesMs = [250, 500, 1000, 2000, 4000, 8000];
 /** Limit for an answer that is read whole. It is more than a listing, or the largest file of a database's archive. */
 const answerLimit = { bytes: 64 * 1024 ** 2, error: () => new Error('the answer is too long') };
@@ -55,17 +60,16 @@ export class BucketClient {
   readonly bucket: string;
   readonly #options: BucketOptions;
   readonly #credential: Signer['credential'];
+  readonly #sender: HttpSender;
   #failures = 0;
 
   constructor(options: BucketOptions, bucket: string) {
     this.bucket = bucket;
     this.#options = options;
-    const { accessKeyId, secretAccessKey, sessionToken: token } = options;
-    this.#credential = {
-      accessKeyId,
-      secretAccessKey,
-      temporary: token === undefined ? undefined : { token },
-    };
+    const { sessionToken: token, ca } = options;
+    // Signing keys are cached by this object, so clients with the same options share them.
+    this.#credential = token === undefined ? options : { ...options, temporary: { token } };
+    this.#sender = options.sender ?? httpSender({ ca, idleMs });
   }
 
   /** Runs a step, and repeats it after transient failures. */
@@ -102,9 +106,9 @@ export class BucketClient {
   ): Promise<{ readonly headers: IncomingMessage['headers']; readonly text: string }> {
     const { status, headers, body } = await this.exchange(call);
     const text = new TextDecoder().decode(body);
-    if (status >= 300) throw this.#refusal(call, { status, text });
+    if (status >= 300) throw this.#refusal(call, { status, headers, text });
     // A slow CompleteMultipartUpload has sent its status 200 before it fails.
-    if (text.includes('<Error>')) throw this.#refusal(call, { status: 500, text });
+    if (text.includes('<Error>')) throw this.#refusal(call, { status: 500, headers, text });
     return { headers, text };
   }
 
@@ -112,11 +116,12 @@ export class BucketClient {
    * Sends a request once. The caller reads or destroys the answer.
    * @throws RequestError
    */
-  async open(call: BucketCall): Promise<IncomingMessage> {
+  async open(call: BucketCall): Promise<HttpAnswer> {
     const response = await this.#request(call);
     const status = response.statusCode ?? 0;
     if (status < 300) return response;
-    throw this.#refusal(call, { status, text: new TextDecoder().decode(await this.#read(call, response)) });
+    const text = new TextDecoder().decode(await this.#read(call, response));
+    throw this.#refusal(call, { status, headers: response.headers, text });
   }
 
   /**
@@ -135,56 +140,75 @@ export class BucketClient {
   /** Returns the error for a connection that failed. */
   noAnswer(call: BucketCall, error: unknown): RequestError {
     const cause: unknown = call.signal?.aborted === true ? call.signal.reason : error;
-    const message = `${this.#describe(call)} got no complete answer: ${String(cause)}`;
+    const message = `${this.describe(call)} got no complete answer: ${String(cause)}`;
     const reason = cause instanceof Error ? cause.message : String(cause);
     return new RequestError(message, { code: 'NoAnswer', isTransient: true, reason });
   }
 
-  #request(call: BucketCall): Promise<IncomingMessage> {
-    const { urls, ca } = this.#options;
-    const { method, signal } = call;
-    const url = new URL(urls[this.#failures % urls.length] ?? '');
-    const options = { method, timeout: idleMs, ...this.#sign(call, url), ...given({ ca, signal }) };
-    return new Promise((resolve, reject) => {
-      const request = (url.protocol === 'https:' ? requestHttps : requestHttp)(url, options, resolve);
-      request.on('timeout', () => request.destroy(new Error(`silent for ${idleMs / 1000} s`)));
-      request.on('error', (error) => reject(this.noAnswer(call, error)));
-      if (call.body !== undefined) request.write(call.body);
-      request.end();
-    });
+  /** Returns the words for a call in messages. */
+  describe({ method, key }: BucketCall): string {
+    if (this.bucket === '') return `${method} of the list of buckets`;
+    return `${method} of ${key === undefined ? '' : `${JSON.stringify(key)} in `}bucket ${this.bucket}`;
   }
 
-  #read(call: BucketCall, response: IncomingMessage): Promise<Buffer> {
+  #request(call: BucketCall): Promise<HttpAnswer> {
+    const { urls } = this.#options;
+    const { method, signal } = call;
+    const origin = new URL(urls[this.#failures % urls.length] ?? '');
+    const body = call.body instanceof Uint8Array ? call.body : call.body?.pieces;
+    return this.#sender({ origin, method, body, signal, ...this.#sign(call, origin) }).catch(
+      (error: unknown) =>
+        // A TypeError reports an invalid header, which no further attempt would mend.
+        Promise.reject(error instanceof TypeError ? error : this.noAnswer(call, error)),
+    );
+  }
+
+  #read(call: BucketCall, response: HttpAnswer): Promise<Buffer> {
     return readWhole(response, answerLimit).catch((error: unknown) =>
       Promise.reject(this.noAnswer(call, error)),
     );
   }
 
-  #refusal(call: BucketCall, { status, text }: { status: number; text: string }): RequestError {
-    const error = text.includes('<Error>') ? readXml(Buffer.from(text), 'Error') : undefined;
-    const code = error?.text('Code') ?? `status ${status}`;
-    const message = `${this.#describe(call)}: ${error?.text('Message') ?? 'refused'} (${code})`;
-    return new RequestError(message, { code, isTransient: [500, 502, 503, 504].includes(status) });
-  }
-
-  #describe({ method, key }: BucketCall): string {
-    return `${method} of ${key === undefined ? '' : `${JSON.stringify(key)} in `}bucket ${this.bucket}`;
+  #refusal(call: BucketCall, answer: Omit<BucketAnswer, 'body'> & { text: string }): RequestError {
+    const { status, headers, text } = answer;
+    const { code = `status ${status}`, message = 'refused' } = readError(text);
+    const isTransient = transientStatuses.includes(status) || code === 'RequestTimeout';
+    return new RequestError(`${this.describe(call)}: ${message} (${code})`, {
+      code,
+      isTransient,
+      status,
+      headers,
+    });
   }
 
   #sign(call: BucketCall, url: URL): { path: string; headers: Record<string, string> } {
-    const path = `/${this.bucket}${call.key === undefined ? '' : `/${encodeForListing(call.key)}`}`;
+    const path = `/${encodeURIComponent(this.bucket)}${call.key === undefined ? '' : `/${encodeForListing(call.key)}`}`;
     const query = Object.entries(call.query ?? {})
       .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]))
       .join('&');
     const target = query === '' ? path : `${path}?${query}`;
-    const headers = { ...call.headers, host: url.host, 'x-amz-content-sha256': sha256Hex(call.body ?? '') };
+    const { body } = call;
+    const sha256 = body === undefined || body instanceof Uint8Array ? sha256Hex(body ?? '') : undefined;
+    const headers = { ...call.headers, host: url.host, ...given({ 'x-amz-content-sha256': sha256 }) };
     const signer = { credential: this.#credential, region: this.#options.region, nowMs: Date.now() };
     // node:http re-encodes Content-Disposition if it knows the length by then, so the length comes last, and not from end().
-    const length = given({ 'content-length': call.body?.length.toString() });
+    const length = given({ 'content-length': body?.length.toString() });
     return {
       path: target,
       headers: { ...signedHeaders({ method: call.method, target, headers }, signer), ...length },
     };
+  }
+}
+
+/** Returns the code and message of an error document. Proxies answer with other text, which has neither. */
+function readError(text: string): { readonly code?: string; readonly message?: string } {
+  if (!text.includes('<Error')) return {};
+  try {
+    const error = readXml(Buffer.from(text.trimStart()), 'Error');
+    return given({ code: error.text('Code')?.slice(0, 100), message: error.text('Message')?.slice(0, 1000) });
+  } catch (error) {
+    if (error instanceof S3Error) return {};
+    throw error;
   }
 }
 

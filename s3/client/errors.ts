@@ -1,3 +1,5 @@
+import type { IncomingHttpHeaders } from 'node:http';
+
 /** Thrown for a failed S3 request. */
 export class RequestError extends Error {
   override readonly name = 'RequestError';
@@ -7,14 +9,21 @@ export class RequestError extends Error {
   readonly isTransient: boolean;
   /** For `NoAnswer`, the message of the connection's error. */
   readonly reason: string | undefined;
+  /** Absent without an answer. */
+  readonly status: number | undefined;
+  readonly headers: IncomingHttpHeaders;
+
   constructor(
     message: string,
-    details: { readonly code: string; readonly isTransient: boolean; readonly reason?: string },
+    details: Pick<RequestError, 'code' | 'isTransient'> &
+      Partial<Pick<RequestError, 'reason' | 'status' | 'headers'>>,
   ) {
     super(message);
     this.code = details.code;
     this.isTransient = details.isTransient;
     this.reason = details.reason;
+    this.status = details.status;
+    this.headers = details.headers ?? {};
   }
 }
 

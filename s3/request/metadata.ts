@@ -25,28 +25,34 @@ const systemHeaders: readonly (readonly [header: string, field: keyof SystemMeta
  * @throws S3Error MetadataTooLarge, InvalidRedirectLocation
  */
 export function readMetadata(headers: RequestHeaders): ObjectMetadata {
-  const system: Record<string, string> = {};
-  for (const [header, field] of systemHeaders) {
-    const value = headers.get(header);
-    if (value === undefined) continue;
-    const text = header === 'content-encoding' ? withoutAwsChunked(value) : decodeHeaderText(value);
-    if (header === redirectHeader) checkRedirect(text);
-    if (text !== '') system[field] = text;
-  }
-  const user: Record<string, string> = {};
+  const metadata = metadataOf(headers);
+  const { websiteRedirectLocation } = metadata.system;
+  if (websiteRedirectLocation !== undefined) checkRedirect(websiteRedirectLocation);
   let sizeBytes = 0;
-  for (const name of headers.map.keys()) {
-    if (!name.startsWith(userPrefix)) continue;
-    const shortName = name.slice(userPrefix.length);
-    const value = rfc2047Decode(decodeHeaderText(headers.get(name) ?? ''));
-    sizeBytes += Buffer.byteLength(shortName) + Buffer.byteLength(value);
-    user[shortName] = value;
-  }
+  for (const [name, value] of Object.entries(metadata.user))
+    sizeBytes += Buffer.byteLength(name) + Buffer.byteLength(value);
   if (sizeBytes > maxUserMetadataBytes) {
     throw new S3Error('MetadataTooLarge', '', {
       Size: String(sizeBytes),
       MaxSizeAllowed: String(maxUserMetadataBytes),
     });
+  }
+  return metadata;
+}
+
+/** Returns the metadata in headers without checking it, because other stores have other limits. */
+export function metadataOf(headers: RequestHeaders): ObjectMetadata {
+  const system: Record<string, string> = {};
+  for (const [header, field] of systemHeaders) {
+    const value = headers.get(header);
+    if (value === undefined) continue;
+    const text = header === 'content-encoding' ? withoutAwsChunked(value) : decodeHeaderText(value);
+    if (text !== '') system[field] = text;
+  }
+  const user: Record<string, string> = {};
+  for (const name of headers.map.keys()) {
+    if (!name.startsWith(userPrefix)) continue;
+    user[name.slice(userPrefix.length)] = rfc2047Decode(decodeHeaderText(headers.get(name) ?? ''));
   }
   return { system, user };
 }

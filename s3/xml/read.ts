@@ -69,7 +69,7 @@ export function malformedXml(why: string): S3Error {
  * Replaces CDATA sections by escaped text. The first section without an end stops the search: a regular expression would
  * look for that end again from every later beginning.
  */
-function withoutCdata(text: string): string {
+export function withoutCdata(text: string): string {
   const pieces: string[] = [];
   let at = 0;
   for (;;) {
@@ -117,7 +117,7 @@ function parse(source: string): Record<string, XmlNode | readonly XmlNode[]> {
 }
 
 /** Decodes character references. Any other `&` is malformed. */
-function decodeText(text: string): string {
+export function decodeText(text: string): string {
   if (!text.includes('&')) return text;
   let references = 0;
   const decoded = text.replace(reference, (_, hex?: string, decimal?: string, name?: string) => {

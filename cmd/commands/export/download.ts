@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders } from 'node:http';
 import { decodeHeaderText } from '../../../s3/request/header_text.ts';
 import type { BucketCall, BucketClient } from '../../../s3/client/bucket_client.ts';
+import type { HttpAnswer } from '../../../s3/client/http_sender.ts';
 import { TransferError } from './errors.ts';
 import { preservedHeaders, type RecordOf } from './records.ts';
 
@@ -51,7 +52,7 @@ export async function readAttributes(
 
 async function* readContent(
   client: BucketClient,
-  { call, first }: { readonly call: BucketCall; readonly first: IncomingMessage },
+  { call, first }: { readonly call: BucketCall; readonly first: HttpAnswer },
 ): AsyncGenerator<Uint8Array> {
   const { etag = '', 'x-amz-server-side-encryption': encryption } = first.headers;
   const md5 = /^"[0-9a-f]{32}"$/.test(etag) && encryption !== 'aws:kms' ? createHash('md5') : undefined;
