@@ -35,7 +35,8 @@ export type BackendErrorCode =
   | 'PreconditionFailed'
   | 'QuotaExceeded'
   | 'ServiceUnavailable'
-  | 'SlowDown';
+  | 'SlowDown'
+  | 'VersionAlreadyExists';
 
 /** Refused request. The client may see the message as it is. */
 export class BackendError extends Error {

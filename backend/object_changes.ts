@@ -1,5 +1,5 @@
 import type { Condition, Operation } from '../s3db/database.ts';
-import type { Bucket, RequestOrigin } from './backend.ts';
+import type { Bucket, ForeignVersion, RequestOrigin } from './backend.ts';
 
 /** S3's event names for changes of objects, without the prefix `s3:`. */
 export type ObjectEvent =
@@ -25,6 +25,8 @@ export interface ObjectChange {
   readonly atMs: number;
   /** Growth of the bucket by this change, negative if it shrinks. All versions count, delete markers don't. */
   readonly growth: Growth;
+  /** Present if another store created the version. `atMs` is then its time there, which may be before other changes. */
+  readonly foreign?: ForeignVersion['kind'];
   readonly origin?: RequestOrigin;
 }
 

@@ -307,6 +307,7 @@ export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = {
     status: 400,
     message: 'The email address you provided does not match any account on record.',
   },
+  VersionAlreadyExists: { status: 409, message: 'The key already has a version with this ID.' },
   XAmzContentSHA256Mismatch: {
     status: 400,
     message: "The provided 'x-amz-content-sha256' header does not match what was computed.",

@@ -3,6 +3,7 @@ import { MissingCodecError } from '../compression/codecs.ts';
 import { ContentDamagedError, ContentMissingError } from '../data_store.ts';
 import { KeyNotFoundError } from '../encryption/errors.ts';
 import { BackendError } from '../errors.ts';
+import { RemoteError } from '../remotes/remote.ts';
 import type { EngineContext } from './context.ts';
 
 /**
@@ -18,6 +19,7 @@ export async function translateErrors<Answer>(
   } catch (error) {
     if (error instanceof UnavailableError) throw unavailable(error);
     if (error instanceof UnknownOutcomeError) throw unavailable(error);
+    if (error instanceof RemoteError) throw unavailable(error);
     if (error instanceof KeyNotFoundError) {
       context.logger.error({ err: error }, 'content cannot be decrypted: its key is not in the keyring');
       throw unavailable(error);

@@ -253,12 +253,15 @@ export class ServedBuckets implements Engine {
   }
 
   #on<Answer>(
-    request: { readonly bucket: string },
+    request: { readonly bucket: string; readonly foreign?: api.ForeignVersion },
     operation: (objects: Engine | TreeBucket) => Promise<Answer>,
   ): Promise<Answer> {
     const directory = this.#trees.get(request.bucket);
     if (directory === undefined) return operation(this.#engine);
-    return this.#run(async () => operation(await directory.use()));
+    return this.#run(async () => {
+      if (request.foreign !== undefined) refuseHere('versions of another store');
+      return operation(await directory.use());
+    });
   }
 
   /**

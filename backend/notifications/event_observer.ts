@@ -22,6 +22,8 @@ export function eventObserver(options: EventObserverOptions): ChangeObserver {
   return async (change) => {
     const setting = change.bucket.settings.get('notification');
     if (setting === undefined) return { operations: [] };
+    // The source of a migration has told of its objects when they were written.
+    if (change.foreign === 'import' || change.foreign === 'content') return { operations: [] };
     const operations: Operation[] = [];
     for (const rule of notificationRulesOf(setting)) {
       if (!ruleMatches(rule, change)) continue;

@@ -10,6 +10,7 @@ import type {
   DecideOwnership,
   BucketRequest,
 } from './buckets.ts';
+import type { ForeignVersion } from './foreign.ts';
 
 /** Headers that are stored and returned unchanged. */
 export interface SystemMetadata {
@@ -106,6 +107,8 @@ export interface PutObjectRequest extends BucketRequest {
   readonly encryption?: EncryptionRequest;
   readonly tags?: Tags;
   readonly lock?: ObjectLock;
+  /** Identity of the version, if another store created it. */
+  readonly foreign?: ForeignVersion;
 }
 
 export interface ObjectWritten {
@@ -201,6 +204,8 @@ export interface DeleteObjectRequest extends BucketRequest {
    * this.
    */
   readonly bypassGovernance?: Authorize;
+  /** Identity of the new delete marker, if another store created it. */
+  readonly foreign?: ForeignVersion;
 }
 
 export interface ObjectDeleted {

@@ -1,4 +1,5 @@
 import type { Owner, Tags, ObjectLock, ObjectEncryption, DecideOwnership, BucketRequest } from './buckets.ts';
+import type { ForeignVersion } from './foreign.ts';
 import type {
   ObjectMetadata,
   ChecksumAlgorithm,
@@ -104,6 +105,8 @@ export interface CompleteUploadRequest extends UploadRequest {
   readonly preconditions?: Preconditions;
   /** The client's own encryption key (SSE-C). Required if the upload was started with one. */
   readonly customerKey?: Uint8Array;
+  /** Identity of the version, if another store created it. */
+  readonly foreign?: ForeignVersion;
 }
 
 export interface ListUploadsRequest extends BucketRequest {

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe } from 'vitest';
 import type { Backend } from '../../backend/backend.ts';
 import { bucketCases } from './backend/buckets.ts';
 import { copyCases } from './backend/copies.ts';
+import { foreignVersionCases } from './backend/foreign_versions.ts';
 import { listingCases, neighbourCases } from './backend/listings.ts';
 import { memoryCases } from './backend/memory.ts';
 import { multipartCases } from './backend/multipart.ts';
@@ -49,6 +50,7 @@ export function backendContract(
       settingCases(backend);
       ownershipCases(backend);
       versionCases(backend);
+      foreignVersionCases(backend);
       markCases(backend);
       tagListingCases(backend);
       neighbourCases(backend);

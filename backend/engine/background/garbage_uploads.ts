@@ -4,7 +4,7 @@ import type { LeasedRun } from '../../lease.ts';
 import { isAbsenceCertain, scanPages } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { finishEndedBucket } from '../buckets/ended_buckets.ts';
-import { makeGarbage } from '../versions/current_version.ts';
+import { makeGarbage } from '../versions/version_change.ts';
 import { scanParts } from '../uploads/read_parts.ts';
 import { STATE_KEYS, uploadIdOfState } from '../rows/row_keys.ts';
 import { decodeCleanup, decodeCompleted, decodeContent } from '../rows/rows.ts';

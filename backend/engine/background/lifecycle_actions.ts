@@ -4,9 +4,10 @@ import type { LifecycleAction } from '../../lifecycle/due.ts';
 import type { Proposal } from '../commit.ts';
 import type { Change } from '../commit_many.ts';
 import type { EngineContext } from '../context.ts';
-import { markDeleted, type VersionChange } from '../versions/current_version.ts';
+import { markDeleted } from '../versions/current_version.ts';
+import type { VersionChange } from '../versions/version_change.ts';
 import { isLocked } from '../versions/object_lock.ts';
-import { removeOnly, removeVersion } from '../versions/remove_version.ts';
+import { removeOnly, removeVersion, versionBefore } from '../versions/remove_version.ts';
 import { versionKey } from '../rows/row_keys.ts';
 import type { VersionRow } from '../rows/rows.ts';
 import { headOf, readVersionTarget, type VersionTarget } from '../versions/targets.ts';
@@ -56,12 +57,13 @@ export function changeFor(due: DueVersion): Change<boolean> {
     const target = await readVersionTarget(context, { ...due, versionId });
     const { version } = target;
     if (version === undefined || Buffer.compare(version.bytes, due.version.bytes) !== 0) return nothing;
-    const headMs = headOf(target)?.row.mtimeMs;
-    if ((headMs === version.row.mtimeMs) !== due.newest) return nothing;
+    const newest = headOf(target)?.row;
+    if ((newest?.versionId === versionId) !== due.newest) return nothing;
+    if (due.newest && (await hidesInserted(context, target, version))) return nothing;
     const { next, kept = [] } = due.newer ?? {};
     const newer = next === undefined ? kept : [next, ...kept];
-    if (headMs !== undefined) {
-      const head = versionKey(due.bucket, { key: due.key, mtimeMs: headMs });
+    if (newest !== undefined) {
+      const head = versionKey(due.bucket, { ...newest, key: due.key });
       if (kept.some((key) => Buffer.compare(key, head) === 0)) return nothing;
     }
     // The conditions of the batch check this too. After they have failed once, check it here, because another attempt
@@ -96,6 +98,16 @@ export function changeFor(due: DueVersion): Change<boolean> {
   return { object: due.key, attempt };
 }
 
+/** Returns whether a replica has arrived below a delete marker that was the key's only version when it was evaluated. */
+async function hidesInserted(
+  context: EngineContext,
+  target: VersionTarget,
+  newest: ReadRow<VersionRow>,
+): Promise<boolean> {
+  if (target.marker?.row.insertions === undefined) return false;
+  return (await versionBefore(context, target, newest)) !== undefined;
+}
+
 async function allExist(context: EngineContext, keys: readonly Uint8Array[]): Promise<boolean> {
   const found = await Promise.all(keys.map((key) => context.state.exists('versions', key)));
   return found.every(Boolean);
@@ -110,5 +122,5 @@ async function changeOf(
   if (due.action === 'remove') return removeVersion(context, target, version);
   const bucket = target.bucket.row;
   if (versioningOf(bucket) === 'Never') return removeOnly(context, target, version.row);
-  return markDeleted(context, target, bucket.owner);
+  return markDeleted(context, target);
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import {
   ContentDamagedError,
@@ -11,9 +12,16 @@ import { contentOf, type OpenedContent } from './find_content.ts';
 import type { EngineContext } from '../context.ts';
 import { endStream, OwnedStream } from '../../../base/owned_stream.ts';
 import type { ByteRange } from './ranges.ts';
-import type { ContentRow, PartOfContent } from '../rows/rows.ts';
+import type { ContentRow, PartOfContent, RemotePlace } from '../rows/rows.ts';
+import { RemoteError } from '../../remotes/remote.ts';
+import { remoteReader } from './remote_content.ts';
 import { isCacheable, readCached } from './cached_read.ts';
 import { reportMismatch, verified, type ExpectedChecksum } from './verification.ts';
+
+/** Content in the data store, or in a remote. The locator of remote content is empty. */
+interface PlacedContent extends StoredContent {
+  readonly remote?: RemotePlace;
+}
 
 interface OpenContentOptions {
   /** Range to read. Undefined if it contains no bytes. */
@@ -119,15 +127,16 @@ interface StoredRange extends Omit<OpenContentOptions, 'range'> {
 }
 
 /** Returns the location of the content's bytes. Undefined if it consists of parts. */
-function storedContent({ contentId, row }: OpenedContent): StoredContent | undefined {
-  const { sizeBytes, locator, sealed } = row;
+function storedContent({ contentId, row }: OpenedContent): PlacedContent | undefined {
+  const { sizeBytes, locator, sealed, remote } = row;
+  if (remote !== undefined) return { contentId, sizeBytes, locator: new Uint8Array(0), sealed, remote };
   return locator === undefined ? undefined : { contentId, sizeBytes, locator, sealed };
 }
 
 /** Reads from the cache if the content is hot, and else from the data store. */
 async function openThroughCache(
   context: EngineContext,
-  content: StoredContent,
+  content: PlacedContent,
   options: StoredRange,
 ): Promise<AsyncIterable<Uint8Array>> {
   if (!isCacheable(context, content)) return openStored(context, content, options);
@@ -151,7 +160,7 @@ async function openThroughCache(
  */
 async function openStored(
   context: EngineContext,
-  content: StoredContent,
+  content: PlacedContent,
   options: StoredRange,
 ): Promise<AsyncIterable<Uint8Array>> {
   const { ended, checksum, verifies = context.integrity.verifyObjects } = options;
@@ -173,7 +182,7 @@ async function openStored(
 async function* readOn(
   context: EngineContext,
   options: StoredRange & {
-    readonly content: StoredContent;
+    readonly content: PlacedContent;
     /** Current stream, so that the caller can close it. */
     readonly reading: { stream: AsyncIterable<Uint8Array> };
   },
@@ -202,12 +211,17 @@ async function* readOn(
 /** Opens the content. If it has moved, opens it at its new location. */
 async function openWhereItIs(
   context: EngineContext,
-  content: StoredContent,
+  content: PlacedContent,
   options: StoredRange,
-): Promise<{ readonly content: StoredContent; readonly stream: AsyncIterable<Uint8Array> }> {
+): Promise<{ readonly content: PlacedContent; readonly stream: AsyncIterable<Uint8Array> }> {
   for (let place = content; ;) {
     try {
-      return { content: place, stream: await context.vault.read(place, options) };
+      const { remote } = place;
+      const from =
+        remote === undefined
+          ? options
+          : { ...options, source: remoteReader(context, remote, options.signal) };
+      return { content: place, stream: await context.vault.read(place, from) };
     } catch (error) {
       if (error instanceof ContentMismatchError)
         reportMismatch(context, { ...options, error, content: place });
@@ -222,20 +236,27 @@ async function openWhereItIs(
  */
 async function placeNow(
   context: EngineContext,
-  tried: StoredContent,
+  tried: PlacedContent,
   failure: unknown,
-): Promise<StoredContent> {
+): Promise<PlacedContent> {
   const worthALook =
-    mayHaveMoved(failure) || failure instanceof ContentDamagedError || failure instanceof UnavailableError;
+    mayHaveMoved(failure) ||
+    failure instanceof ContentDamagedError ||
+    failure instanceof UnavailableError ||
+    failure instanceof RemoteError;
   if (!worthALook) throw failure;
   context.contents.forget(tried.contentId);
   const content = await contentOf(context, tried.contentId);
   const now = content === undefined ? undefined : storedContent(content);
-  if (now === undefined || (sameBytes(now.locator, tried.locator) && sameKey(now, tried))) throw failure;
+  if (now === undefined || (samePlace(now, tried) && sameKey(now, tried))) throw failure;
   return now;
 }
 
-function sameKey(a: StoredContent, b: StoredContent): boolean {
+function samePlace(a: PlacedContent, b: PlacedContent): boolean {
+  return sameBytes(a.locator, b.locator) && isDeepStrictEqual(a.remote, b.remote);
+}
+
+function sameKey(a: PlacedContent, b: PlacedContent): boolean {
   const none = new Uint8Array(0);
   return sameBytes(a.sealed?.key?.wrapped ?? none, b.sealed?.key?.wrapped ?? none);
 }

@@ -55,8 +55,12 @@ export function reportMismatch(context: EngineContext, mismatch: Mismatch): void
   const { data, checksums, vault } = context;
   const { contentId, sizeBytes } = content;
   context.integrity.mismatches++;
+  const isRemote = content.locator.length === 0;
   const canHeal =
-    checksum !== undefined && data.heal !== undefined && data.isInline?.(content.locator) !== true;
+    checksum !== undefined &&
+    !isRemote &&
+    data.heal !== undefined &&
+    data.isInline?.(content.locator) !== true;
   context.logger.error(
     {
       err: error,

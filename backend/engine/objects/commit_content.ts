@@ -5,6 +5,7 @@ import type {
   Bucket,
   Checksum,
   DecideOwnership,
+  ForeignVersion,
   ObjectLock,
   ObjectMetadata,
   ObjectOwnership,
@@ -42,6 +43,7 @@ interface ContentToName extends TargetName {
   readonly preconditions?: Preconditions;
   readonly tags?: Tags;
   readonly lock?: ObjectLock;
+  readonly foreign?: ForeignVersion;
   readonly signal?: AbortSignal;
   readonly renewCaller?: () => Promise<boolean>;
   readonly content: IngestedContent;
@@ -99,8 +101,9 @@ async function commitAloneOrQueued(context: EngineContext, request: ContentToNam
     queuesOf.set(context, queues);
   }
   const name = `${request.bucket}/${request.key}`;
-  // A conditional write needs no queue, because a conflict usually ends it.
-  const mayQueue = request.preconditions === undefined;
+  // A conditional write needs no queue, because a conflict usually ends it. A foreign version depends on more than
+  // the head, which is all that the writes of a shared batch know of each other.
+  const mayQueue = request.preconditions === undefined && request.foreign === undefined;
   if (mayQueue && queues.has(name)) return queues.add(name, request);
   const alone = await commit<Committed | undefined>(context, async (round) => {
     if (mayQueue && round > 0) return { conditions: [], operations: [], result: undefined };
@@ -158,7 +161,7 @@ async function propose(
 ): Promise<ProposedWrite> {
   const { content, target } = request;
   checkWritePreconditions(request.preconditions, target.current?.row);
-  const etag = Buffer.from(content.md5).toString('hex');
+  const etag = request.foreign?.etag ?? Buffer.from(content.md5).toString('hex');
   const { sealed, conditions: keyConditions } = await sealContent(context, content, round);
   const place: Place = {
     locator: content.written.locator,
@@ -174,6 +177,7 @@ async function propose(
     place,
     tags: request.tags,
     lock: request.lock,
+    foreign: request.foreign,
     ...given({ checksum: request.checksum }),
   });
   return {
@@ -191,7 +195,7 @@ async function propose(
         atMs: row.mtimeMs,
         ...shownVersionId(row),
         growth,
-        ...given({ origin: request.origin }),
+        ...given({ origin: request.origin, foreign: request.foreign?.kind }),
       },
     ],
     result: {

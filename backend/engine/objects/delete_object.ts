@@ -5,7 +5,8 @@ import { commitMany } from '../commit_many.ts';
 import { translateErrors } from '../translate_errors.ts';
 import type { ObjectChange, ObjectEvent } from '../../object_changes.ts';
 import type { EngineContext } from '../context.ts';
-import { markDeleted, shownVersionId, type VersionChange } from '../versions/current_version.ts';
+import { markDeleted, shownVersionId } from '../versions/current_version.ts';
+import type { VersionChange } from '../versions/version_change.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkRemovable } from '../versions/object_lock.ts';
 import { checkDeletePreconditions } from './preconditions.ts';
@@ -61,7 +62,7 @@ function propose(context: EngineContext, request: DeleteObjectRequest): Promise<
 async function hide(context: EngineContext, request: DeleteObjectRequest): Promise<Proposal<ObjectDeleted>> {
   const target = await readTarget(context, request);
   const bucket = target.bucket.row;
-  if (versioningOf(bucket) === 'Never') {
+  if (versioningOf(bucket) === 'Never' && request.foreign === undefined) {
     checkDeletePreconditions(request.preconditions, target.current?.row);
     if (target.current === undefined) return { ...nothing, result: {} };
     const change = removeOnly(context, target, target.current.row);
@@ -72,7 +73,7 @@ async function hide(context: EngineContext, request: DeleteObjectRequest): Promi
   const isMissing = request.preconditions?.ifMatch !== undefined && target.current === undefined;
   checkDeletePreconditions(request.preconditions, isMissing ? undefined : head?.row);
   if (head === undefined && request.preconditions !== undefined) return { ...nothing, result: {} };
-  const change = await markDeleted(context, target, bucket.owner);
+  const change = await markDeleted(context, target, request.foreign);
   const shown = { versionId: NULL_VERSION, ...shownVersionId(change.row) };
   return {
     ...change,
@@ -129,6 +130,6 @@ function told(
         ? change.row.mtimeMs
         : Math.max(Math.floor(context.clock()), newestMs + 1),
     growth: change.growth,
-    ...given({ origin: request.origin }),
+    ...given({ origin: request.origin, foreign: request.foreign?.kind }),
   };
 }

@@ -9,6 +9,9 @@ import {
   escapeZeros,
   keyOfOrdered,
   orderedPrefix,
+  positionKey,
+  positionOf,
+  versionIdKey,
   versionKey,
   versionsOfKey,
 } from '../rows/row_keys.ts';
@@ -86,8 +89,7 @@ function summaries(
   let before: string | undefined;
   return rows.map(({ key: rowKey, row }) => {
     const key = keyOfOrdered(bucket, rowKey);
-    // No two versions of a key have the same time.
-    const isLatest = key === within?.key ? row.mtimeMs === within.newest?.mtimeMs : key !== before;
+    const isLatest = key === within?.key ? isSame(row, within.newest) : key !== before;
     before = key;
     return {
       ...summaryOf(key, row),
@@ -98,11 +100,18 @@ function summaries(
   });
 }
 
+/** The ID alone isn't enough, because a `null` version may have been replaced between two reads. */
+function isSame(row: VersionRow, other: VersionRow | undefined): boolean {
+  return row.versionId === other?.versionId && row.mtimeMs === other.mtimeMs;
+}
+
 /**
  * Returns the version ID marker with which a listing continues after this version. For a `null` version it contains the
- * creation time, because `null` alone would not mark a position once that version was replaced.
+ * creation time, because `null` alone would not mark a position once that version was replaced. For the same reason, a
+ * version with a tie-breaker is marked by its position.
  */
 function markerOf(row: VersionRow): string {
+  if (row.sequence !== undefined) return `at-${positionOf(row).toString('hex')}`;
   return row.versionId === NULL_VERSION ? nullVersionMarker(row.mtimeMs) : row.versionId;
 }
 
@@ -118,14 +127,17 @@ async function startOf(
   if (keyMarker === undefined || versionIdMarker === undefined) {
     return orderedStartAfter(bucket, { prefix, delimiter, marker: keyMarker });
   }
+  if (/^at-[0-9a-f]{36}$/.test(versionIdMarker)) {
+    return positionKey(bucket, { key: keyMarker, position: Buffer.from(versionIdMarker.slice(3), 'hex') });
+  }
+  const name = { key: keyMarker, versionId: versionIdMarker };
+  const indexed = await context.state.get('versions', versionIdKey(bucket, name));
+  if (indexed !== undefined) return indexed;
   const mtimeMs = timeOfVersionId(versionIdMarker);
   if (mtimeMs !== undefined) return versionKey(bucket, { key: keyMarker, mtimeMs });
-  checkVersionId(versionIdMarker, 'version-id-marker');
-  const { version } = await readVersionTarget(context, {
-    ...request,
-    key: keyMarker,
-    versionId: NULL_VERSION,
-  });
+  const { row } = await readBucket(context, request);
+  checkVersionId(versionIdMarker, { bucket: row, argument: 'version-id-marker' });
+  const { version } = await readVersionTarget(context, { ...request, ...name });
   return version?.key ?? versionsOfKey(bucket, keyMarker);
 }
 

@@ -4,6 +4,7 @@ import { commitContent, ownershipOf } from './commit_content.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { ingest } from '../content/ingest.ts';
 import { checkKey } from '../object_keys.ts';
+import { checkForeign } from '../versions/insert_version.ts';
 import { checkLockAsked } from '../versions/object_lock.ts';
 import { checkWritePreconditions } from './preconditions.ts';
 import { protectionOf } from '../content/protection.ts';
@@ -21,6 +22,7 @@ export async function putObject(context: EngineContext, request: PutObjectReques
   // Refuse what the bucket doesn't allow before the client sends the body.
   ownershipOf(request, target.bucket.row);
   checkLockAsked(context, request.lock, target.bucket.row);
+  if (request.foreign !== undefined) await checkForeign(context, target, request.foreign);
   const algorithm = request.body.checksum?.algorithm ?? defaultAlgorithm;
   const content = await ingest(context, {
     contentId: contentIdOf(request.bucket, request.key, mintId(context)),

@@ -1,3 +1,6 @@
+import { hash } from 'node:crypto';
+import type { VersionIdentity } from '../../backend.ts';
+
 /** Prefix of the row keys of current versions. Listings are in the order of the raw bytes of these keys. */
 export const ARN_PREFIX = 'arn:aws:s3:::';
 const DELETED_PREFIX = Buffer.from('deleted:');
@@ -58,14 +61,52 @@ export function orderedPrefix(bucket: string, prefix: string): Uint8Array {
   return Buffer.concat([Buffer.from(bucket, 'utf8'), ZERO, escapeZeros(prefix)]);
 }
 
-/** Returns the row key of a version. The versions of a key sort from newest to oldest. */
+/**
+ * Returns the row key of a version. The versions of a key sort from newest to oldest. Pass the whole row: a version with
+ * a `sequence` has a tie-breaker after its time.
+ */
 export function versionKey(
   bucket: string,
-  version: { readonly key: string; readonly mtimeMs: number },
+  version: { readonly key: string; readonly mtimeMs: number } & Partial<VersionIdentity>,
 ): Uint8Array {
-  const inverted = Buffer.alloc(6);
-  inverted.writeUIntBE(MAX_TIME_MS - version.mtimeMs, 0, 6);
-  return Buffer.concat([orderedPrefix(bucket, version.key), SEPARATOR, digitsOf(inverted)]);
+  return positionKey(bucket, { key: version.key, position: positionOf(version) });
+}
+
+export function positionKey(
+  bucket: string,
+  at: { readonly key: string; readonly position: Uint8Array },
+): Uint8Array {
+  return Buffer.concat([orderedPrefix(bucket, at.key), SEPARATOR, digitsOf(at.position)]);
+}
+
+/** Returns the bytes by which a key's versions sort: 6 for the time, and 12 more for a tie-breaker. */
+export function positionOf(version: { readonly mtimeMs: number } & Partial<VersionIdentity>): Buffer {
+  const { mtimeMs, sequence, versionId = '' } = version;
+  const position = Buffer.alloc(sequence === undefined ? 6 : 18);
+  position.writeUIntBE(MAX_TIME_MS - mtimeMs, 0, 6);
+  if (sequence === undefined) return position;
+  position.writeUInt32BE(0xffff_ffff - sequence, 6);
+  hash('sha256', versionId, 'buffer').copy(position, 10);
+  return position;
+}
+
+/** Returns a positive number if `a` is newer than `b`, and a negative one if it is older. All stores agree on this. */
+export function compareVersions(a: VersionIdentity, b: VersionIdentity): number {
+  return (
+    a.mtimeMs - b.mtimeMs || positionOf({ sequence: 0, ...b }).compare(positionOf({ sequence: 0, ...a }))
+  );
+}
+
+/**
+ * Returns the key of the index entry that leads from the ID of a version with a tie-breaker to its row key. The entry is
+ * in table `versions`, and begins with a byte that no bucket name has.
+ */
+export function versionIdKey(
+  bucket: string,
+  version: { readonly key: string; readonly versionId: string },
+): Uint8Array {
+  const digest = hash('sha256', version.versionId, 'buffer').subarray(0, 16);
+  return Buffer.concat([Buffer.of(1), versionsOfKey(bucket, version.key), digest]);
 }
 
 /** Returns the row key prefix of all versions of exactly this object key. */

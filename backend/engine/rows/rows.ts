@@ -18,6 +18,9 @@ import { sealedOf, sealedRecord, type SealedRow } from '../../frames/sealed_row.
 import { CorruptRecordError, decodeRecord, encodeRecord, RecordFields } from '../../../base/cbor_record.ts';
 
 const VERSION = 1;
+/** Record version of the rows that a program without format version 3 would misread. It refuses them instead. */
+const EXTENDED = 2;
+const replicationStatuses = ['PENDING', 'COMPLETED', 'FAILED', 'REPLICA'] as const;
 
 /** Row of table `buckets`. */
 export interface BucketRow extends BucketInfo {
@@ -33,6 +36,8 @@ export interface BucketRow extends BucketInfo {
    * tools that compare configurations see no change after an upgrade.
    */
   readonly showsAtRest?: true;
+  /** Whether the bucket has or had a version whose ID has the form of another store. */
+  readonly hasForeignIds?: true;
 }
 
 /** Text of a setting. For a long text, the digest with which its row in `settings` is found. */
@@ -50,8 +55,13 @@ export interface VersionRow {
   /** ID of the version. The text `null` if versioning wasn't enabled when the version was written. */
   readonly versionId: string;
   readonly deleteMarker?: true;
-  /** Creation time by the clock of the gateway. Always later than that of the object's previous version. */
+  /** Creation time by the clock of the gateway. Never earlier than that of the object's previous version. */
   readonly mtimeMs: number;
+  /**
+   * Rank among the key's versions with the same time. A version with it has a tie-breaker in its row key, and an entry in
+   * the index of IDs. A version without it is the only one of its millisecond, and counts as 0.
+   */
+  readonly sequence?: number;
   /** Creation time by the store's clock (`GlobalState.timeMs`), if it differs from `mtimeMs`. */
   readonly storedMs?: number;
   readonly sizeBytes: number;
@@ -68,6 +78,29 @@ export interface VersionRow {
    * `VersionRow`).
    */
   readonly nullMtimeMs?: number;
+  /** `sequence` of that `null` version. Only in heads. */
+  readonly nullSequence?: number;
+  /**
+   * Number of versions that were inserted below the newest one. Only in heads. It makes such an insertion fail the
+   * batches that rely on the history as it was, such as one that makes the second version the newest.
+   */
+  readonly insertions?: number;
+  readonly replication?: (typeof replicationStatuses)[number];
+  /** Whether the bytes are still at the source of a migration. */
+  readonly isAtSource?: true;
+}
+
+/** Object in a remote that has the stored bytes of some content. */
+export interface RemotePlace {
+  readonly remote: string;
+  readonly bucket: string;
+  readonly key: string;
+  readonly versionId?: string;
+  readonly etag: string;
+  /** Position of the content's first byte in that object. Default: 0. */
+  readonly offset?: number;
+  /** Whether the object belongs to the source of a migration, where nothing is ever deleted. */
+  readonly isSource?: true;
 }
 
 /** Part of a multipart object. Its bytes have their own content row. */
@@ -82,8 +115,9 @@ export interface PartOfContent {
 /** Row in `objects` under the 32-byte content ID. It contains what listings don't show. */
 export interface ContentRow {
   readonly sizeBytes: number;
-  /** Location of the bytes. Absent if they are in parts. */
+  /** Location of the bytes. Absent if they are in parts or in a remote. */
   readonly locator?: Uint8Array;
+  readonly remote?: RemotePlace;
   readonly parts?: readonly PartOfContent[];
   /** How the stored bytes were compressed and encrypted. Absent if they are stored unchanged. */
   readonly sealed?: SealedRow;
@@ -179,7 +213,7 @@ export function encodeBucket(row: BucketRow): Uint8Array {
     createdMs: row.createdMs,
     region: row.region,
     public: row.public,
-    ...given({ showsAtRest: row.showsAtRest }),
+    ...given({ showsAtRest: row.showsAtRest, hasForeignIds: row.hasForeignIds }),
     ...(row.settingPlaces.size === 0 ? {} : { settings: Object.fromEntries(row.settingPlaces) }),
   });
 }
@@ -194,16 +228,18 @@ export function decodeBucket(bytes: Uint8Array): BucketRow {
     region: fields.text('region'),
     public: fields.boolean('public'),
     ...(fields.has('showsAtRest') ? { showsAtRest: true } : {}),
+    ...(fields.has('hasForeignIds') ? { hasForeignIds: true } : {}),
     settingPlaces: settingPlacesOf(fields.optionalMap('settings')),
   };
 }
 
 export function encodeVersion(row: VersionRow): Uint8Array {
-  return encodeRecord(VERSION, { ...row, ...marksRecord(row) });
+  const isExtended = (row.sequence ?? row.nullSequence ?? row.insertions ?? row.isAtSource) !== undefined;
+  return encodeRecord(isExtended ? EXTENDED : VERSION, { ...row, ...marksRecord(row) });
 }
 
 export function decodeVersion(bytes: Uint8Array): VersionRow {
-  const fields = decodeRecord(bytes, { kind: 'version', newest: VERSION });
+  const fields = decodeRecord(bytes, { kind: 'version', newest: EXTENDED });
   const checksum = fields.optionalMap('checksum');
   const acl = fields.optionalText('acl');
   const nullMtimeMs = fields.optionalInteger('nullMtimeMs');
@@ -223,13 +259,43 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
       : { checksum: { algorithm: algorithmOf(checksum), type: typeOf(checksum) } }),
     ...given({ acl }),
     ...(fields.has('deleteMarker') && fields.boolean('deleteMarker') ? { deleteMarker: true } : {}),
-    ...given({ nullMtimeMs }),
+    ...given({ nullMtimeMs, replication: replicationOf(fields) }),
     ...marksOf(fields),
+    ...(fields.version === EXTENDED ? extensionsOf(fields) : {}),
+  };
+}
+
+function extensionsOf(fields: RecordFields): Partial<VersionRow> {
+  return {
+    ...given({
+      sequence: fields.optionalInteger('sequence'),
+      nullSequence: fields.optionalInteger('nullSequence'),
+      insertions: fields.optionalInteger('insertions'),
+    }),
+    ...(fields.has('isAtSource') ? { isAtSource: true } : {}),
+  };
+}
+
+function replicationOf(fields: RecordFields): VersionRow['replication'] {
+  const name = fields.optionalText('replication');
+  const status = replicationStatuses.find((known) => known === name);
+  if (status !== name) throw new CorruptRecordError(`no replication status is called ${String(name)}`);
+  return status;
+}
+
+function remoteOf(fields: RecordFields): RemotePlace {
+  return {
+    remote: fields.text('remote'),
+    bucket: fields.text('bucket'),
+    key: fields.text('key'),
+    etag: fields.text('etag'),
+    ...given({ versionId: fields.optionalText('versionId'), offset: fields.optionalInteger('offset') }),
+    ...(fields.has('isSource') ? { isSource: true } : {}),
   };
 }
 
 export function encodeContent(row: ContentRow): Uint8Array {
-  return encodeRecord(VERSION, {
+  return encodeRecord(row.remote === undefined ? VERSION : EXTENDED, {
     ...row,
     parts: row.parts?.map((part) => [
       part.contentId,
@@ -243,19 +309,20 @@ export function encodeContent(row: ContentRow): Uint8Array {
 }
 
 export function decodeContent(bytes: Uint8Array): ContentRow {
-  const fields = decodeRecord(bytes, { kind: 'content', newest: VERSION });
+  const fields = decodeRecord(bytes, { kind: 'content', newest: EXTENDED });
   const locator = fields.optionalBytes('locator');
   const parts = fields.optionalArray('parts');
   const checksum = checksumOf(fields);
   const metadata = fields.optionalMap('metadata');
   const sealed = fields.optionalMap('sealed');
   const sse = fields.optionalMap('sse');
-  if ((locator === undefined) === (parts === undefined)) {
-    throw new CorruptRecordError('content row needs a locator or parts');
+  const remote = fields.optionalMap('remote');
+  if ([locator, parts, remote].filter((place) => place !== undefined).length !== 1) {
+    throw new CorruptRecordError('content row needs a locator or parts or a remote');
   }
   return {
     sizeBytes: fields.integer('sizeBytes'),
-    ...given({ locator }),
+    ...given({ locator, remote: remote && remoteOf(remote) }),
     ...(parts === undefined ? {} : { parts: parts.map(partOf) }),
     ...(sealed === undefined ? {} : { sealed: sealedOf(sealed) }),
     ...(sse === undefined ? {} : { sse: sseOf(sse) }),

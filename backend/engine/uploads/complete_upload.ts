@@ -72,6 +72,7 @@ async function propose(
     storageClass: upload.row.storageClass,
     tags: upload.row.tags,
     lock: upload.row.lock,
+    foreign: request.foreign,
     ...object,
     place: {
       ...given({ sse: upload.row.sse }),
@@ -116,7 +117,7 @@ async function propose(
         atMs: row.mtimeMs,
         ...shownVersionId(row),
         growth,
-        ...given({ origin: request.origin }),
+        ...given({ origin: request.origin, foreign: request.foreign?.kind }),
       },
     ],
     result: {
@@ -197,7 +198,7 @@ export function assemble(
   const { algorithm, type } = upload.upload.row.checksum;
   const checksum = checksumOfParts(context.checksums, { algorithm, type, parts });
   checkExpected(request, checksum);
-  return { sizeBytes, etag: `${hash.digest('hex')}-${parts.length}`, checksum };
+  return { sizeBytes, etag: request.foreign?.etag ?? `${hash.digest('hex')}-${parts.length}`, checksum };
 }
 
 function checkExpected(request: CompleteUploadRequest, checksum: Checksum): void {
@@ -265,7 +266,7 @@ export async function chooseParts(
     ) {
       refuseParts(request, named.partNumber);
     }
-    if (named !== last && part.row.sizeBytes < minPartBytes) {
+    if (named !== last && part.row.sizeBytes < minPartBytes && request.foreign === undefined) {
       refuse('EntityTooSmall', 'Your proposed upload is smaller than the minimum allowed size', {
         ProposedSize: String(part.row.sizeBytes),
         MinSizeAllowed: String(minPartBytes),

@@ -11,7 +11,7 @@ import { commit, CommitUnknownError } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 import { ingestFrom, sourceRequest } from '../objects/copy_object.ts';
-import { makeGarbage } from '../versions/current_version.ts';
+import { makeGarbage } from '../versions/version_change.ts';
 import { findObject, openObject } from '../objects/get_object.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { discard, ingest, maxSinglePutBytes, type IngestedContent } from '../content/ingest.ts';

@@ -1,6 +1,8 @@
 import type { EngineContext } from '../context.ts';
-import { dropHead, dropVersion, lessOf, putHead, type VersionChange } from './current_version.ts';
-import { versionKey, versionsOfKey } from '../rows/row_keys.ts';
+import { lessOf } from './current_version.ts';
+import { dropHead, headInstead, putHead, withoutNull } from './heads.ts';
+import { dropVersion, type VersionChange } from './version_change.ts';
+import { versionsOfKey } from '../rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../rows/rows.ts';
 import { headOf, unchanged, type Target } from './targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
@@ -17,10 +19,10 @@ export async function removeVersion(
   version: ReadRow<VersionRow>,
 ): Promise<VersionChange> {
   const head = headOf(target)?.row;
-  const dropped = dropVersion(context, version);
+  const dropped = dropVersion(context, target, version.row);
   const conditions = [...unchanged(target), rowUnchanged('versions', version.key, version)];
   const removed = { row: version.row, growth: lessOf(version.row) };
-  if (head?.mtimeMs !== version.row.mtimeMs) {
+  if (head?.versionId !== version.row.versionId) {
     const forgets = version.row.versionId === NULL_VERSION && head !== undefined;
     return {
       ...removed,
@@ -32,13 +34,10 @@ export async function removeVersion(
   if (next === undefined) {
     return { ...removed, conditions, operations: [...dropped, ...dropHead(target)] };
   }
-  const { nullMtimeMs } = head;
-  const promoted =
-    nullMtimeMs === undefined || next.row.mtimeMs === nullMtimeMs ? next.row : { ...next.row, nullMtimeMs };
   return {
     ...removed,
     conditions: [...conditions, rowUnchanged('versions', next.key, next)],
-    operations: [...dropped, ...putHead(target, promoted)],
+    operations: [...dropped, ...putHead(target, headInstead(next.row, head))],
   };
 }
 
@@ -47,22 +46,16 @@ export async function removeVersion(
  * none has to be searched for.
  */
 export function removeOnly(context: EngineContext, target: Target, row: VersionRow): VersionChange {
-  const key = versionKey(target.bucket.row.name, { key: target.key, mtimeMs: row.mtimeMs });
   return {
     row,
     growth: lessOf(row),
     conditions: unchanged(target),
-    operations: [...dropVersion(context, { key, row }), ...dropHead(target)],
+    operations: [...dropVersion(context, target, row), ...dropHead(target)],
   };
 }
 
-function withoutNull(head: VersionRow): VersionRow {
-  const { nullMtimeMs: _, ...rest } = head;
-  return rest;
-}
-
 /** Returns the newest version that is older than this one. */
-async function versionBefore(
+export async function versionBefore(
   context: EngineContext,
   target: Target,
   version: ReadRow<VersionRow>,
@@ -71,7 +64,7 @@ async function versionBefore(
   const page = await context.state.scan({
     table: 'versions',
     prefix: versionsOfKey(bucket, target.key),
-    startAfter: versionKey(bucket, { key: target.key, mtimeMs: version.row.mtimeMs }),
+    startAfter: version.key,
     limit: 1,
   });
   const [item] = page.items;

@@ -1,10 +1,10 @@
 import { given } from '../../../base/given.ts';
-import type { BucketRequest, ExistingObject } from '../../backend.ts';
+import type { BucketRequest, ExistingObject, VersionIdentity } from '../../backend.ts';
 import type { Condition } from '../../../s3db/database.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
-import { currentKey, markerKey, versionKey } from '../rows/row_keys.ts';
+import { currentKey, markerKey, versionIdKey, versionKey } from '../rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../rows/rows.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { bucketUnchanged, readWithBucket, rowUnchanged, type ReadRow } from '../read_bucket.ts';
@@ -89,7 +89,7 @@ export async function readVersionTarget(
     bucketIds: ({ head, version }) => bucketIdsOf([headOf(head), version]),
     object: ({ version }) => existingObject(request.key, version?.row),
   });
-  checkVersionId(request.versionId);
+  checkVersionId(request.versionId, { bucket: bucket.row });
   return { bucket, ...namesOf(request), ...read.head, version: read.version };
 }
 
@@ -110,7 +110,7 @@ export async function readVersion(
     object: (version) => existingObject(request.key, version?.row),
     isAnswer: true,
   });
-  checkVersionId(request.versionId);
+  checkVersionId(request.versionId, { bucket: bucket.row });
   return { bucket, version: read };
 }
 
@@ -142,7 +142,7 @@ async function readHeadAndNull(
   let head = known ?? (await readHead(context, request, inBucket));
   for (let reads = 0; reads < maxNullReads; reads++) {
     const version = await readNull(context, request, head);
-    if (version !== undefined || nullTimeOf(headOf(head)?.row) === undefined) return { head, version };
+    if (version !== undefined || nullOf(headOf(head)?.row) === undefined) return { head, version };
     const next = await readHead(context, request, inBucket);
     if (sameRow(headOf(head), headOf(next))) return { head, version };
     head = next;
@@ -154,9 +154,15 @@ function sameRow(a: ReadRow<unknown> | undefined, b: ReadRow<unknown> | undefine
   return a !== undefined && b !== undefined && Buffer.compare(a.bytes, b.bytes) === 0;
 }
 
-/** Returns the time of the key's `null` version, according to the head. Undefined if there is none. */
-function nullTimeOf(newest: VersionRow | undefined): number | undefined {
-  return newest?.versionId === NULL_VERSION ? newest.mtimeMs : newest?.nullMtimeMs;
+/** Returns the place of the key's `null` version, according to the head. Undefined if there is none. */
+export function nullOf(newest: VersionRow | undefined): VersionIdentity | undefined {
+  if (newest?.versionId === NULL_VERSION) return newest;
+  if (newest?.nullMtimeMs === undefined) return undefined;
+  return {
+    versionId: NULL_VERSION,
+    mtimeMs: newest.nullMtimeMs,
+    ...given({ sequence: newest.nullSequence }),
+  };
 }
 
 /**
@@ -169,24 +175,29 @@ export async function readNull(
   request: { readonly bucket: string; readonly key: string },
   head: Head,
 ): Promise<ReadRow<VersionRow> | undefined> {
-  const mtimeMs = nullTimeOf(headOf(head)?.row);
-  if (mtimeMs === undefined) return undefined;
+  const place = nullOf(headOf(head)?.row);
+  if (place === undefined) return undefined;
   const version = await readRow(context, {
     table: 'versions',
-    key: versionKey(request.bucket, { ...request, mtimeMs }),
+    key: versionKey(request.bucket, { ...place, key: request.key }),
   });
   return version?.row.versionId === NULL_VERSION ? version : undefined;
 }
 
-async function readNamed(
+/** Returns the row of the version with this ID, which isn't `null`. */
+export async function readNamed(
   context: EngineContext,
-  request: VersionName,
+  request: Pick<VersionName, 'bucket' | 'key' | 'versionId'>,
 ): Promise<ReadRow<VersionRow> | undefined> {
   const mtimeMs = timeOfVersionId(request.versionId);
-  if (mtimeMs === undefined) return undefined;
-  const key = versionKey(request.bucket, { key: request.key, mtimeMs });
-  const version = await readRow(context, { table: 'versions', key });
-  return version?.row.versionId === request.versionId ? version : undefined;
+  if (mtimeMs !== undefined) {
+    const key = versionKey(request.bucket, { key: request.key, mtimeMs });
+    const version = await readRow(context, { table: 'versions', key });
+    if (version?.row.versionId === request.versionId) return version;
+  }
+  // The index is read second, because a version can get a tie-breaker at any time, but never loses it.
+  const key = await context.state.get('versions', versionIdKey(request.bucket, request));
+  return key === undefined ? undefined : readRow(context, { table: 'versions', key });
 }
 
 /**
@@ -233,7 +244,7 @@ export function existingObject(key: string, row: VersionRow | undefined): Existi
   };
 }
 
-async function readRow(
+export async function readRow(
   context: EngineContext,
   place: { readonly table: 'objects' | 'versions'; readonly key: Uint8Array },
 ): Promise<ReadRow<VersionRow> | undefined> {

@@ -2,12 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Bucket } from '../../backend.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
-import { putHead } from './current_version.ts';
+import { rewriteVersion } from './heads.ts';
 import { currentOf, objectOf } from './find_version.ts';
 import { checkKey } from '../object_keys.ts';
-import { versionKey } from '../rows/row_keys.ts';
-import { encodeVersion, type VersionRow } from '../rows/rows.ts';
-import { headOf, readTarget, readVersionTarget, unchanged, type Target, type TargetName } from './targets.ts';
+import type { VersionRow } from '../rows/rows.ts';
+import { readTarget, readVersionTarget, unchanged, type TargetName } from './targets.ts';
 import { rowUnchanged } from '../read_bucket.ts';
 import { versioningOf } from './versioning.ts';
 
@@ -34,17 +33,12 @@ export async function updateVersion(
         ? await readNewest(context, request)
         : await readNamed(context, { ...request, versionId });
     const bucket = target.bucket.row;
-    // `nullMtimeMs` is stored only in heads, not in `versions`.
-    const { nullMtimeMs: _, ...changed } = request.change(bucket, row);
-    const key = versionKey(bucket.name, { key: target.key, mtimeMs: row.mtimeMs });
+    const changed = request.change(bucket, row);
     return {
       conditions,
       // The end of a legal hold or of a retention must be possible, or the version can't be deleted.
       freesSpace: !isDeepStrictEqual(changed.lock, row.lock) && row.lock !== undefined,
-      operations: [
-        ...headOperations(target, changed),
-        { type: 'put' as const, table: 'versions', key, value: encodeVersion(changed) },
-      ],
+      operations: rewriteVersion(target, changed).operations,
       result: versioningOf(bucket) === 'Never' ? {} : { versionId: row.versionId },
     };
   });
@@ -60,11 +54,4 @@ async function readNamed(context: EngineContext, request: TargetName & { readonl
   const version = objectOf(target.version, request.versionId);
   const conditions = [...unchanged(target), rowUnchanged('versions', version.key, version)];
   return { target, row: version.row, conditions };
-}
-
-function headOperations(target: Target, changed: VersionRow) {
-  const head = headOf(target)?.row;
-  if (head?.mtimeMs !== changed.mtimeMs) return [];
-  const { nullMtimeMs } = head;
-  return putHead(target, nullMtimeMs === undefined ? changed : { ...changed, nullMtimeMs });
 }

@@ -1,0 +1,217 @@
+import { given } from '../../../base/given.ts';
+import type { Operation } from '../../../s3db/database.ts';
+import type { ForeignVersion } from '../../backend.ts';
+import { refuse, type EngineContext } from '../context.ts';
+import { timeOfVersionId } from '../ids.ts';
+import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
+import { compareVersions, versionIdKey, versionKey } from '../rows/row_keys.ts';
+import { encodeBucket, encodeVersion, type VersionRow } from '../rows/rows.ts';
+import { storedAt } from '../store_time.ts';
+import { makeGarbage, type NewHead, type VersionFields } from './version_change.ts';
+import { headAbove, putHead, rewriteVersion } from './heads.ts';
+import { lockAt, requireLockOf } from './object_lock.ts';
+import { headOf, readNamed, readNull, readRow, unchanged, type Target } from './targets.ts';
+import { isOwnId, isPossibleId } from './version_ids.ts';
+import { NULL_VERSION, versioningOf } from './versioning.ts';
+
+/** Every later version of the key gets a later time, so a replica from a wrong clock would spoil them all. */
+const maxAheadMs = 24 * 3_600_000;
+const maxTimeMs = Date.UTC(9999, 11, 31);
+const maxSequence = 2 ** 32 - 1;
+
+/**
+ * Returns the operations that put a version of another store at its place in the key's history.
+ * @throws the errors of `checkForeign`
+ */
+export async function insertVersion(
+  context: EngineContext,
+  target: Target,
+  { foreign, fields }: { readonly foreign: ForeignVersion; readonly fields: VersionFields },
+): Promise<NewHead> {
+  const linked = await checkForeign(context, target, foreign);
+  const change =
+    linked === undefined
+      ? await insert(context, target, rowOf(context, target, { foreign, fields }))
+      : fill(context, target, { linked, fields });
+  const more = await foreign.rows?.();
+  return {
+    ...change,
+    conditions: [...unchanged(target), ...change.conditions, ...(more?.conditions ?? [])],
+    operations: [...change.operations, ...(more?.operations ?? [])],
+  };
+}
+
+/**
+ * Checks that the key can take the version. For the kind `content`, returns the version that waits for its bytes.
+ * @throws BackendError VersionAlreadyExists, NoSuchVersion, InvalidArgument, InvalidRequest, ServiceUnavailable
+ */
+export async function checkForeign(
+  context: EngineContext,
+  target: Target,
+  foreign: ForeignVersion,
+): Promise<ReadRow<VersionRow> | undefined> {
+  const { versionId, kind } = foreign;
+  checkIdentity(foreign, kind === 'replica' ? context.clock() + maxAheadMs : maxTimeMs);
+  const bucket = target.bucket.row;
+  if (versionId !== NULL_VERSION && versioningOf(bucket) === 'Never') refuseUnversioned();
+  if (foreign.lock !== undefined) requireLockOf(bucket);
+  await context.requireFormat();
+  const found = await readExisting(context, target, versionId);
+  const details = { Key: target.key, VersionId: versionId };
+  if (found === undefined) {
+    if (kind === 'content') refuse('NoSuchVersion', 'The specified version does not exist.', details);
+  } else if (kind !== 'content' || found.row.isAtSource !== true) {
+    refuse('VersionAlreadyExists', 'The key already has a version with this ID.', details);
+  }
+  return found;
+}
+
+function checkIdentity(
+  { versionId, mtimeMs, sequence = 0, etag = '' }: ForeignVersion,
+  latestMs: number,
+): void {
+  const isUpTo = (value: number, max: number): boolean =>
+    Number.isInteger(value) && value >= 0 && value <= max;
+  const checks = {
+    'ID must have 1 to 1,024 visible ASCII characters': isPossibleId(versionId),
+    'time is before 1970 or too far in the future': isUpTo(mtimeMs, latestMs),
+    'sequence must be an unsigned 32-bit number': isUpTo(sequence, maxSequence),
+    'ETag must have at most 256 visible ASCII characters, and no quote': /^[\x21\x23-\x7e]{0,256}$/.test(
+      etag,
+    ),
+  };
+  for (const [rule, holds] of Object.entries(checks)) {
+    if (!holds) refuse('InvalidArgument', `The version's ${rule}.`);
+  }
+}
+
+async function readExisting(
+  context: EngineContext,
+  target: Target,
+  versionId: string,
+): Promise<ReadRow<VersionRow> | undefined> {
+  if (headOf(target) === undefined) return undefined;
+  const name = { bucket: target.bucket.row.name, key: target.key, versionId };
+  return versionId === NULL_VERSION ? readNull(context, name, target) : readNamed(context, name);
+}
+
+function rowOf(
+  context: EngineContext,
+  target: Target,
+  { foreign, fields }: { readonly foreign: ForeignVersion; readonly fields: VersionFields },
+): VersionRow {
+  const { versionId, mtimeMs, sequence = 0, kind } = foreign;
+  const bucket = target.bucket.row;
+  if (fields.deleteMarker === true && versioningOf(bucket) === 'Never') refuseUnversioned();
+  // A version that this store could have written itself needs no tie-breaker and no entry in the index of IDs.
+  const isPlain =
+    sequence === 0 &&
+    (versionId === NULL_VERSION || timeOfVersionId(versionId) === mtimeMs) &&
+    mtimeMs > (headOf(target)?.row.mtimeMs ?? -1);
+  const nowMs = Math.floor(context.clock());
+  const { storedMs } = storedAt(context, nowMs);
+  // An imported version may be older than its bucket's default retention, which then never applied to it.
+  const lock = kind === 'replica' ? lockAt(bucket, foreign.lock, mtimeMs) : foreign.lock;
+  return {
+    ...fields,
+    ...(fields.deleteMarker === true ? {} : given({ etag: foreign.etag, lock })),
+    bucketId: bucket.id,
+    versionId,
+    mtimeMs,
+    // The version has the same age by both clocks.
+    ...(storedMs === undefined ? {} : { storedMs: Math.max(0, storedMs - (nowMs - mtimeMs)) }),
+    ...(isPlain ? {} : { sequence }),
+    ...(kind === 'replica' ? { replication: 'REPLICA' } : {}),
+  };
+}
+
+async function insert(context: EngineContext, target: Target, row: VersionRow): Promise<NewHead> {
+  // A row key without a tie-breaker sorts before all others of its millisecond, so such a version gets one now.
+  const tied = await readPlainAt(context, target, row.mtimeMs);
+  const head = headAfter(headOf(target)?.row, { row, tied: tied?.row });
+  return {
+    row,
+    head,
+    growth: { bytes: row.sizeBytes, versions: row.deleteMarker === true ? 0 : 1 },
+    conditions: tied === undefined ? [] : [rowUnchanged('versions', tied.key, tied)],
+    operations: [
+      ...(tied === undefined
+        ? []
+        : [
+            { type: 'delete', table: 'versions', key: tied.key } as const,
+            ...putIndexed(target, { ...tied.row, sequence: 0 }),
+          ]),
+      ...putIndexed(target, row),
+      ...putHead(target, head),
+      ...(isOwnId(row.versionId) ? [] : allowForeignIds(target)),
+    ],
+  };
+}
+
+async function readPlainAt(
+  context: EngineContext,
+  target: Target,
+  mtimeMs: number,
+): Promise<ReadRow<VersionRow> | undefined> {
+  if (mtimeMs > (headOf(target)?.row.mtimeMs ?? -1)) return undefined;
+  const key = versionKey(target.bucket.row.name, { key: target.key, mtimeMs });
+  return readRow(context, { table: 'versions', key });
+}
+
+function headAfter(
+  before: VersionRow | undefined,
+  { row, tied }: { readonly row: VersionRow; readonly tied: VersionRow | undefined },
+): VersionRow {
+  if (before === undefined) return row;
+  let head = before;
+  if (tied?.versionId === head.versionId) head = { ...head, sequence: 0 };
+  else if (tied?.versionId === NULL_VERSION) head = { ...head, nullSequence: 0 };
+  if (compareVersions(row, head) > 0) return headAbove(row, head);
+  return {
+    ...head,
+    ...(row.versionId === NULL_VERSION
+      ? given({ nullMtimeMs: row.mtimeMs, nullSequence: row.sequence })
+      : {}),
+    insertions: (head.insertions ?? 0) + 1,
+  };
+}
+
+function putIndexed(target: Target, row: VersionRow): Operation[] {
+  const bucket = target.bucket.row.name;
+  const name = { ...row, key: target.key };
+  const key = versionKey(bucket, name);
+  const put: Operation = { type: 'put', table: 'versions', key, value: encodeVersion(row) };
+  if (row.sequence === undefined) return [put];
+  return [put, { type: 'put', table: 'versions', key: versionIdKey(bucket, name), value: key }];
+}
+
+function allowForeignIds({ bucket }: Target): Operation[] {
+  if (bucket.row.hasForeignIds === true) return [];
+  const value = encodeBucket({ ...bucket.row, hasForeignIds: true });
+  return [{ type: 'put', table: 'buckets', key: bucket.key, value }];
+}
+
+/** Gives its bytes to a version that was read from its source. Clients may have changed its tags, ACL and lock. */
+function fill(
+  context: EngineContext,
+  target: Target,
+  { linked, fields }: { readonly linked: ReadRow<VersionRow>; readonly fields: VersionFields },
+): NewHead {
+  const { isAtSource: _, ...kept } = linked.row;
+  if (fields.deleteMarker === true || fields.sizeBytes !== kept.sizeBytes) {
+    refuse('InvalidRequest', `The version has ${kept.sizeBytes} bytes, but ${fields.sizeBytes} were copied.`);
+  }
+  const row = { ...kept, contentId: fields.contentId, ...given({ checksum: fields.checksum }) };
+  const { head, operations } = rewriteVersion(target, row);
+  return {
+    row,
+    head,
+    growth: { bytes: 0, versions: 0 },
+    conditions: [rowUnchanged('versions', linked.key, linked)],
+    operations: [...operations, makeGarbage(context, kept.contentId)],
+  };
+}
+
+function refuseUnversioned(): never {
+  return refuse('InvalidRequest', 'The bucket needs versioning for the versions of another store.');
+}

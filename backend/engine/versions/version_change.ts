@@ -1,0 +1,50 @@
+import type { Condition, Operation } from '../../../s3db/database.ts';
+import type { Growth } from '../../object_changes.ts';
+import type { EngineContext } from '../context.ts';
+import { deletedKey, versionIdKey, versionKey } from '../rows/row_keys.ts';
+import { encodeDeleted, type VersionRow } from '../rows/rows.ts';
+import { storedAt } from '../store_time.ts';
+import type { Target } from './targets.ts';
+
+/** Fields of a new version that don't depend on its place in the key's history. */
+export type VersionFields = Omit<VersionRow, 'bucketId' | 'versionId' | 'mtimeMs' | 'storedMs'>;
+
+/** Conditions and operations of a batch that changes the versions of a key. */
+export interface VersionChange {
+  readonly conditions: readonly Condition[];
+  readonly operations: readonly Operation[];
+  /** Version that is created or removed. */
+  readonly row: VersionRow;
+  readonly growth: Growth;
+}
+
+/** A change that adds a version to a key. */
+export interface NewHead extends VersionChange {
+  /** Row that is the key's head afterwards. */
+  readonly head: VersionRow;
+}
+
+/** Returns the operations that delete a row of `versions`. The content that it references becomes garbage. */
+export function dropVersion(context: EngineContext, target: Target, row: VersionRow): Operation[] {
+  const bucket = target.bucket.row.name;
+  const name = { ...row, key: target.key };
+  const keys = [
+    versionKey(bucket, name),
+    ...(row.sequence === undefined ? [] : [versionIdKey(bucket, name)]),
+  ];
+  return [
+    ...keys.map((key): Operation => ({ type: 'delete', table: 'versions', key })),
+    ...(row.deleteMarker === true ? [] : [makeGarbage(context, row.contentId)]),
+  ];
+}
+
+/** Returns the operation that marks content as garbage. The garbage worker removes it after the configured delay. */
+export function makeGarbage(context: EngineContext, contentId: Uint8Array): Operation {
+  const deletedMs = Math.floor(context.clock());
+  return {
+    type: 'put',
+    table: 'objects',
+    key: deletedKey(contentId),
+    value: encodeDeleted({ deletedMs, ...storedAt(context, deletedMs) }),
+  };
+}
