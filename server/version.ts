@@ -14,3 +14,6 @@ export async function readVersion(): Promise<string> {
   }
   throw new Error('package.json was not found beside the program');
 }
+
+/** Newest version of the stored format that this program reads. */
+export const formatVersion = 3;

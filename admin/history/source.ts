@@ -29,6 +29,8 @@ export interface GatewayReport {
   readonly name: string;
   readonly adminUrl: string;
   readonly servesS3: boolean;
+  /** Newest format version that the gateway reads. Absent before version 3. */
+  readonly format?: number;
   readonly atMs: number;
   /** Without the progress that is kept in the metadata, which each gateway can read for itself. */
   readonly jobs: readonly DescribedJob[];

@@ -11,6 +11,7 @@ import { busyRepairBytesPerSecond } from '../../shards/store/disk_pace.ts';
 import { rateOr } from '../config/units.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import { StoredSettings } from '../gateway/stored_settings.ts';
+import { formatGate } from './format_gate.ts';
 import { garbageOptions } from './garbage_options.ts';
 import { clockObstacles, SkewWatch } from '../shard_host/clock_skew.ts';
 import type { Config } from '../config/config.ts';
@@ -131,6 +132,7 @@ export async function openDistributed(
       }),
       maxObjectBytes: () => settings.current.objects.max_object_size,
       lifecycle: { debugDayMs: config.lifecycle.debug_day },
+      requireFormat: formatGate(state, clock),
       onJob: jobs.add,
       runsBackgroundJobs: context.mainThread === undefined,
       storageClasses: config.storage_classes.map(({ name }) => name),

@@ -10,6 +10,7 @@ import { readCapacity, readEventTargets, readTotals } from '../history/figures.t
 import { HistoryRecorder } from '../history/recorder.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
 import type { ProcessContext } from '../process/context.ts';
+import { formatVersion } from '../version.ts';
 import type { JobBoard } from './job_board.ts';
 import type { ReadUsages } from './quotas.ts';
 
@@ -37,6 +38,7 @@ export function recordHistory(
       name: formatAddress({ host, port: config.port }),
       adminUrl: `${adminUsesTls(config) ? 'https' : 'http'}://${admin}`,
       servesS3: !flags.shardsOnly,
+      format: formatVersion,
     },
     totals: () => readTotals(registry),
     work: async () => ({

@@ -9,6 +9,7 @@ import type { Capacity, GatewayReport, TrafficRow } from '../../admin/history/so
 import { jobFields } from '../../admin/jobs/api.ts';
 import type { Row } from '../../backend/state_rows.ts';
 import { CorruptRecordError, decodeRecord, encodeRecord, type RecordFields } from '../../base/cbor_record.ts';
+import { given } from '../../base/given.ts';
 
 const version = 1;
 export const trafficPrefix = 'history/traffic/';
@@ -86,6 +87,7 @@ export function decodeReport({ value }: Row): GatewayReport | undefined {
     name: fields.text('name'),
     adminUrl: fields.text('adminUrl'),
     servesS3: fields.boolean('servesS3'),
+    ...given({ format: fields.optionalInteger('format') }),
     atMs: fields.integer('atMs'),
     // A later version may know more states of jobs. The gateway is then listed without its jobs.
     jobs: jobList.safeParse(fields.optionalArray('jobs')).data ?? [],

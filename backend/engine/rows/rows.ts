@@ -206,7 +206,10 @@ export interface CompletedRow {
 }
 
 export function encodeBucket(row: BucketRow): Uint8Array {
-  return encodeRecord(VERSION, {
+  // An older program would answer 404 for what hasn't arrived, and would accept writes that are never replicated.
+  const isExtended =
+    row.hasForeignIds ?? (row.settingPlaces.has('migration') || row.settingPlaces.has('replication'));
+  return encodeRecord(isExtended ? EXTENDED : VERSION, {
     id: row.id,
     name: row.name,
     owner: { ...row.owner },
@@ -219,7 +222,7 @@ export function encodeBucket(row: BucketRow): Uint8Array {
 }
 
 export function decodeBucket(bytes: Uint8Array): BucketRow {
-  const fields = decodeRecord(bytes, { kind: 'bucket', newest: VERSION });
+  const fields = decodeRecord(bytes, { kind: 'bucket', newest: EXTENDED });
   return {
     id: fields.bytes('id'),
     name: fields.text('name'),

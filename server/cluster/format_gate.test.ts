@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { MemoryState } from '../../backend/testing/memory_state.ts';
+import { encodeReport } from '../history/rows.ts';
+import { formatGate } from './format_gate.ts';
+
+it('refuses the new format until each older gateway is upgraded or gone', async () => {
+  const state = new MemoryState();
+  const report = (name: string, more = {}) => {
+    const row = encodeReport({
+      name,
+      adminUrl: '',
+      servesS3: true,
+      atMs: 0,
+      jobs: [],
+      eventTargets: [],
+      ...more,
+    });
+    return state.set('state', row.key, row.value);
+  };
+  await report('a:1', { format: 3 });
+  await report('b:1');
+  const check = formatGate(state, () => 600_000);
+  await expect(check()).rejects.toThrow('An older version runs on b:1.');
+  await expect(formatGate(state, () => 900_000)()).resolves.toBeUndefined();
+  await report('b:1', { format: 3 });
+  await expect(check()).resolves.toBeUndefined();
+});

@@ -1,0 +1,32 @@
+import { dayMs, trafficIntervalMs, type GatewayReport } from '../../admin/history/source.ts';
+import { BackendError } from '../../backend/errors.ts';
+import type { GlobalState } from '../../backend/global_state.ts';
+import { readReports } from '../history/stored_history.ts';
+import { formatVersion } from '../version.ts';
+
+/**
+ * Returns the check that every process with an object engine can read this program's format. Each of them writes a
+ * report, and databases don't look into rows. Once it has passed, the check reads nothing: an older program that starts
+ * later refuses the new rows by their record version.
+ */
+export function formatGate(state: GlobalState, clock: () => number): () => Promise<void> {
+  let hasPassed = false;
+  return async () => {
+    if (hasPassed) return;
+    const older = (await readReports(state)).filter(
+      (report) => (report.format ?? 2) < formatVersion && mayStillRun(report, clock()),
+    );
+    hasPassed = older.length === 0;
+    if (hasPassed) return;
+    const names = older.slice(0, 5).map(({ name }) => name);
+    throw new BackendError(
+      'ServiceUnavailable',
+      `Upgrade all processes of s3d first. An older version runs on ${names.join(', ')}${older.length > 5 ? ' and others' : ''}. An upgraded process counts ten seconds after its start.`,
+    );
+  };
+}
+
+/** A host with shard nodes is expected back after an outage. The name of a mere gateway may never return. */
+function mayStillRun({ atMs, jobs }: GatewayReport, nowMs: number): boolean {
+  return nowMs - atMs < (jobs.some(({ scope }) => scope === 'node') ? dayMs : 3 * trafficIntervalMs);
+}
