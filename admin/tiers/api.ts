@@ -1,0 +1,63 @@
+import { z } from 'zod';
+import { named, outcome, text, time, type Json, type Routes } from '../http/route.ts';
+
+const tier = named('Tier', {
+  name: text.describe('The storage class that lifecycle rules name.'),
+  remote: text,
+  bucket: text,
+  prefix: text,
+  created: time,
+  state: z
+    .enum(['active', 'recalling', 'recalled'])
+    .describe('Only an active tier gets new content. recalled: no version is left in it.'),
+  versions: z.int().describe('Number of versions whose content is in the tier.'),
+  bytes: z.int().describe('Size of those versions.'),
+  remote_objects: z.int().describe('Objects at the remote: one for each part, also of deleted content.'),
+  remote_bytes: z.int(),
+  last_error: text.nullable().describe('Why the last pass of the recall left a version behind.'),
+});
+export type DescribedTier = Json<typeof tier>;
+
+/** Storage classes whose content is in a remote. */
+export const tiers = {
+  'GET /tiers': {
+    id: 'listTiers',
+    summary: 'Lists the tiers with what they hold.',
+    answer: named('TierList', { tiers: z.array(tier) }),
+  },
+  'POST /tiers': {
+    id: 'addTier',
+    summary:
+      "Makes a remote's bucket a storage class, after it has written, read and deleted an object there.",
+    body: z.strictObject({ name: text, remote: text, bucket: text, prefix: text.optional() }),
+    status: 201,
+    answer: tier,
+  },
+  'DELETE /tiers/{name}': {
+    id: 'removeTier',
+    summary: 'Removes a tier. Fails with TierInUse while it holds content or a lifecycle rule names it.',
+    answer: outcome,
+  },
+  'POST /tiers/{name}/recall': {
+    id: 'recallTier',
+    summary: 'Stops transitions to a tier, and brings its content back in the background.',
+    status: 202,
+    answer: outcome,
+  },
+  'POST /tiers/{name}/resume': {
+    id: 'resumeTier',
+    summary: 'Ends a recall, so that lifecycle rules move content to the tier again.',
+    status: 202,
+    answer: outcome,
+  },
+} satisfies Routes;
+
+export const transitionClasses = {
+  'GET /account/storage-classes': {
+    id: 'listStorageClasses',
+    summary: 'Lists the storage classes to which a lifecycle rule can move objects.',
+    answer: named('StorageClassList', {
+      classes: z.array(named('StorageClass', { name: text, tier: z.boolean() })),
+    }),
+  },
+} satisfies Routes;
