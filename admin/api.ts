@@ -12,6 +12,7 @@ import { jobs } from './jobs/api.ts';
 import { keys } from './keys/api.ts';
 import { locks } from './locks/api.ts';
 import { maintenance } from './maintenance/api.ts';
+import { remotes } from './remotes/api.ts';
 import { settings } from './settings/api.ts';
 import { users } from './users/api.ts';
 import { minioUsers } from './users/minio_api.ts';
@@ -28,6 +29,7 @@ export const subjects = {
   users: { ...users, ...keys, ...minioUsers, ...access },
   cluster,
   maintenance: { ...maintenance, ...jobs, ...usage },
+  remotes,
   service: { ...health, ...settings, ...connections, ...apply, ...document },
   diagnostics: { ...diagnostics, ...history },
 };

@@ -19,6 +19,7 @@ import type { HistorySource } from './history/source.ts';
 import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 import type { ConnectionControl } from './connections/ports.ts';
+import type { RemoteControl } from './remotes/remote_control.ts';
 import type { ConfigControl } from './settings/config_control.ts';
 
 export interface AdminOptions {
@@ -46,6 +47,8 @@ export interface AdminOptions {
   /** Settings that can change at run time. If absent, there are no routes for them. */
   readonly config?: ConfigControl | undefined;
   readonly connections?: ConnectionControl | undefined;
+  /** Other S3 stores. If absent, there are no routes for them. */
+  readonly remotes?: RemoteControl | undefined;
   /** Sessions and S3 access of the web console. If absent, there are no routes under `/console`. */
   readonly console?: ConsoleOptions | undefined;
   /** Requests and log of this process. If absent, there are no routes under `/diagnostics`. */

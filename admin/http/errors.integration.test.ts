@@ -36,6 +36,10 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
   'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
   'PUT /connections/{kind}/{name}': { json: {} },
+  'POST /remotes': {
+    json: { name: 'far', endpoint: 'http://h', access_key_id: 'k', secret_access_key: 's' },
+  },
+  'PATCH /remotes/{name}': { json: {} },
   'POST /disks/replace': { json: { role: 'node', id: 1 } },
   'POST /account/buckets/{bucket}/lifecycle-preview': {
     json: {
@@ -68,6 +72,8 @@ const largeBodiesMib: Readonly<Record<string, number>> = {
   'POST /users/import': 4,
   'POST /users/import/minio': 6,
   'POST /apply': 4,
+  'POST /remotes': 1,
+  'PATCH /remotes/{name}': 1,
   'POST /account/buckets/{bucket}/lifecycle-preview': 2,
 };
 
@@ -105,6 +111,7 @@ beforeAll(async () => {
     s3: createHarness({ backend: failing(unavailable) }).app,
     config: failing(),
     connections: failing(),
+    remotes: failing(),
     jobs: failing(),
     history: Object.create(failing(), { nowMs: { value: Date.now } }) as never,
     users,

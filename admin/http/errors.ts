@@ -2,6 +2,7 @@ import type { ErrorHandler } from 'hono';
 import type { ContentfulStatusCode as Status } from 'hono/utils/http-status';
 import { AuthError, StepsExceededError } from '../../auth/errors.ts';
 import { BackendError, type BackendErrorCode } from '../../backend/errors.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
 import type { Logger } from '../../base/logger.ts';
 import { OwnAccessDeniedError } from '../../iam/login/own_access.ts';
 import { ProviderError } from '../../iam/providers/errors.ts';
@@ -53,6 +54,7 @@ const table: readonly (readonly [
   [BackendError, 400, backendStatuses],
   [AuthError, 400, { NotImplemented: 501 }],
   [S3Error, 400, { NotImplemented: 501 }],
+  [RemoteError, 503, { NoSuchRemote: 404 }],
   [OwnAccessDeniedError, 403, {}],
   [ProviderError, 403, { NoSuchProvider: 404, Unavailable: 503 }],
   [

@@ -24,7 +24,7 @@ const defaultGcDelayMs = 60_000;
 
 export interface FilesystemBackendOptions extends Pick<
   EngineOptions,
-  'compression' | 'cache' | 'verifyObjects' | 'readGcDelayMs'
+  'compression' | 'cache' | 'verifyObjects' | 'readGcDelayMs' | 'remotes'
 > {
   /** Directory for all data of the backend: `state/` (LevelDB) and `fs/` (content). */
   readonly basePath: string;
@@ -124,7 +124,7 @@ export async function openAuditedBackend(
       logger: options.logger,
       gcDelayMs: options.gcDelayMs ?? defaultGcDelayMs,
       ...given({ garbageIntervalMs: options.garbageIntervalMs, maxObjectBytes: options.maxObjectBytes }),
-      ...given({ readGcDelayMs: options.readGcDelayMs }),
+      ...given({ readGcDelayMs: options.readGcDelayMs, remotes: options.remotes }),
       isSpaceScarce: (kind) => (kind === 'content' ? space : (metadata ?? space)).isScarce(),
       // The start must work on a full disk, also if the config has new buckets.
       requireMetadataRoom: async () => (isOpen ? (metadata ?? space).requireMetadataRoom() : undefined),

@@ -1,3 +1,4 @@
+import type { GlobalState } from '../global_state.ts';
 import type { ObjectLock, Retention, Tags } from '../requests/buckets.ts';
 import type { ObjectMetadata } from '../requests/objects.ts';
 
@@ -5,6 +6,7 @@ import type { ObjectMetadata } from '../requests/objects.ts';
 export interface Remotes {
   /**
    * Returns a bucket of a remote without sending a request. Connections and the bandwidth limit belong to the remote.
+   * The bucket keeps the key that the remote has now, so get it again for each piece of work.
    * @param options.isUrgent whether a client waits for the calls; the bandwidth limit doesn't delay them
    * @throws RemoteError with the code `NoSuchRemote`
    */
@@ -12,6 +14,9 @@ export interface Remotes {
   /** Returns the names of the buckets that the remote's key can see. */
   listBuckets(remote: string): Promise<string[]>;
 }
+
+/** Returns what needs a remote, as phrases such as "the migration of bucket photos". */
+export type RemoteUses = (state: GlobalState, remote: string) => Promise<readonly string[]>;
 
 export interface BucketPlace {
   readonly remote: string;

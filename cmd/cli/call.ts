@@ -56,6 +56,12 @@ export class Call {
     return this.args[index] ?? '';
   }
 
+  /** Returns the call without a flag, for a command that gives a shared flag's name its own meaning. */
+  without(flag: string): Call {
+    const values = new Map([...this.#parsed.values].filter(([name]) => name !== flag));
+    return new Call({ ...this.#parsed, values }, this);
+  }
+
   has(flag: string): boolean {
     return this.#parsed.values.has(flag);
   }

@@ -10,6 +10,7 @@ import { lockCommands } from './lock/table.ts';
 import { maintenanceCommands } from './maintenance/table.ts';
 import { nodeCommands } from './nodes/table.ts';
 import { programCommands } from './program/table.ts';
+import { remoteCommands } from './remotes/table.ts';
 import { settingCommands } from './settings/table.ts';
 import { setupCommands } from './setup/table.ts';
 import { userCommands } from './users/table.ts';
@@ -27,6 +28,7 @@ export const commands: readonly Command[] = [
   ...userCommands,
   ...accessCommands,
   ...applyCommands,
+  ...remoteCommands,
   ...databaseCommands,
   ...lockCommands,
   ...exportCommands,

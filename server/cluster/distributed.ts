@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Registry } from 'prom-client';
+import type { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { addNodeJobs, linkClusterJobs } from './cluster_jobs.ts';
 import { JobBoard } from '../gateway/job_board.ts';
 import { systemClock } from '../../base/clock.ts';
@@ -32,6 +33,7 @@ import { distributedView } from './distributed_view.ts';
 import { contentOptions, superviseContent } from '../gateway/content.ts';
 import { openWithKeys, protectionOptions, withKeyProblems } from '../gateway/encryption.ts';
 import { startGateway } from '../gateway/gateway.ts';
+import { openRemotes } from '../gateway/remotes.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
 import { metadataMetrics } from '../metrics/backlogs.ts';
 import { changeObservers } from '../gateway/change_observers.ts';
@@ -59,6 +61,7 @@ export interface DistributedParts {
   readonly state: DistributedState;
   readonly usages: ReadUsages;
   readonly storedSettings: StoredSettings;
+  readonly remotes: RemoteControl;
   readonly jobs: JobBoard;
 }
 
@@ -117,6 +120,7 @@ export async function openDistributed(
     healRate: () => rateOr(settings.current.repair.rate, healBytesPerSecond),
   });
   const { observing, usages } = changeObservers(settings, { logger, registry: metrics, holder, jobs });
+  const remotes = openRemotes(context, state);
   const backend = await openWithKeys(context, () =>
     openEngine({
       type: 'distributed',
@@ -137,6 +141,7 @@ export async function openDistributed(
       runsBackgroundJobs: context.mainThread === undefined,
       storageClasses: config.storage_classes.map(({ name }) => name),
       clock,
+      remotes: () => remotes.stored,
       ...observing,
       ...protectionOptions(context),
       ...contentOptions(context),
@@ -151,7 +156,7 @@ export async function openDistributed(
   if (context.mainThread === undefined)
     startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
   watchDamage(context, { state, own });
-  return { backend, nodes, own, database, state, registry, usages, storedSettings, jobs };
+  return { backend, remotes, nodes, own, database, state, registry, usages, storedSettings, jobs };
 }
 
 /** Returns the maximum number of nodes that an object needs. */
@@ -183,6 +188,7 @@ export async function startDistributed(
     state,
     usages,
     storedSettings,
+    remotes,
     jobs,
     registry: members,
   } = await openDistributed(context, process);
@@ -247,6 +253,7 @@ export async function startDistributed(
     view: withKeyProblems(view, backend),
     registry,
     control,
+    remotes,
     cluster: maintenance,
     jobs,
     usages,

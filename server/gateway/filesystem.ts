@@ -1,3 +1,4 @@
+import type { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { JobBoard } from './job_board.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { given } from '../../base/given.ts';
@@ -21,6 +22,7 @@ import { changeObservers } from './change_observers.ts';
 import { UsageError } from '../errors.ts';
 import { filesystemDisks } from './filesystem_disks.ts';
 import { startGateway } from './gateway.ts';
+import { openRemotes } from './remotes.ts';
 import { metadataMetrics } from '../metrics/backlogs.ts';
 import { filesystemMetrics } from './metrics.ts';
 import { StoredSettings } from './stored_settings.ts';
@@ -39,6 +41,7 @@ export async function startFilesystem(
     holder: 'gateway',
     jobs,
   });
+  let remotes: RemoteControl | undefined;
   const opened = openAuditedBackend({
     onJob: jobs.add,
     basePath: config.base_path,
@@ -60,6 +63,10 @@ export async function startFilesystem(
     lifecycle: { debugDayMs: config.lifecycle.debug_day },
     storageClasses: config.storage_classes.map(({ name }) => name),
     clock,
+    remotes: (state) => {
+      remotes = openRemotes(context, state);
+      return remotes.stored;
+    },
     ...observing,
     ...protectionOptions(context),
     ...contentOptions(context),
@@ -95,6 +102,7 @@ export async function startFilesystem(
     registry,
     usages,
     jobs,
+    remotes,
     storedSettings: await StoredSettings.open(context, metadata),
     control: auditControl(audit, metadata),
   });

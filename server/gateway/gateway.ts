@@ -7,6 +7,7 @@ import { administrators } from '../../admin/http/authenticate.ts';
 import { Sessions } from '../../admin/http/sessions.ts';
 import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
+import type { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { serveAdmin } from '../../admin/server.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { resetTagIndex } from '../../backend/engine/objects/tag_backfill.ts';
@@ -57,6 +58,7 @@ export async function startGateway(
     readonly cluster?: ClusterMaintenance;
     readonly join?: JoinEndpoint | undefined;
     readonly usages: ReadUsages;
+    readonly remotes: RemoteControl | undefined;
     readonly jobs: JobBoard;
     readonly storedSettings: StoredSettings;
   },
@@ -128,6 +130,7 @@ export async function startGateway(
           ...(certificateFor === undefined ? [] : getCACertificates()),
         ]
       : undefined,
+    remotes: served.remotes,
     config: served.storedSettings,
     connections: connectionControl(served.storedSettings, context.settings),
     backend,

@@ -197,6 +197,19 @@ describe('the OpenAPI document', () => {
     for (const method of ['GET', 'DELETE', 'GET']) await ok(`${method} /buckets/theirs/quota`);
   });
 
+  it('describes remotes', async () => {
+    const endpoint = `https://127.0.0.1:${store.config.port}`;
+    const key = { access_key_id: otherKeys.accessKeyId, secret_access_key: otherKeys.secretAccessKey };
+    await ok('POST /remotes', { json: { name: 'self', endpoint, ca: store.ca, ...key } });
+    await ok('PATCH /remotes/self', { json: { bandwidth: 1_000_000 } });
+    expect(JSON.parse((await ok('POST /remotes/self/test')).text)).toMatchObject({
+      ok: true,
+      buckets: ['theirs'],
+    });
+    expect((await ok('GET /remotes')).text).not.toContain(otherKeys.secretAccessKey);
+    await ok('DELETE /remotes/self');
+  });
+
   it('describes users and keys', async () => {
     const policy = [{ bucket: '*', actions: ['s3:GetObject'] }];
     await ok('POST /users', {

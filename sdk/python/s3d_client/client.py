@@ -871,6 +871,85 @@ class Client(Transport):
             fields={"older_than_s": older_than_s, "prefix": prefix, "marker": marker, "dry_run": dry_run},
         )
 
+    def list_remotes(self) -> models.RemoteList:
+        """Lists the remotes, without their secrets."""
+        return self._json("GET", "/remotes")
+
+    def add_remote(
+        self,
+        name: str,
+        endpoint: str,
+        access_key_id: str,
+        secret_access_key: str,
+        *,
+        region: str | None = None,
+        ca: str | None | None = None,
+        bandwidth: int | None | None = None,
+    ) -> models.RemoteTest:
+        """Adds a remote and tests it. It is kept even if the test fails.
+
+        :param endpoint: URL of the S3 API, without a path.
+        :param region: Default for a new remote: the one that it asks for, else `us-east-1`.
+        :param ca: Authorities to trust, as PEM. Null for the system's.
+        :param bandwidth: Bytes per second for the background transfers of all gateways. Null for no limit.
+        """
+        return self._json(
+            "POST",
+            "/remotes",
+            fields={
+                "name": name,
+                "endpoint": endpoint,
+                "access_key_id": access_key_id,
+                "secret_access_key": secret_access_key,
+                "region": region,
+                "ca": ca,
+                "bandwidth": bandwidth,
+            },
+        )
+
+    def update_remote(
+        self,
+        name: str,
+        *,
+        endpoint: str | None = None,
+        access_key_id: str | None = None,
+        secret_access_key: str | None = None,
+        region: str | None = None,
+        ca: str | None | None = None,
+        bandwidth: int | None | None = None,
+    ) -> models.RemoteTest:
+        """Changes the given fields of a remote and tests it. Another endpoint or access key needs the secret too.
+
+        :param endpoint: URL of the S3 API, without a path.
+        :param region: Default for a new remote: the one that it asks for, else `us-east-1`.
+        :param ca: Authorities to trust, as PEM. Null for the system's.
+        :param bandwidth: Bytes per second for the background transfers of all gateways. Null for no limit.
+        """
+        return self._json(
+            "PATCH",
+            "/remotes/{name}",
+            path={"name": name},
+            fields={
+                "endpoint": endpoint,
+                "access_key_id": access_key_id,
+                "secret_access_key": secret_access_key,
+                "region": region,
+                "ca": ca,
+                "bandwidth": bandwidth,
+            },
+        )
+
+    def delete_remote(self, name: str) -> models.Outcome:
+        """Removes a remote that nothing uses."""
+        return self._json("DELETE", "/remotes/{name}", path={"name": name})
+
+    def test_remote(self, name: str, *, bucket: str | None = None) -> models.RemoteTest:
+        """Lists a remote's buckets, and explains a failure. It writes nothing.
+
+        :param bucket: Lists this bucket instead.
+        """
+        return self._json("POST", "/remotes/{name}/test", path={"name": name}, query={"bucket": bucket})
+
     def get_health(self) -> models.Health:
         """Returns the readiness for reads, with details for administrators."""
         return self._json("GET", "/health")

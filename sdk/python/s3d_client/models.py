@@ -954,6 +954,32 @@ RecentLog = TypedDict("RecentLog", {
     "entries": list[dict[str, Any]],
 })
 
+Remote = TypedDict("Remote", {
+    "name": str,
+    "endpoint": str,
+    "region": str,
+    "access_key_id": str,
+    "has_ca": bool,
+    # Bytes per second.
+    "bandwidth": int | None,
+    # What keeps it from being removed.
+    "used_by": list[str],
+})
+
+RemoteList = TypedDict("RemoteList", {
+    "remotes": "list[Remote]",
+})
+
+RemoteTest = TypedDict("RemoteTest", {
+    "ok": bool,
+    # The buckets that the key can see.
+    "buckets": list[str],
+    # The error of the request that failed.
+    "problem": str | None,
+    # Its likely cause, and what to change.
+    "advice": str | None,
+})
+
 Repair = TypedDict("Repair", {
     # Number of objects with missing shards.
     "objects": int,

@@ -955,6 +955,32 @@ export interface RecentLog {
   entries: Record<string, unknown>[];
 }
 
+export interface Remote {
+  name: string;
+  endpoint: string;
+  region: string;
+  access_key_id: string;
+  has_ca: boolean;
+  /** Bytes per second. */
+  bandwidth: number | null;
+  /** What keeps it from being removed. */
+  used_by: string[];
+}
+
+export interface RemoteList {
+  remotes: Remote[];
+}
+
+export interface RemoteTest {
+  ok: boolean;
+  /** The buckets that the key can see. */
+  buckets: string[];
+  /** The error of the request that failed. */
+  problem: string | null;
+  /** Its likely cause, and what to change. */
+  advice: string | null;
+}
+
 export interface Repair {
   /** Number of objects with missing shards. */
   objects: number;
@@ -2478,6 +2504,105 @@ export class Client {
         marker: request.marker,
         dry_run: request.dry_run,
       },
+      options,
+    });
+  }
+
+  /** Lists the remotes, without their secrets. */
+  listRemotes(options?: CallOptions): Promise<RemoteList> {
+    return this.#transport.json({ method: 'GET', route: '/remotes', options });
+  }
+
+  /** Adds a remote and tests it. It is kept even if the test fails. */
+  addRemote(
+    request: {
+      name: string;
+      /** URL of the S3 API, without a path. */
+      endpoint: string;
+      access_key_id: string;
+      secret_access_key: string;
+      /** Default for a new remote: the one that it asks for, else `us-east-1`. */
+      region?: string | undefined;
+      /** Authorities to trust, as PEM. Null for the system's. */
+      ca?: string | null | undefined;
+      /** Bytes per second for the background transfers of all gateways. Null for no limit. */
+      bandwidth?: number | null | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<RemoteTest> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/remotes',
+      fields: {
+        name: request.name,
+        endpoint: request.endpoint,
+        access_key_id: request.access_key_id,
+        secret_access_key: request.secret_access_key,
+        region: request.region,
+        ca: request.ca,
+        bandwidth: request.bandwidth,
+      },
+      options,
+    });
+  }
+
+  /** Changes the given fields of a remote and tests it. Another endpoint or access key needs the secret too. */
+  updateRemote(
+    request: {
+      name: string;
+      /** URL of the S3 API, without a path. */
+      endpoint?: string | undefined;
+      access_key_id?: string | undefined;
+      secret_access_key?: string | undefined;
+      /** Default for a new remote: the one that it asks for, else `us-east-1`. */
+      region?: string | undefined;
+      /** Authorities to trust, as PEM. Null for the system's. */
+      ca?: string | null | undefined;
+      /** Bytes per second for the background transfers of all gateways. Null for no limit. */
+      bandwidth?: number | null | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<RemoteTest> {
+    return this.#transport.json({
+      method: 'PATCH',
+      route: '/remotes/{name}',
+      path: { name: request.name },
+      fields: {
+        endpoint: request.endpoint,
+        access_key_id: request.access_key_id,
+        secret_access_key: request.secret_access_key,
+        region: request.region,
+        ca: request.ca,
+        bandwidth: request.bandwidth,
+      },
+      options,
+    });
+  }
+
+  /** Removes a remote that nothing uses. */
+  deleteRemote(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'DELETE',
+      route: '/remotes/{name}',
+      path: { name: request.name },
+      options,
+    });
+  }
+
+  /** Lists a remote's buckets, and explains a failure. It writes nothing. */
+  testRemote(
+    request: {
+      name: string;
+      /** Lists this bucket instead. */
+      bucket?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<RemoteTest> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/remotes/{name}/test',
+      path: { name: request.name },
+      query: { bucket: request.bucket },
       options,
     });
   }

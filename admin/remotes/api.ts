@@ -1,0 +1,90 @@
+import { z } from 'zod';
+import { named, outcome, text, type Json, type Routes } from '../http/route.ts';
+
+const name = text.regex(
+  /^[A-Za-z0-9][\w.-]{0,62}$/,
+  "expected up to 63 letters, digits, '.', '_' and '-', beginning with a letter or digit",
+);
+const path = z.object({ name });
+const maxBodyBytes = 1024 ** 2;
+
+const settings = z.strictObject({
+  endpoint: text.max(300).describe('URL of the S3 API, without a path.'),
+  access_key_id: text.regex(/^[!-+\--~]{1,256}$/, 'expected ASCII without spaces and commas'),
+  secret_access_key: text.min(1).max(1024),
+  region: text
+    .regex(/^[\w.-]{1,64}$/, 'expected a region such as us-east-1')
+    .optional()
+    .describe('Default for a new remote: the one that it asks for, else `us-east-1`.'),
+  ca: text
+    .max(256 * 1024)
+    .nullable()
+    .optional()
+    .describe("Authorities to trust, as PEM. Null for the system's."),
+  bandwidth: z
+    .int()
+    .min(100_000, 'expected at least 100KB/s')
+    .nullable()
+    .optional()
+    .describe('Bytes per second for the background transfers of all gateways. Null for no limit.'),
+});
+
+const remote = named('Remote', {
+  name: text,
+  endpoint: text,
+  region: text,
+  access_key_id: text,
+  has_ca: z.boolean(),
+  bandwidth: z.int().nullable().describe('Bytes per second.'),
+  used_by: z.array(text).describe('What keeps it from being removed.'),
+});
+
+const test = named('RemoteTest', {
+  ok: z.boolean(),
+  buckets: z.array(text).describe('The buckets that the key can see.'),
+  problem: text.nullable().describe('The error of the request that failed.'),
+  advice: text.nullable().describe('Its likely cause, and what to change.'),
+});
+
+export type Remote = Json<typeof remote>;
+export type RemoteTest = Json<typeof test>;
+export type RemoteFields = Json<typeof settings>;
+
+/** Other S3 stores, for migrations, replication and tiers. */
+export const remotes = {
+  'GET /remotes': {
+    id: 'listRemotes',
+    summary: 'Lists the remotes, without their secrets.',
+    answer: named('RemoteList', { remotes: z.array(remote) }),
+  },
+  'POST /remotes': {
+    id: 'addRemote',
+    summary: 'Adds a remote and tests it. It is kept even if the test fails.',
+    body: z.strictObject({ name, ...settings.shape }),
+    maxBodyBytes,
+    status: 201,
+    answer: test,
+  },
+  'PATCH /remotes/{name}': {
+    id: 'updateRemote',
+    summary:
+      'Changes the given fields of a remote and tests it. Another endpoint or access key needs the secret too.',
+    path,
+    body: settings.partial(),
+    maxBodyBytes,
+    answer: test,
+  },
+  'POST /remotes/{name}/test': {
+    id: 'testRemote',
+    summary: "Lists a remote's buckets, and explains a failure. It writes nothing.",
+    path,
+    query: z.strictObject({ bucket: text.min(1).max(255).optional().describe('Lists this bucket instead.') }),
+    answer: test,
+  },
+  'DELETE /remotes/{name}': {
+    id: 'deleteRemote',
+    summary: 'Removes a remote that nothing uses.',
+    path,
+    answer: outcome,
+  },
+} satisfies Routes;

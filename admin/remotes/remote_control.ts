@@ -1,0 +1,152 @@
+import type { GlobalState } from '../../backend/global_state.ts';
+import { noSuchRemote, type RemoteUses } from '../../backend/remotes/remote.ts';
+import {
+  decodeRemote,
+  encodeRemote,
+  remoteKey,
+  remotePrefix,
+  sharersKey,
+  type RemoteRow,
+} from '../../backend/remotes/remote_rows.ts';
+import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
+import { given } from '../../base/given.ts';
+import { ConditionFailedError } from '../../s3db/errors.ts';
+import { ControlRefusedError } from '../http/refused_error.ts';
+import type { Remote, RemoteFields, RemoteTest } from './api.ts';
+import { checkedAuthorities, checkedEndpoint, invalid } from './checks.ts';
+import { probeRemote } from './probe.ts';
+
+type Changes = { readonly [Name in keyof RemoteFields]?: RemoteFields[Name] | undefined };
+
+const maxShownUses = 10;
+
+/** What administrators do with remotes. Methods throw ControlRefusedError, and RemoteError for an unknown name. */
+export class RemoteControl {
+  readonly stored: StoredRemotes;
+  readonly #state: GlobalState;
+  readonly #uses: readonly RemoteUses[];
+
+  constructor(options: {
+    readonly stored: StoredRemotes;
+    readonly state: GlobalState;
+    readonly uses: readonly RemoteUses[];
+  }) {
+    this.stored = options.stored;
+    this.#state = options.state;
+    this.#uses = options.uses;
+  }
+
+  async list(): Promise<Remote[]> {
+    const remotes: Remote[] = [];
+    for (const name of await this.#names()) {
+      const bytes = await this.#state.get('state', remoteKey(name));
+      if (bytes === undefined) continue;
+      const { endpoint, region, accessKeyId, ca, bytesPerSecond = null } = decodeRemote(bytes);
+      remotes.push({
+        name,
+        endpoint,
+        region,
+        access_key_id: accessKeyId,
+        has_ca: ca !== undefined,
+        bandwidth: bytesPerSecond,
+        used_by: await this.#usesOf(name),
+      });
+    }
+    return remotes;
+  }
+
+  async add(name: string, fields: RemoteFields): Promise<RemoteTest> {
+    const names = await this.#names();
+    if (names.includes(name))
+      throw new ControlRefusedError(
+        'RemoteExists',
+        `remote '${name}' exists; 's3d admin remote set' changes it`,
+      );
+    if (names.length >= maxRemotes)
+      throw new ControlRefusedError('LimitExceeded', `a store can have at most ${maxRemotes} remotes`);
+    await this.#replace(name, { after: this.#rowOf(name, fields) });
+    const { test, region } = await probeRemote(this.stored, { remote: name });
+    return fields.region === undefined && region !== undefined ? this.update(name, { region }) : test;
+  }
+
+  async update(name: string, changes: Changes): Promise<RemoteTest> {
+    const before = await this.#read(name);
+    const { endpoint, region, accessKeyId, ca, bytesPerSecond, sealedSecret } = decodeRemote(before);
+    const kept = {
+      endpoint,
+      region,
+      access_key_id: accessKeyId,
+      secret_access_key: '',
+      ca,
+      bandwidth: bytesPerSecond,
+    };
+    const row = this.#rowOf(name, { ...kept, ...given(changes) });
+    const keepsSecret = changes.secret_access_key === undefined;
+    if (keepsSecret && (row.endpoint !== endpoint || row.accessKeyId !== accessKeyId))
+      throw invalid('another endpoint or access key needs the secret too');
+    await this.#replace(name, { before, after: keepsSecret ? { ...row, sealedSecret } : row });
+    return this.test(name);
+  }
+
+  async test(name: string, bucket?: string): Promise<RemoteTest> {
+    this.stored.refresh(name);
+    return (await probeRemote(this.stored, { remote: name, bucket })).test;
+  }
+
+  async remove(name: string): Promise<void> {
+    const before = await this.#read(name);
+    const uses = await this.#usesOf(name);
+    if (uses.length > 0)
+      throw new ControlRefusedError('RemoteInUse', `remote '${name}' is used by ${uses.join(', ')}`);
+    await this.#replace(name, { before });
+  }
+
+  #rowOf(name: string, fields: RemoteFields): RemoteRow {
+    const { region = 'us-east-1', ca = null } = fields;
+    const endpoint = checkedEndpoint(fields.endpoint);
+    if (ca !== null && !endpoint.startsWith('https:')) throw invalid('a CA needs an endpoint with https://');
+    return {
+      endpoint,
+      region,
+      accessKeyId: fields.access_key_id,
+      ca: ca === null ? undefined : checkedAuthorities(ca),
+      bytesPerSecond: fields.bandwidth ?? undefined,
+      sealedSecret: this.stored.seal({ name, endpoint, secretAccessKey: fields.secret_access_key }),
+    };
+  }
+
+  #names(): Promise<string[]> {
+    const keys = this.#state.listKeys('state', Buffer.from(remotePrefix));
+    return Array.fromAsync(keys, (key) => Buffer.from(key).toString().slice(remotePrefix.length));
+  }
+
+  async #usesOf(name: string): Promise<string[]> {
+    const uses = (await Promise.all(this.#uses.map((find) => find(this.#state, name)))).flat();
+    const more = uses.splice(maxShownUses).length;
+    return more === 0 ? uses : [...uses, `${more} more`];
+  }
+
+  async #read(name: string): Promise<Uint8Array> {
+    const bytes = await this.#state.get('state', remoteKey(name));
+    if (bytes === undefined) throw noSuchRemote(name);
+    return bytes;
+  }
+
+  async #replace(name: string, { before, after }: { before?: Uint8Array; after?: RemoteRow }): Promise<void> {
+    const row = { table: 'state', key: remoteKey(name) };
+    try {
+      await this.#state.batch({
+        conditions: [before === undefined ? { ...row, exists: false } : { ...row, equals: before }],
+        operations:
+          after === undefined
+            ? [row.key, sharersKey(name)].map((key) => ({ type: 'delete', ...row, key }))
+            : [{ type: 'put', ...row, value: encodeRemote(after) }],
+      });
+    } catch (error) {
+      if (!(error instanceof ConditionFailedError)) throw error;
+      throw new ControlRefusedError('OperationAborted', `remote '${name}' was changed meanwhile; try again`);
+    } finally {
+      this.stored.refresh(name);
+    }
+  }
+}

@@ -1,0 +1,28 @@
+import type { Hono } from 'hono';
+import { Router } from '../http/router.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { remotes as api } from './api.ts';
+
+export function remoteRoutes({ remotes }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(api);
+  if (remotes === undefined) return router;
+
+  router.serve('GET /remotes', async () => ({ remotes: await remotes.list() }));
+  router.serve('POST /remotes', async ({ body: { name, ...fields } }, c) => {
+    const test = await remotes.add(name, fields);
+    // Only now, because an endpoint that is refused may contain a password.
+    c.set('subject', { remote: name, endpoint: fields.endpoint });
+    return test;
+  });
+  router.serve('PATCH /remotes/{name}', async ({ path, body }, c) => {
+    const test = await remotes.update(path.name, body);
+    c.set('subject', { changed: Object.keys(body), endpoint: body.endpoint });
+    return test;
+  });
+  router.serve('POST /remotes/{name}/test', ({ path, query }) => remotes.test(path.name, query.bucket));
+  router.serve('DELETE /remotes/{name}', async ({ path }) => {
+    await remotes.remove(path.name);
+    return { status: 'done' } as const;
+  });
+  return router;
+}
