@@ -38,6 +38,8 @@ export type BucketSetting =
 
 /** Bucket with all its current settings. Settings that were never made or were deleted are absent. */
 export interface Bucket extends BucketInfo {
+  /** Unique ID of the bucket. `Authorize` gets it. */
+  readonly id?: Uint8Array;
   readonly settings: ReadonlyMap<BucketSetting, string>;
   /** Set by `headBucket` if new objects get SSE-S3 even if nobody asks for it. */
   readonly isEncryptedAtRest?: boolean;

@@ -9,6 +9,9 @@ export interface VersionIdentity {
   readonly sequence?: number;
 }
 
+/** Times of the last changes to a replicated version, by which two stores choose the same value. Absent: never changed. */
+export type ChangeTimes = Readonly<Partial<Record<'tags' | 'retention' | 'legalHold', number>>>;
+
 /**
  * Version that was created in another store. A request with it keeps that store's ID, time and ETag, and inserts the
  * version at its place in the history, which may be below newer ones. If the key already has a version with this ID, the
@@ -25,6 +28,7 @@ export interface ForeignVersion extends VersionIdentity {
   readonly etag?: string;
   /** Lock in the other store, in place of the request's. Its retention may have ended. */
   readonly lock?: ObjectLock;
+  readonly changedMs?: ChangeTimes;
   /** Returns more conditions and operations for the batch. Called at each attempt to commit; throws to refuse. */
   readonly rows?: () => Promise<{
     readonly conditions: readonly Condition[];

@@ -171,6 +171,8 @@ export interface ObjectHead {
   readonly versionId?: string;
   readonly tags?: Tags;
   readonly lock?: ObjectLock;
+  /** Absent if no replication rule applies to the version. */
+  readonly replicationStatus?: 'PENDING' | 'COMPLETED' | 'FAILED' | 'REPLICA';
   /** Expiration of the current version. Absent if the request names a version. */
   readonly expiration?: ObjectExpiration;
   /** Number of parts of a multipart object. */
@@ -266,6 +268,11 @@ export interface UpdateObjectRequest extends BucketRequest {
   readonly tags?: Tags;
   readonly retention?: Retention | 'none';
   readonly legalHold?: boolean;
+  /**
+   * The version's state in a store that replicates it, together with `tags`. Tags, retention and legal hold are each taken
+   * if they are newer than those here.
+   */
+  readonly foreign?: Pick<ForeignVersion, 'lock' | 'changedMs'>;
   /**
    * Checks whether the caller may bypass GOVERNANCE retention, and throws if not. Needed to weaken such a retention.
    */

@@ -108,7 +108,7 @@ function headOf(request: HeadObjectRequest, version: VersionRow, content: Conten
     metadata: content.metadata ?? { system: {}, user: {} },
     storageClass: version.storageClass,
     ...encryptionField(content.sse),
-    ...given({ tags: version.tags, lock: version.lock, checksum }),
+    ...given({ tags: version.tags, lock: version.lock, replicationStatus: version.replication, checksum }),
     ...(content.parts === undefined ? {} : { partsCount: content.parts.length }),
     ...(content.parts === undefined || request.parts === undefined
       ? {}

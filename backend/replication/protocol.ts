@@ -1,0 +1,90 @@
+import { given } from '../../base/given.ts';
+import { BackendError } from '../errors.ts';
+import type { RemoteHeaders } from '../remotes/remote.ts';
+import type { Bucket, ObjectLock } from '../requests/buckets.ts';
+import type { ChangeTimes, ForeignVersion } from '../requests/foreign.ts';
+
+/**
+ * Header of GetBucketVersioning. An s3d that accepts replicas answers it with the same header, whose value is
+ * `probeAnswer`. Other stores ignore it.
+ */
+export const PROBE_HEADER = 'x-s3d-replication';
+
+/**
+ * Header that describes a version, in the form of a query string. It is sent with PutObject, the calls of a multipart
+ * upload, DeleteObject (a marker) and PutObjectTagging (later changes of tags and lock).
+ */
+export const REPLICA_HEADER = 'x-s3d-replica';
+
+/** Returns the bucket's ID, by which a sender notices that a remote leads back to its own bucket. */
+export function probeAnswer(bucket: Pick<Bucket, 'id'>): string {
+  return `bucket=${Buffer.from(bucket.id ?? []).toString('hex')}`;
+}
+
+export function encodeReplica(version: Omit<ForeignVersion, 'kind' | 'rows'>): RemoteHeaders {
+  const { lock, changedMs } = version;
+  const fields = given({
+    id: version.versionId,
+    time: version.mtimeMs,
+    sequence: version.sequence,
+    etag: version.etag,
+    mode: lock?.retention?.mode,
+    until: lock?.retention?.untilMs,
+    hold: lock?.legalHold,
+    'tags-time': changedMs?.tags,
+    'retention-time': changedMs?.retention,
+    'hold-time': changedMs?.legalHold,
+  });
+  const query = new URLSearchParams();
+  for (const [name, value] of Object.entries(fields)) query.set(name, String(value));
+  return { [REPLICA_HEADER]: query.toString() };
+}
+
+/**
+ * Parses the value of `REPLICA_HEADER`.
+ * @throws BackendError InvalidArgument
+ */
+export function decodeReplica(text: string): ForeignVersion {
+  const fields = new URLSearchParams(text);
+  const changedMs: ChangeTimes = given({
+    tags: numberOf(fields, 'tags-time'),
+    retention: numberOf(fields, 'retention-time'),
+    legalHold: numberOf(fields, 'hold-time'),
+  });
+  return {
+    kind: 'replica',
+    versionId: fields.get('id') ?? refuseField('id'),
+    mtimeMs: numberOf(fields, 'time') ?? refuseField('time'),
+    ...given({
+      sequence: numberOf(fields, 'sequence'),
+      etag: fields.get('etag') ?? undefined,
+      lock: lockOf(fields),
+      changedMs: Object.keys(changedMs).length === 0 ? undefined : changedMs,
+    }),
+  };
+}
+
+function lockOf(fields: URLSearchParams): ObjectLock | undefined {
+  const [mode, hold] = [fields.get('mode'), fields.get('hold')];
+  if (hold !== null && hold !== 'true' && hold !== 'false') refuseField('hold');
+  const held = hold === null ? undefined : { legalHold: hold === 'true' };
+  if (mode === null && !fields.has('until')) return held;
+  if (mode !== 'GOVERNANCE' && mode !== 'COMPLIANCE') refuseField('mode');
+  return { ...held, retention: { mode, untilMs: numberOf(fields, 'until') ?? refuseField('until') } };
+}
+
+function numberOf(fields: URLSearchParams, name: string): number | undefined {
+  const text = fields.get(name);
+  if (text === null) return undefined;
+  return /^\d{1,15}$/.test(text) ? Number(text) : refuseField(name);
+}
+
+function refuseField(name: string): never {
+  throw new BackendError(
+    'InvalidArgument',
+    `The field '${name}' of ${REPLICA_HEADER} is missing or invalid.`,
+    {
+      ArgumentName: REPLICA_HEADER,
+    },
+  );
+}

@@ -1,0 +1,80 @@
+import { rememberLast } from '../base/remember_last.ts';
+import type { Bucket, Tags } from './requests/buckets.ts';
+
+/** The bucket setting `replication`, which is stored as JSON. */
+export interface ReplicationConfiguration {
+  readonly remote: string;
+  readonly rules: readonly ReplicationRule[];
+}
+
+export interface ReplicationRule {
+  readonly id: string;
+  readonly isEnabled: boolean;
+  /** Of the matching rules with one destination, the highest decides. Absent in S3's older form without `Filter`. */
+  readonly priority?: number;
+  readonly prefix: string;
+  readonly tags: readonly (readonly [key: string, value: string])[];
+  /** Name of the bucket in the remote. */
+  readonly destination: string;
+  /** Class of the replicas. Default: the destination's default, because classes differ between stores. */
+  readonly storageClass?: string;
+  /** The destination's key for objects with SSE-KMS. Default: its default key. */
+  readonly kmsKeyId?: string;
+  readonly deleteMarkers: boolean;
+  /** Whether versions from before the rule are replicated. Default: false. */
+  readonly existingObjects?: boolean;
+  /** Whether changes to the tags and locks of replicas are sent back. Default: false. */
+  readonly replicaModifications?: boolean;
+}
+
+/** A bucket of this store together with one bucket to which it replicates. */
+export interface Route {
+  readonly bucket: string;
+  readonly remote: string;
+  readonly destination: string;
+}
+
+/** Version fields by which rules select. */
+interface Candidate {
+  readonly tags?: Tags | undefined;
+  readonly deleteMarker?: true;
+  readonly isExpiry?: true;
+}
+
+type Configured = Pick<Bucket, 'name' | 'settings'>;
+
+const parse = rememberLast((text: string) => JSON.parse(text) as ReplicationConfiguration);
+
+export function replicationOf(bucket: Pick<Bucket, 'settings'>): ReplicationConfiguration | undefined {
+  const text = bucket.settings.get('replication');
+  return text === undefined ? undefined : parse(text);
+}
+
+/** Returns a route for each destination of the bucket's enabled rules. */
+export function routesOf(bucket: Configured): Route[] {
+  const configuration = replicationOf(bucket);
+  if (configuration === undefined) return [];
+  const { remote, rules } = configuration;
+  const destinations = new Set(rules.filter((rule) => rule.isEnabled).map((rule) => rule.destination));
+  return [...destinations].map((destination) => ({ bucket: bucket.name, remote, destination }));
+}
+
+/** Returns the route's enabled rules. */
+export function rulesOf(bucket: Configured | undefined, route: Route): ReplicationRule[] {
+  const configuration = bucket && replicationOf(bucket);
+  if (configuration?.remote !== route.remote) return [];
+  return configuration.rules.filter((rule) => rule.isEnabled && rule.destination === route.destination);
+}
+
+/** Returns which of a route's rules replicates the version, if any does. */
+export function ruleFor(
+  rules: readonly ReplicationRule[],
+  { key, row }: { readonly key: string; readonly row: Candidate },
+): ReplicationRule | undefined {
+  const [rule] = rules
+    .filter(({ prefix }) => key.startsWith(prefix))
+    .filter(({ tags }) => tags.every(([name, value]) => row.tags?.get(name) === value))
+    .sort((a, b) => (b.priority ?? 0) - (a.priority ?? 0));
+  if (row.deleteMarker !== true) return rule;
+  return rule?.deleteMarkers === true && row.isExpiry !== true ? rule : undefined;
+}
