@@ -139,8 +139,10 @@ export class BucketClient {
 
   /** Returns the error for a connection that failed. */
   noAnswer(call: BucketCall, error: unknown): RequestError {
-    const cause: unknown = call.signal?.aborted === true ? call.signal.reason : error;
-    const message = `${this.describe(call)} got no complete answer: ${String(cause)}`;
+    // A host with several addresses fails with an AggregateError, which has no message.
+    const failure: unknown = error instanceof AggregateError ? error.errors[0] : error;
+    const cause: unknown = call.signal?.aborted === true ? call.signal.reason : failure;
+    const message = `${this.describe(call)} got no complete answer: ${String(cause).trim()}`;
     const reason = cause instanceof Error ? cause.message : String(cause);
     return new RequestError(message, { code: 'NoAnswer', isTransient: true, reason });
   }

@@ -2,6 +2,7 @@ import type { RemotePage, RemoteVersion } from '../../backend/remotes/remote.ts'
 import { given } from '../../base/given.ts';
 import { decodeForm } from '../http/percent.ts';
 import { decodeText, withoutCdata } from '../xml/read.ts';
+import { unencodedMarker } from './listing_quirks.ts';
 
 /** Name of an element, and the XML inside it. */
 type Child = readonly [name: string, content: string];
@@ -28,7 +29,8 @@ export function readListing(text: string): RemotePage {
   const marker = page.text('NextKeyMarker') ?? page.text('NextMarker');
   // Without a delimiter, ListObjects names no marker.
   const lastKey = root?.[0] === 'ListBucketResult' ? versions.at(-1)?.key : undefined;
-  const keyMarker = marker === undefined ? lastKey : decode(marker);
+  const keyMarker =
+    marker === undefined ? lastKey : (unencodedMarker(marker, { versions, prefixes }) ?? decode(marker));
   if (keyMarker === undefined) throw new Error('a truncated listing has no marker');
   const next = { keyMarker, ...given({ versionIdMarker: page.text('NextVersionIdMarker') }) };
   return { versions, prefixes, next };

@@ -132,3 +132,35 @@ it("doesn't take a web page for a stored object", async () => {
   answerWith('<html>Welcome</html>');
   await expect(bucket.put({ key: 'k', ...content('x') })).rejects.toMatchObject({ code: 'InvalidAnswer' });
 });
+
+it('lists nothing under a prefix that MinIO refuses, unless keys can have it', async () => {
+  answerWith('<Error><Code>XMinioInvalidResourceName</Code></Error>', { status: 400 });
+  expect(await bucket.listVersions({ prefix: 'a/../b', maxKeys: 1 })).toEqual({ versions: [], prefixes: [] });
+  await expect(bucket.listVersions({ prefix: 'a/.', maxKeys: 1 })).rejects.toThrow('XMinio');
+});
+
+const listedFields = '<LastModified>2026-01-01T00:00:00Z</LastModified><Size>0</Size>';
+
+it.each([
+  ['MinIO', 'a%2Bb%5Bminio_cache%3Av2%5D', 'a+b[minio_cache:v2]'],
+  ['SeaweedFS', 'a+b.versions', 'a+b.versions'],
+])('reads the marker of %s', async (_, listed, keyMarker) => {
+  answerWith(`<ListBucketResult><EncodingType>url</EncodingType><IsTruncated>true</IsTruncated>
+    <NextMarker>${listed}</NextMarker><Contents><Key>a%2Bb</Key>${listedFields}</Contents></ListBucketResult>`);
+  expect((await bucket.listObjects({ maxKeys: 1 })).next).toEqual({ keyMarker });
+});
+
+it('finds a key that SeaweedFS leaves out at the end of a page', async () => {
+  remotes.intercept = async ({ query }) => {
+    const keys = ['a-', 'a.b', 'a'].slice(0, Number(query.get('max-keys'))).sort();
+    const entries = keys.map((key) => `<Version><Key>${key}</Key>${listedFields}</Version>`).join('');
+    const end = `<IsTruncated>${keys.length < 3}</IsTruncated><NextKeyMarker>${keys.at(-1)!}</NextKeyMarker>`;
+    return new Response(`<ListVersionsResult>${entries}${end}</ListVersionsResult>`, {
+      headers: { server: 'SeaweedFS 4.18' },
+    });
+  };
+  expect(await bucket.listVersions({ maxKeys: 1 })).toMatchObject({
+    versions: [{ key: 'a' }],
+    next: { keyMarker: 'a' },
+  });
+});

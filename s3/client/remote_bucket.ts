@@ -1,3 +1,4 @@
+import { unescape } from 'node:querystring';
 import {
   RemoteError,
   type RemoteBody,
@@ -17,7 +18,6 @@ import type { Retention, Tags } from '../../backend/requests/buckets.ts';
 import { given } from '../../base/given.ts';
 import { endStream, OwnedStream } from '../../base/owned_stream.ts';
 import type { Pace } from '../../base/pace.ts';
-import { decodeForm } from '../http/percent.ts';
 import { taggingXml } from '../request/tags.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
@@ -25,6 +25,7 @@ import { contentMd5, type BucketCall, type BucketClient } from './bucket_client.
 import { RequestError } from './errors.ts';
 import type { HttpAnswer } from './http_sender.ts';
 import { readListing, unquoted } from './listing.ts';
+import { fullPageKeys, hasUnreliableEnd, isImpossiblePrefix, reliableStart } from './listing_quirks.ts';
 import { headersOfRead, headersOfWrite, plainHeaders, readHead } from './object_headers.ts';
 
 interface RemoteBucketOptions {
@@ -60,10 +61,15 @@ export class S3RemoteBucket implements RemoteBucket {
   }
 
   async listVersions(request: RemoteListing & { readonly versionIdMarker?: string }): Promise<RemotePage> {
-    const { keyMarker, versionIdMarker } = request;
+    const { keyMarker, versionIdMarker, maxKeys } = request;
     try {
       const markers = { 'key-marker': keyMarker, 'version-id-marker': versionIdMarker };
-      return await this.#list(request, { query: { versions: '' }, markers });
+      const parameters = { query: { versions: '' }, markers };
+      const first = await this.#list(request, parameters);
+      if (first.page.next === undefined || !hasUnreliableEnd(first.headers)) return first.page;
+      const full =
+        maxKeys >= fullPageKeys ? first : await this.#list({ ...request, maxKeys: fullPageKeys }, parameters);
+      return reliableStart(full.page, maxKeys);
     } catch (error) {
       const hasNoVersions = error instanceof RemoteError && error.code === 'NotImplemented';
       if (!hasNoVersions || (versionIdMarker ?? 'null') !== 'null') throw error;
@@ -71,9 +77,9 @@ export class S3RemoteBucket implements RemoteBucket {
     }
   }
 
-  listObjects(request: RemoteListing): Promise<RemotePage> {
+  async listObjects(request: RemoteListing): Promise<RemotePage> {
     // Version 1 of this call takes keys and opaque markers in the same parameter.
-    return this.#list(request, { query: {}, markers: { marker: request.keyMarker } });
+    return (await this.#list(request, { query: {}, markers: { marker: request.keyMarker } })).page;
   }
 
   head(request: RemoteRead): Promise<RemoteHead> {
@@ -143,10 +149,13 @@ export class S3RemoteBucket implements RemoteBucket {
     // The key sorts before all others with this prefix, so one page has up to 1,000 of its uploads.
     return this.#call({ method: 'GET', query, ...given({ headers, signal }) }, (answer) => {
       const page = documentOf(answer, 'ListMultipartUploadsResult');
-      const decode = page.text('EncodingType') === 'url' ? decodeForm : String;
+      // SeaweedFS says that it encodes these keys, but doesn't.
+      const isEncoded = page.text('EncodingType') === 'url';
+      const isKey = (listed: string): boolean =>
+        listed === key || (isEncoded && unescape(listed.replaceAll('+', ' ')) === key);
       return page
         .all('Upload')
-        .filter((upload) => decode(upload.requiredText('Key')) === key)
+        .filter((upload) => isKey(upload.requiredText('Key')))
         .map((upload) => upload.requiredText('UploadId'));
     });
   }
@@ -183,12 +192,12 @@ export class S3RemoteBucket implements RemoteBucket {
   async #list(
     request: RemoteListing & { readonly versionIdMarker?: string },
     parameters: Record<'query' | 'markers', RemoteCall['query']>,
-  ): Promise<RemotePage> {
+  ): Promise<{ readonly page: RemotePage; readonly headers: RemoteHeaders }> {
+    const empty = { page: { versions: [], prefixes: [] }, headers: {} };
     const { prefix = '', keyMarker = '', delimiter, maxKeys, headers, signal } = request;
     // MinIO refuses a marker outside the prefix.
     const hasMarker = keyMarker !== '' && keyMarker.startsWith(prefix);
-    if (!hasMarker && Buffer.compare(Buffer.from(keyMarker), Buffer.from(prefix)) > 0)
-      return { versions: [], prefixes: [] };
+    if (!hasMarker && Buffer.compare(Buffer.from(keyMarker), Buffer.from(prefix)) > 0) return empty;
     const query = {
       ...parameters.query,
       ...(hasMarker ? parameters.markers : {}),
@@ -197,11 +206,14 @@ export class S3RemoteBucket implements RemoteBucket {
       'max-keys': String(maxKeys),
       'encoding-type': 'url',
     };
-    return this.#call({ method: 'GET', query, ...given({ headers, signal }) }, ({ text }) => {
-      const page = readListing(text);
+    return this.#call({ method: 'GET', query, ...given({ headers, signal }) }, (answer) => {
+      const page = readListing(answer.text);
       if (page.next?.keyMarker === keyMarker && page.next.versionIdMarker === request.versionIdMarker)
         throw new Error("the listing doesn't advance");
-      return page;
+      return { page, headers: answer.headers };
+    }).catch((error: unknown) => {
+      if (isImpossiblePrefix(prefix, error)) return empty;
+      throw error;
     });
   }
 

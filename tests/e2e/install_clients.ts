@@ -47,6 +47,8 @@ if (import.meta.main) {
     ...['nginx-light', 'haproxy', 'caddy', 'pgbouncer', 'patroni', 'python3-etcd', 'etcd-server'],
   ]);
   await installNewerRestic();
+  await installConda('minio', 'minio-server');
+  await installConda('weed', 'seaweedfs');
   await installConda('helm', 'kubernetes-helm');
   for (const program of ['docker-compose', 'mdbook', 'traefik']) await installConda(program);
 }

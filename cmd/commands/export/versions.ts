@@ -2,8 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { open, unlink, type FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { decodeForm } from '../../../s3/http/percent.ts';
-import { readXml } from '../../../s3/xml/read.ts';
+import { readListing } from '../../../s3/client/listing.ts';
 import type { BucketClient } from '../../../s3/client/bucket_client.ts';
 
 /** A version or delete marker in a listing. */
@@ -38,29 +37,19 @@ export async function* listVersions(
   for (let size = 4; ; size = Math.min(4 * size, 1000)) {
     const query = { versions: '', 'encoding-type': 'url', 'max-keys': String(size), prefix, ...markers };
     const { text } = await client.retrying(() => client.send({ method: 'GET', query }));
-    // The parser keeps the order only among elements of the same name.
-    const uniform = text
-      .replaceAll('<DeleteMarker>', '<Version><IsDeleteMarker>true</IsDeleteMarker>')
-      .replaceAll('</DeleteMarker>', '</Version>');
-    const page = readXml(Buffer.from(uniform), 'ListVersionsResult');
-    // Some stores ignore `encoding-type`. Decoding their keys would name objects that don't exist.
-    const decode = page.text('EncodingType') === 'url' ? decodeForm : (key: string): string => key;
-    for (const version of page.all('Version')) {
-      const isDeleteMarker = version.text('IsDeleteMarker') === 'true';
+    const { versions, next } = readListing(text);
+    for (const { key, versionId, isLatest, deleteMarker, mtimeMs, etag } of versions) {
       yield {
-        key: decode(version.requiredText('Key')),
-        versionId: version.requiredText('VersionId'),
-        isLatest: version.text('IsLatest') === 'true',
-        isDeleteMarker,
-        lastModified: version.requiredText('LastModified'),
-        etag: isDeleteMarker ? undefined : version.text('ETag'),
+        key,
+        versionId,
+        isLatest,
+        isDeleteMarker: deleteMarker,
+        lastModified: new Date(mtimeMs).toISOString(),
+        etag: etag === '' ? undefined : `"${etag}"`,
       };
     }
-    if (page.requiredText('IsTruncated') !== 'true') return;
-    markers = {
-      'key-marker': decode(page.requiredText('NextKeyMarker')),
-      'version-id-marker': page.text('NextVersionIdMarker'),
-    };
+    if (next === undefined) return;
+    markers = { 'key-marker': next.keyMarker, 'version-id-marker': next.versionIdMarker };
   }
 }
 
