@@ -13,6 +13,7 @@ import { keys } from './keys/api.ts';
 import { locks } from './locks/api.ts';
 import { maintenance } from './maintenance/api.ts';
 import { remotes } from './remotes/api.ts';
+import { replication } from './replication/api.ts';
 import { settings } from './settings/api.ts';
 import { users } from './users/api.ts';
 import { minioUsers } from './users/minio_api.ts';
@@ -30,6 +31,7 @@ export const subjects = {
   cluster,
   maintenance: { ...maintenance, ...jobs, ...usage },
   remotes,
+  replication,
   service: { ...health, ...settings, ...connections, ...apply, ...document },
   diagnostics: { ...diagnostics, ...history },
 };

@@ -27,6 +27,7 @@ import { quotaRoutes } from './buckets/quota_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { answerErrors } from './http/errors.ts';
 import { remoteRoutes } from './remotes/routes.ts';
+import { replicationRoutes } from './replication/routes.ts';
 import { routePath } from './http/route_path.ts';
 import { minioUserRoutes } from './users/minio_routes.ts';
 import { userRoutes } from './users/routes.ts';
@@ -62,6 +63,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', configRoutes(options));
   app.route('/', connectionRoutes(options));
   app.route('/', remoteRoutes(options));
+  app.route('/', replicationRoutes(options));
   app.route('/', diagnosticsRoutes(options));
   app.route('/', adminLockRoutes(options));
   app.route('/', minioUserRoutes(options));

@@ -4,6 +4,7 @@ import type { Registry } from 'prom-client';
 import type { AccountDirectory, Credential } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
+import type { ReplicationControl } from '../backend/replication/control.ts';
 import type { Usage } from '../backend/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
 import type { LoginThrottle } from '../base/login_throttle.ts';
@@ -49,6 +50,7 @@ export interface AdminOptions {
   readonly connections?: ConnectionControl | undefined;
   /** Other S3 stores. If absent, there are no routes for them. */
   readonly remotes?: RemoteControl | undefined;
+  readonly replication?: ReplicationControl;
   /** Sessions and S3 access of the web console. If absent, there are no routes under `/console`. */
   readonly console?: ConsoleOptions | undefined;
   /** Requests and log of this process. If absent, there are no routes under `/diagnostics`. */

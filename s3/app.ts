@@ -29,6 +29,8 @@ export interface S3AppOptions {
   readonly backend: Backend;
   readonly credentials: CredentialStore;
   readonly accounts: AccountDirectory;
+  /** Accounts whose users can be allowed to replicate to remotes. Default: none. */
+  readonly adminAccounts?: readonly string[];
   /** Region that requests must be signed for. */
   readonly region: string;
   /** Where signature version 2 is accepted. Default: `presigned`. */
@@ -82,6 +84,7 @@ export function createS3App(options: S3AppOptions): S3App {
     backend: options.backend,
     credentials: options.credentials,
     accounts: options.accounts,
+    adminAccounts: options.adminAccounts ?? [],
     policies: accessPolicies(),
     cors: new CorsRules(),
     region: options.region,

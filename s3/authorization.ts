@@ -281,11 +281,20 @@ async function endBody(answer: object): Promise<void> {
  * @throws S3Error AccessDenied
  */
 export function requireGrant(call: AccessCall, action: string, bucket: string): Owner {
+  if (!hasOwnRight(call, action, s3Arn(bucket))) throw accessDenied();
+  return signedOwner(call);
+}
+
+/**
+ * Returns whether the caller's own policies allow an action on a resource that has no policy.
+ * @throws S3Error AccessDenied for an anonymous caller
+ */
+export function hasOwnRight(call: AccessCall, action: string, resource: string): boolean {
   const owner = signedOwner(call);
   const { decision } = evaluateAccess({
     credential: call.caller.kind === 'signed' ? call.caller.credential : undefined,
     action,
-    resource: s3Arn(bucket),
+    resource,
     resourceAccount: owner.id,
     steps: policySteps(call.access),
     values: conditionValues(call, {
@@ -300,8 +309,7 @@ export function requireGrant(call: AccessCall, action: string, bucket: string): 
       upload: undefined,
     }),
   });
-  if (decision !== 'allowed') throw accessDenied();
-  return owner;
+  return decision === 'allowed';
 }
 
 /**

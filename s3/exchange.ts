@@ -25,6 +25,8 @@ export interface Services {
   readonly backend: Backend;
   readonly credentials: CredentialStore;
   readonly accounts: AccountDirectory;
+  /** Accounts of the config's administrators, to which the remotes belong. */
+  readonly adminAccounts: readonly string[];
   readonly policies: Policies;
   readonly cors: CorsRules;
   readonly region: string;

@@ -8,7 +8,6 @@ import { abortMultipartUpload } from './operations/uploads/abort_multipart_uploa
 import {
   configurationLists,
   getBucketAccelerate,
-  getBucketReplication,
 } from './operations/bucket_settings/unsupported_settings.ts';
 import { getBucketVersioning, putBucketVersioning } from './operations/bucket_settings/bucket_versioning.ts';
 import { getBucketAcl, putBucketAcl } from './operations/bucket_settings/bucket_acl.ts';
@@ -125,7 +124,6 @@ export const routes: readonly Route[] = [
   configuration('policy', getBucketPolicy),
   configuration('policyStatus', getBucketPolicyStatus),
   configuration('accelerate', getBucketAccelerate),
-  configuration('replication', getBucketReplication),
   ...configurationLists.flatMap(({ subresource, get, list }) => [
     route('GET', 'bucket', get, { query: [subresource, 'id'] }),
     configuration(subresource, list),

@@ -81,7 +81,7 @@ function olderOptions(
 }
 
 /** Sub-resources that say who has access. */
-const accessResources = ['policy', 'acl', 'publicAccessBlock', 'ownershipControls'] as const;
+const accessResources = ['policy', 'acl', 'publicAccessBlock', 'ownershipControls', 'replication'] as const;
 
 /** Returns whether the request changes who has access, so that it needs the caller's key as it is now. */
 function changesAccess({ method, query }: Exchange): boolean {

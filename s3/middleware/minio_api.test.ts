@@ -47,7 +47,7 @@ describe("MinIO's own APIs", () => {
     [ofMcAdmin('/minio/admin/v4/tier'), 's3d help'],
     [ofMcAdmin('/b/?events=s3%3AObjectRemoved%3A%2A&events=s3%3AObjectAccessed%3A%2A'), 's3d admin trace'],
     [{ target: '/?events=s3%3AObjectCreated%3A%2A&ping=10' }, 's3d admin trace'],
-    [{ target: '/b?replication-metrics=2' }, 's3d export'],
+    [{ target: '/b?replication-metrics=2' }, 's3d admin replication status'],
     [{ target: '/minio/v2/metrics/cluster', as: null }, '/metrics'],
     [{ target: '/minio/health/cluster?maintenance=true', as: null }, 's3d admin heal status'],
   ])('are answered with 501 and our way: %#', async (request, ours) => {

@@ -90,7 +90,7 @@ function refuseExtensions(query: Query): void {
   if (
     ['replication-metrics', 'replication-check', 'replication-reset-status'].some((name) => query.has(name))
   )
-    throw missing('replication', "'s3d export' and 's3d import' to copy a bucket");
+    throw missing('reports on replication', "'s3d admin replication status'");
 }
 
 function missing(theirs: string, ours: string): S3Error {

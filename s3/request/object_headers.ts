@@ -22,6 +22,7 @@ export function objectHeaders(
   if (object.versionId !== undefined) headers['x-amz-version-id'] = object.versionId;
   if (object.storageClass !== 'STANDARD') headers['x-amz-storage-class'] = object.storageClass;
   if (object.tags !== undefined) headers['x-amz-tagging-count'] = String(object.tags.size);
+  if (object.replicationStatus !== undefined) headers['x-amz-replication-status'] = object.replicationStatus;
   writeLock(object.lock, headers);
   Object.assign(headers, expirationHeader(object.expiration));
   if (isPartial(object)) {

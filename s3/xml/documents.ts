@@ -115,6 +115,33 @@ export const documents = {
     BlockPublicPolicy: text,
     RestrictPublicBuckets: text,
   },
+  ReplicationConfiguration: {
+    Role: text,
+    'Rule*': {
+      ID: text,
+      Status: text,
+      Priority: text,
+      Prefix: text,
+      Filter: { Prefix: text, Tag: { Key: text, Value: text }, And: { Prefix: text, ...tags } },
+      DeleteMarkerReplication: { Status: text },
+      // An extension of MinIO, which its SDKs send.
+      DeleteReplication: { Status: text },
+      ExistingObjectReplication: { Status: text },
+      SourceSelectionCriteria: {
+        SseKmsEncryptedObjects: { Status: text },
+        ReplicaModifications: { Status: text },
+      },
+      Destination: {
+        Bucket: text,
+        StorageClass: text,
+        Account: text,
+        AccessControlTranslation: { Owner: text },
+        EncryptionConfiguration: { ReplicaKmsKeyID: text },
+        Metrics: { Status: text, EventThreshold: { Minutes: text } },
+        ReplicationTime: { Status: text, Time: { Minutes: text } },
+      },
+    },
+  },
   RequestPaymentConfiguration: { Payer: text },
   Retention: { Mode: text, RetainUntilDate: text },
   ServerSideEncryptionConfiguration: {

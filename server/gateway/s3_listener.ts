@@ -44,6 +44,7 @@ export function openS3App(
     backend,
     credentials,
     accounts: credentials,
+    adminAccounts: config.auth.filter(({ admin }) => admin).map((key) => key.account_id),
     region: config.region,
     olderSignatures: config.signature_v2,
     detectsContentType: config.objects.detect_content_type,

@@ -1,3 +1,4 @@
+import { PROBE_HEADER, probeAnswer } from '../../../backend/replication/protocol.ts';
 import { S3Error } from '../../errors.ts';
 import { emptyReply, xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
@@ -14,10 +15,18 @@ const mfaStatuses: readonly string[] = ['Enabled', 'Disabled'];
 export const getBucketVersioning: Operation = {
   name: 'GetBucketVersioning',
   async handle(call) {
-    const { settings } = await call.services.backend.headBucket(
-      bucketRequest(call, 's3:GetBucketVersioning'),
-    );
-    return xmlReply(root('VersioningConfiguration', element('Status', settings.get('versioning'))));
+    const request = bucketRequest(call, 's3:GetBucketVersioning');
+    const headers: Record<string, string> = {};
+    const { settings } = await call.services.backend.headBucket({
+      ...request,
+      authorize: (bucket) => {
+        request.authorize(bucket);
+        if (call.headers.has(PROBE_HEADER)) headers[PROBE_HEADER] = probeAnswer(bucket);
+      },
+    });
+    return xmlReply(root('VersioningConfiguration', element('Status', settings.get('versioning'))), {
+      headers,
+    });
   },
 };
 
@@ -47,6 +56,12 @@ export const putBucketVersioning: Operation = {
           throw new S3Error(
             'InvalidBucketState',
             'An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.',
+          );
+        }
+        if (status === 'Suspended' && settings.has('replication')) {
+          throw new S3Error(
+            'InvalidBucketState',
+            'A replication configuration is present on this bucket, so the versioning state cannot be changed. Delete it first.',
           );
         }
         return { versioning: status };

@@ -4,6 +4,7 @@ import { loggingXml } from '../../access_log/configuration.ts';
 import { S3Error } from '../../errors.ts';
 import { readLifecycleConfiguration } from '../../lifecycle/read_configuration.ts';
 import { lifecycleConfigurationXml } from '../../lifecycle/write_configuration.ts';
+import { replicationConfigurationXml } from '../../replication/write_configuration.ts';
 import { maxBucketTags, readTagging, taggingXml } from '../../request/tags.ts';
 import { readWebsiteConfiguration, websiteXml } from '../../website/configuration.ts';
 import { readDocument } from '../../xml/documents.ts';
@@ -12,6 +13,7 @@ import { bucketEncryptionXml, readBucketEncryption } from './bucket_encryption.t
 import { readBucketLogging } from './bucket_logging.ts';
 import { notificationXml, readNotificationConfiguration } from './bucket_notification.ts';
 import { lockConfigurationXml, readLockConfiguration } from './bucket_object_lock.ts';
+import { readBucketReplication } from './bucket_replication.ts';
 import type { DocumentSetting } from './bucket_setting.ts';
 import { ownershipControlsXml, readOwnershipControls } from './ownership_controls.ts';
 import { publicAccessBlockXml, readPublicAccessBlock } from './public_access_block.ts';
@@ -113,6 +115,17 @@ export const documentSettings: readonly DocumentSetting[] = [
     read: readPublicAccessBlock,
     write: publicAccessBlockXml,
     absent: 'NoSuchPublicAccessBlockConfiguration',
+  },
+  {
+    subresource: 'replication',
+    setting: 'replication',
+    get: ['GetBucketReplication', 's3:GetReplicationConfiguration'],
+    put: ['PutBucketReplication', 's3:PutReplicationConfiguration'],
+    delete: ['DeleteBucketReplication', 's3:PutReplicationConfiguration'],
+    maxBytes: 1024 * 1024,
+    read: readBucketReplication,
+    write: replicationConfigurationXml,
+    absent: 'ReplicationConfigurationNotFoundError',
   },
   {
     subresource: 'requestPayment',

@@ -41,12 +41,6 @@ export const getBucketAccelerate = empty(
   root('AccelerateConfiguration'),
 );
 
-export const getBucketReplication = unset(
-  'GetBucketReplication',
-  's3:GetReplicationConfiguration',
-  'ReplicationConfigurationNotFoundError',
-);
-
 /** Configurations of which a bucket can have several, each with an ID. No bucket has any here. */
 export const configurationLists = [
   { subresource: 'analytics', kind: 'Analytics', result: 'ListBucketAnalyticsConfigurationResult' },

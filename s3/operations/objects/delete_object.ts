@@ -5,6 +5,7 @@ import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
+import { replicaRequest } from '../../replication/replica_request.ts';
 import { bypass, checkingBypass } from './object_lock.ts';
 import { originOf } from '../../request/origin.ts';
 import { invalidArgument, numberHeader, versionId } from '../../request/parameters.ts';
@@ -17,10 +18,12 @@ export const deleteObject: Operation = {
     const version = versionId(call.query);
     const preconditions = deletePreconditions(call);
     const mayDelete = authorize(call, version === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion');
+    const check = checkingBypass(call, authorizeConditional(call, mayDelete, { preconditions }));
     const deleted = await call.services.backend.deleteObject({
       bucket: call.bucket,
       key: call.key,
-      authorize: checkingBypass(call, authorizeConditional(call, mayDelete, { preconditions })),
+      authorize: check,
+      ...replicaRequest(call, { authorize: check }),
       origin: originOf(call),
       signal: call.signal,
       ...given({ versionId: version }),

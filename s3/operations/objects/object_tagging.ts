@@ -4,6 +4,7 @@ import { authorize, readingObject } from '../../authorization.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply, xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
+import { replicaRequest } from '../../replication/replica_request.ts';
 import { versionId } from '../../request/parameters.ts';
 import { maxObjectTags, readTagging, taggingXml } from '../../request/tags.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
@@ -43,7 +44,16 @@ export const deleteObjectTagging: Operation = {
 };
 
 async function update(call: Call, verb: 'Put' | 'Delete', tags: Tags): Promise<Record<string, string>> {
-  const updated = await call.services.backend.updateObject({ ...requestOf(call, verb, tags), tags });
+  const request = { ...requestOf(call, verb, tags), tags };
+  const replica = replicaRequest(call, request);
+  // A replica's lock travels with its tags, and its source may have shortened a retention.
+  const bypassGovernance =
+    replica && authorize(call, 's3:BypassGovernanceRetention', { requestLock: replica.foreign.lock });
+  const updated = await call.services.backend.updateObject({
+    ...request,
+    ...replica,
+    ...given({ bypassGovernance }),
+  });
   return { ...given({ 'x-amz-version-id': updated.versionId }) };
 }
 

@@ -6,6 +6,7 @@ import type { Call } from '../../exchange.ts';
 import { expirationHeader, quoted } from '../../request/object_headers.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
+import { replicaRequest } from '../../replication/replica_request.ts';
 import { writeChecksum } from '../../request/checksums.ts';
 import { sniffContentType } from '../../request/content_type.ts';
 import {
@@ -41,13 +42,14 @@ export async function storeObject(
   refuseUnsupportedFeatures(call.headers);
   const preconditions = writePreconditions(call.headers);
   const marks = await objectMarks(call, { preconditions });
+  const replica = replicaRequest(call, marks);
   const encryption = await refusedToTheAuthorized(call, marks.authorize, () =>
     encryptionRequest(call.headers, transportOf(call)),
   );
   const { metadata, body } = await withContentType(call, {
     metadata: readMetadata(call.headers),
     body: bodyOf(),
-    authorize: marks.authorize,
+    authorize: (replica ?? marks).authorize,
   });
   const written = await call.services.backend.putObject({
     bucket: call.bucket,
@@ -56,6 +58,7 @@ export async function storeObject(
     metadata,
     body,
     ...marks,
+    ...replica,
     origin: originOf(call),
     isForm: call.operation === 'PostObject',
     renewCaller: () => renewCaller(call),

@@ -10,6 +10,7 @@ import { expirationHeader, quoted } from '../../request/object_headers.ts';
 import { keepAliveXmlReply } from '../../keep_alive_reply.ts';
 import { RequestHeaders } from '../../http/headers.ts';
 import type { Operation } from '../../operation.ts';
+import { replicaRequest } from '../../replication/replica_request.ts';
 import {
   checkedChecksum,
   checksumElements,
@@ -51,20 +52,21 @@ export const completeMultipartUpload: Operation = {
       throw malformedXml(`CompleteMultipartUpload must have 1 to ${maxPartNumber} Parts`);
     }
     const mayWrite = authorizeConditional(call, authorize(call, 's3:PutObject'), { preconditions });
+    const replica = replicaRequest(call, { authorize: mayWrite });
     const completing = call.services.backend.completeMultipartUpload({
       bucket: call.bucket,
       key: call.key,
       uploadId: upload,
       parts,
       authorize: (...found) => {
-        mayWrite(...found);
+        (replica?.authorize ?? mayWrite)(...found);
         const [bucket, , started] = found;
         if (started !== undefined) refuseBlockedAcl(bucket, decodeAcl(started.acl, started.owner.id));
       },
       renewCaller: () => renewCaller(call),
       origin: originOf(call),
       signal: call.signal,
-      ...given({ checksum: expected, sizeBytes, preconditions, customerKey }),
+      ...given({ checksum: expected, sizeBytes, preconditions, customerKey, foreign: replica?.foreign }),
     });
     return keepAliveXmlReply(call, completing, (written) => ({
       headers: {

@@ -6,6 +6,7 @@ import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
+import { replicaRequest } from '../../replication/replica_request.ts';
 import { isChecksumTypeAllowed } from '../../../backend/checksums/checksums.ts';
 import { parseAlgorithm, parseChecksumType } from '../../request/checksums.ts';
 import { fallbackType } from '../../request/content_type.ts';
@@ -38,6 +39,8 @@ export const createMultipartUpload: Operation = {
       owner,
       metadata: { ...metadata, system: { ...metadata.system, contentType } },
       ...marks,
+      // A replica gets its identity at the end, but a refusal should come before the parts.
+      authorize: (replicaRequest(call, marks) ?? marks).authorize,
       accessFacts: newObjectFacts(call),
       signal: call.signal,
       ...given({

@@ -950,6 +950,36 @@ class Client(Transport):
         """
         return self._json("POST", "/remotes/{name}/test", path={"name": name}, query={"bucket": bucket})
 
+    def get_replication_status(self, *, bucket: str | None = None) -> models.ReplicationStatus:
+        """Returns what waits for each destination of each bucket with enabled replication rules.
+
+        :param bucket: Only this bucket.
+        """
+        return self._json("GET", "/replication", query={"bucket": bucket})
+
+    def retry_replication(self, bucket: str) -> models.Outcome:
+        """Tries a bucket's waiting and failed versions again now."""
+        return self._json("POST", "/replication/{bucket}/retry", path={"bucket": bucket})
+
+    def compare_replication(
+        self,
+        bucket: str,
+        *,
+        mend: bool | None = None,
+        cursor: str | None = None,
+    ) -> models.ReplicationComparison:
+        """Compares one page of a bucket's versions with its destinations. It never deletes.
+
+        :param mend: Queues what a destination lacks.
+        :param cursor: `next` of the previous page.
+        """
+        return self._json(
+            "POST",
+            "/replication/{bucket}/compare",
+            path={"bucket": bucket},
+            fields={"mend": mend, "cursor": cursor},
+        )
+
     def get_health(self) -> models.Health:
         """Returns the readiness for reads, with details for administrators."""
         return self._json("GET", "/health")

@@ -1001,6 +1001,58 @@ ReplicaLag = TypedDict("ReplicaLag", {
     "lag_entries": int | None,
 })
 
+ReplicationComparison = TypedDict("ReplicationComparison", {
+    # Number of this store's versions on the page.
+    "compared": int,
+    "differences": "list[ReplicationDifference]",
+    # Null on the last page.
+    "next": str | None,
+})
+
+ReplicationDifference = TypedDict("ReplicationDifference", {
+    "destination": str,
+    "key": str,
+    "version_id": str,
+    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. `hidden`: current here, but not there. `extra`: only there.
+    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra"],
+    # Whether this call queued the version.
+    "is_queued": bool,
+})
+
+ReplicationFailure = TypedDict("ReplicationFailure", {
+    "key": str,
+    "version_id": str,
+    "error": str,
+})
+
+ReplicationRoute = TypedDict("ReplicationRoute", {
+    "bucket": str,
+    "remote": str,
+    # Bucket at the remote.
+    "destination": str,
+    # Versions that wait, including the failed ones.
+    "backlog": int,
+    "backlog_bytes": int,
+    # Versions that were refused. They are tried again slowly.
+    "failed": int,
+    # For how long the oldest entry has waited, or 0.
+    "oldest_age_seconds": int,
+    # Whether the numbers come from a sample, because the queue is long.
+    "is_estimate": bool,
+    # Whether existing objects are still being queued.
+    "is_backfilling": bool,
+    # Up to ten of the failed versions.
+    "failures": "list[ReplicationFailure]",
+    # Null if nothing waits.
+    "last_error": str | None,
+    "last_error_at": str | None,
+    "last_success_at": str | None,
+})
+
+ReplicationStatus = TypedDict("ReplicationStatus", {
+    "routes": "list[ReplicationRoute]",
+})
+
 RequestGroup = TypedDict("RequestGroup", {
     # Null for the requests beyond 1000 groups.
     "name": str | None,

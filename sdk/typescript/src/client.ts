@@ -1002,6 +1002,58 @@ export interface ReplicaLag {
   lag_entries: number | null;
 }
 
+export interface ReplicationComparison {
+  /** Number of this store's versions on the page. */
+  compared: number;
+  differences: ReplicationDifference[];
+  /** Null on the last page. */
+  next: string | null;
+}
+
+export interface ReplicationDifference {
+  destination: string;
+  key: string;
+  version_id: string;
+  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. `hidden`: current here, but not there. `extra`: only there. */
+  kind: 'pending' | 'failed' | 'missing' | 'attributes' | 'content' | 'hidden' | 'extra';
+  /** Whether this call queued the version. */
+  is_queued: boolean;
+}
+
+export interface ReplicationFailure {
+  key: string;
+  version_id: string;
+  error: string;
+}
+
+export interface ReplicationRoute {
+  bucket: string;
+  remote: string;
+  /** Bucket at the remote. */
+  destination: string;
+  /** Versions that wait, including the failed ones. */
+  backlog: number;
+  backlog_bytes: number;
+  /** Versions that were refused. They are tried again slowly. */
+  failed: number;
+  /** For how long the oldest entry has waited, or 0. */
+  oldest_age_seconds: number;
+  /** Whether the numbers come from a sample, because the queue is long. */
+  is_estimate: boolean;
+  /** Whether existing objects are still being queued. */
+  is_backfilling: boolean;
+  /** Up to ten of the failed versions. */
+  failures: ReplicationFailure[];
+  /** Null if nothing waits. */
+  last_error: string | null;
+  last_error_at: string | null;
+  last_success_at: string | null;
+}
+
+export interface ReplicationStatus {
+  routes: ReplicationRoute[];
+}
+
 export interface RequestGroup {
   /** Null for the requests beyond 1000 groups. */
   name: string | null;
@@ -2603,6 +2655,52 @@ export class Client {
       route: '/remotes/{name}/test',
       path: { name: request.name },
       query: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Returns what waits for each destination of each bucket with enabled replication rules. */
+  getReplicationStatus(
+    request: {
+      /** Only this bucket. */
+      bucket?: string | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<ReplicationStatus> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/replication',
+      query: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Tries a bucket's waiting and failed versions again now. */
+  retryReplication(request: { bucket: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/replication/{bucket}/retry',
+      path: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Compares one page of a bucket's versions with its destinations. It never deletes. */
+  compareReplication(
+    request: {
+      bucket: string;
+      /** Queues what a destination lacks. */
+      mend?: boolean | undefined;
+      /** `next` of the previous page. */
+      cursor?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<ReplicationComparison> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/replication/{bucket}/compare',
+      path: { bucket: request.bucket },
+      fields: { mend: request.mend, cursor: request.cursor },
       options,
     });
   }

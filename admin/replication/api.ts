@@ -1,0 +1,66 @@
+import { z } from 'zod';
+import { named, outcome, text, type Json, type Routes } from '../http/route.ts';
+
+const time = z.iso.datetime();
+
+const route = named('ReplicationRoute', {
+  bucket: text,
+  remote: text,
+  destination: text.describe('Bucket at the remote.'),
+  backlog: z.int().describe('Versions that wait, including the failed ones.'),
+  backlog_bytes: z.int(),
+  failed: z.int().describe('Versions that were refused. They are tried again slowly.'),
+  oldest_age_seconds: z.int().describe('For how long the oldest entry has waited, or 0.'),
+  is_estimate: z.boolean().describe('Whether the numbers come from a sample, because the queue is long.'),
+  is_backfilling: z.boolean().describe('Whether existing objects are still being queued.'),
+  failures: z
+    .array(named('ReplicationFailure', { key: text, version_id: text, error: text }))
+    .describe('Up to ten of the failed versions.'),
+  last_error: text.nullable().describe('Null if nothing waits.'),
+  last_error_at: time.nullable(),
+  last_success_at: time.nullable(),
+});
+
+const difference = named('ReplicationDifference', {
+  destination: text,
+  key: text,
+  version_id: text,
+  kind: z
+    .enum(['pending', 'failed', 'missing', 'attributes', 'content', 'hidden', 'extra'])
+    .describe(
+      '`pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. ' +
+        '`hidden`: current here, but not there. `extra`: only there.',
+    ),
+  is_queued: z.boolean().describe('Whether this call queued the version.'),
+});
+
+export type ReplicationRoute = Json<typeof route>;
+
+/** Progress of bucket replication. The rules are set through S3. */
+export const replication = {
+  'GET /replication': {
+    id: 'getReplicationStatus',
+    summary: 'Returns what waits for each destination of each bucket with enabled replication rules.',
+    query: z.strictObject({ bucket: text.min(1).max(255).optional().describe('Only this bucket.') }),
+    answer: named('ReplicationStatus', { routes: z.array(route) }),
+  },
+  'POST /replication/{bucket}/retry': {
+    id: 'retryReplication',
+    summary: "Tries a bucket's waiting and failed versions again now.",
+    answer: outcome,
+  },
+  'POST /replication/{bucket}/compare': {
+    id: 'compareReplication',
+    summary: "Compares one page of a bucket's versions with its destinations. It never deletes.",
+    body: z.strictObject({
+      mend: z.boolean().optional().describe('Queues what a destination lacks.'),
+      cursor: text.optional().describe('`next` of the previous page.'),
+    }),
+    maxBodyBytes: 64 * 1024,
+    answer: named('ReplicationComparison', {
+      compared: z.int().describe("Number of this store's versions on the page."),
+      differences: z.array(difference),
+      next: text.nullable().describe('Null on the last page.'),
+    }),
+  },
+} satisfies Routes;

@@ -1,0 +1,53 @@
+import type { Hono } from 'hono';
+import type { RouteStatus } from '../../backend/replication/control.ts';
+import { Router } from '../http/router.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { replication as api, type ReplicationRoute } from './api.ts';
+
+export function replicationRoutes({ replication }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(api);
+  if (replication === undefined) return router;
+
+  router.serve('GET /replication', async ({ query }) => ({
+    routes: (await replication.status(query.bucket)).map(routeJson),
+  }));
+  router.serve('POST /replication/{bucket}/retry', async ({ path }) => {
+    await replication.retry(path.bucket);
+    return { status: 'done' } as const;
+  });
+  router.serve('POST /replication/{bucket}/compare', async ({ path, body: { mend = false, cursor } }, c) => {
+    c.set('subject', { mend });
+    const page = await replication.compare({ bucket: path.bucket, mend, cursor, signal: c.req.raw.signal });
+    const differences = page.differences.map(({ destination, key, versionId, kind, isQueued }) => ({
+      destination,
+      key,
+      version_id: versionId,
+      kind,
+      is_queued: isQueued,
+    }));
+    return { compared: page.compared, differences, next: page.next ?? null };
+  });
+  return router;
+}
+
+function routeJson(status: RouteStatus): ReplicationRoute {
+  return {
+    bucket: status.bucket,
+    remote: status.remote,
+    destination: status.destination,
+    backlog: status.backlog,
+    backlog_bytes: status.backlogBytes,
+    failed: status.failed,
+    oldest_age_seconds: Math.floor(status.oldestAgeMs / 1000),
+    is_estimate: status.isEstimate,
+    is_backfilling: status.isBackfilling,
+    failures: status.failures.map(({ key, versionId, error }) => ({ key, version_id: versionId, error })),
+    last_error: status.lastError?.message ?? null,
+    last_error_at: timeJson(status.lastError?.atMs),
+    last_success_at: timeJson(status.lastSuccessMs),
+  };
+}
+
+function timeJson(atMs: number | undefined): string | null {
+  return atMs === undefined ? null : new Date(atMs).toISOString();
+}

@@ -1,0 +1,56 @@
+import type { Authorize, ForeignVersion, Tags } from '../../backend/backend.ts';
+import { decodeReplica, REPLICA_HEADER } from '../../backend/replication/protocol.ts';
+import { authorize, signedOwner } from '../authorization.ts';
+import { S3Error } from '../errors.ts';
+import type { Call } from '../exchange.ts';
+
+/** Operations that can carry a replica, with the action that allows it. No ACL grants these actions. */
+const actionsOf: ReadonlyMap<string, string> = new Map([
+  ['PutObject', 's3:ReplicateObject'],
+  ['CreateMultipartUpload', 's3:ReplicateObject'],
+  ['CompleteMultipartUpload', 's3:ReplicateObject'],
+  ['DeleteObject', 's3:ReplicateDelete'],
+  ['PutObjectTagging', 's3:ReplicateTags'],
+]);
+
+/**
+ * Returns the version that another s3d sends with a write, and the permission check for it. The rights to replicate are
+ * needed beside those of the plain write, so that a policy that denies writes or limits locks binds replicas too.
+ * @param write the permission check and the tags of the plain write
+ * @returns undefined for an ordinary request
+ * @throws S3Error AccessDenied, InvalidRequest; BackendError InvalidArgument
+ */
+export function replicaRequest(
+  call: Call,
+  write: { readonly authorize: Authorize; readonly tags?: Tags },
+): { readonly foreign: ForeignVersion; readonly authorize: Authorize } | undefined {
+  const header = call.headers.get(REPLICA_HEADER);
+  if (header === undefined) return undefined;
+  // Authentication has refused the header if it is unsigned, as it does with all that begin with `x-amz-`.
+  signedOwner(call);
+  const foreign = decodeReplica(header);
+  const action = actionsOf.get(call.operation);
+  const changedVersion = call.operation === 'PutObjectTagging' ? foreign.versionId : undefined;
+  if (action === undefined || call.query.get('versionId') !== changedVersion) {
+    throw new S3Error('InvalidRequest', `This request can't have the header ${REPLICA_HEADER}.`);
+  }
+  const subject = { requestTags: write.tags, requestLock: foreign.lock };
+  const checks = [action, ...lockActions(foreign)].map((needed) => authorize(call, needed, subject));
+  return {
+    foreign,
+    authorize: (bucket, object, upload) => {
+      for (const check of [write.authorize, ...checks]) check(bucket, object, upload);
+      if (bucket.settings.get('versioning') !== 'Enabled') {
+        throw new S3Error('InvalidRequest', 'Destination bucket must have versioning enabled.');
+      }
+    },
+  };
+}
+
+/** A time of change without a value removes the value, which needs the same right as setting it. */
+function lockActions({ lock, changedMs }: ForeignVersion): string[] {
+  return [
+    ...((lock?.retention ?? changedMs?.retention) === undefined ? [] : ['s3:PutObjectRetention']),
+    ...((lock?.legalHold ?? changedMs?.legalHold) === undefined ? [] : ['s3:PutObjectLegalHold']),
+  ];
+}
