@@ -12,6 +12,7 @@ import { jobs } from './jobs/api.ts';
 import { keys } from './keys/api.ts';
 import { locks } from './locks/api.ts';
 import { maintenance } from './maintenance/api.ts';
+import { migrations } from './migration/api.ts';
 import { remotes } from './remotes/api.ts';
 import { replication } from './replication/api.ts';
 import { settings } from './settings/api.ts';
@@ -31,6 +32,7 @@ export const subjects = {
   cluster,
   maintenance: { ...maintenance, ...jobs, ...usage },
   remotes,
+  migrations,
   replication,
   service: { ...health, ...settings, ...connections, ...apply, ...document },
   diagnostics: { ...diagnostics, ...history },

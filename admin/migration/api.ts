@@ -1,0 +1,119 @@
+import { z } from 'zod';
+import { lifecyclePreview } from '../account/lifecycle_api.ts';
+import { named, oneOf, outcome, text, time, type Json, type Routes } from '../http/route.ts';
+
+/** Settings that keep a bucket from moving if they can't be carried over, unless they are left out on request. */
+export const optionalSettings = ['policy', 'encryption', 'public-access-block'] as const;
+
+const notes = z.array(text).describe('Settings that are not carried over as they were, with the reason.');
+
+const plan = named('MigrationPlan', {
+  bucket: text,
+  outcome: z
+    .enum(['ready', 'started', 'unchanged', 'refused'])
+    .describe('ready: it would start. unchanged: it was started from this remote before.'),
+  settings: z.array(text).describe('Names of the settings that are carried over.'),
+  notes,
+  obstacles: z.array(text).describe('Why it is refused.'),
+});
+export type MigrationPlan = Json<typeof plan>;
+
+const migration = named('Migration', {
+  bucket: text,
+  remote: text,
+  state: z
+    .enum(['copying', 'copied', 'verifying', 'verified', 'different', 'finished'])
+    .describe('copied: verify it next. verified: it can be finished. different: see the report.'),
+  paused: z.boolean(),
+  started: time,
+  versions: z
+    .int()
+    .describe('Versions and delete markers that have arrived. The total is not known before the end.'),
+  bytes: z.int(),
+  checked: z.int().describe('Versions that the last verification has compared.'),
+  problems: z.int().describe('Number of entries in the report.'),
+  error: text.nullable().describe('Why it does not advance. It keeps trying.'),
+  has_lifecycle: z.boolean().describe('Whether lifecycle rules of the source wait for the finish.'),
+  notes,
+});
+export type Migration = Json<typeof migration>;
+
+const marker = text.max(4096).optional().describe('next_marker of the previous answer.');
+/** Whoever may create a bucket may steer its migration. */
+const grants = ['s3:CreateBucket'];
+
+/** Moving buckets in from another store. */
+export const migrations = {
+  'POST /migrations': {
+    id: 'startMigrations',
+    summary:
+      'Creates buckets of a remote here, with their settings, and starts to copy them. It can be repeated.',
+    grants,
+    body: z.strictObject({
+      remote: text,
+      buckets: z.array(text).min(1).max(1000).optional().describe('Default: all that the remote lists.'),
+      account_id: text.optional().describe("Owner of the buckets. Default: the caller's account."),
+      without: z.array(oneOf(optionalSettings)).optional().describe('Settings to leave out.'),
+      dry_run: z.boolean().optional().describe('Only shows what would happen.'),
+    }),
+    answer: named('MigrationStart', { account_id: text, buckets: z.array(plan) }),
+  },
+  'GET /migrations': {
+    id: 'listMigrations',
+    summary: 'Lists the migrations, also the finished ones.',
+    grants: ['s3:ListAllMyBuckets'],
+    answer: named('MigrationList', { migrations: z.array(migration) }),
+  },
+  'GET /migrations/{bucket}/report': {
+    id: 'getMigrationReport',
+    summary: 'Lists a page of the versions that could not be carried over, or that differ.',
+    grants: ['s3:ListBucket'],
+    query: z.strictObject({ marker }),
+    answer: named('MigrationReport', {
+      problems: z.array(named('MigrationProblem', { key: text, version_id: text.nullable(), message: text })),
+      next_marker: text.nullable(),
+    }),
+  },
+  'POST /migrations/{bucket}/pause': {
+    id: 'pauseMigration',
+    summary: 'Pauses the copying. Clients still reach all objects.',
+    grants,
+    answer: migration,
+  },
+  'POST /migrations/{bucket}/resume': {
+    id: 'resumeMigration',
+    summary: 'Ends the pause.',
+    grants,
+    answer: migration,
+  },
+  'POST /migrations/{bucket}/verify': {
+    id: 'verifyMigration',
+    summary: 'Starts to compare the bucket with its source.',
+    grants,
+    answer: migration,
+  },
+  'GET /migrations/{bucket}/lifecycle-preview': {
+    id: 'previewMigrationLifecycle',
+    summary: 'Takes one step of previewLifecycle with the rules that wait for the finish.',
+    grants: ['s3:ListBucket'],
+    query: z.strictObject({ marker }),
+    answer: lifecyclePreview['POST /account/buckets/{bucket}/lifecycle-preview'].answer,
+  },
+  'POST /migrations/{bucket}/finish': {
+    id: 'finishMigration',
+    summary: 'Stops using the source. It is refused until a verification is clean.',
+    grants,
+    body: z.strictObject({
+      lifecycle: oneOf(['start', 'drop'])
+        .optional()
+        .describe('What becomes of the lifecycle rules of the source. Required if there are any.'),
+    }),
+    answer: migration,
+  },
+  'DELETE /migrations/{bucket}': {
+    id: 'cancelMigration',
+    summary: 'Gives up a migration. The bucket keeps what has arrived and what clients wrote.',
+    grants: ['s3:DeleteBucket'],
+    answer: outcome,
+  },
+} satisfies Routes;
