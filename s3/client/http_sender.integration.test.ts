@@ -26,7 +26,11 @@ async function serve(
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const sender = httpSender({ idleMs, agent: new Agent({ keepAlive: true, maxSockets: 1 }) });
+  const sender = httpSender({
+    idleMs,
+    repeatsReads: true,
+    agent: new Agent({ keepAlive: true, maxSockets: 1 }),
+  });
   const client = new BucketClient({ ...access, urls: [endpoint], sender }, 'photos');
   return { bucket: new S3RemoteBucket(client, { remote: 'far' }), server, endpoint };
 }

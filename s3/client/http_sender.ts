@@ -22,6 +22,8 @@ export type HttpSender = (request: HttpRequest) => Promise<HttpAnswer>;
 interface SenderOptions {
   /** How long the server may keep a request waiting, which includes the wait for a connection. */
   readonly idleMs: number;
+  /** Whether a read is sent again if the server closes a kept connection just as it leaves. For callers that don't retry. */
+  readonly repeatsReads?: boolean;
   readonly agent?: Agent;
   readonly ca?: string | undefined;
 }
@@ -43,9 +45,8 @@ export function httpSender(options: SenderOptions): HttpSender {
       try {
         return await attempt.run();
       } catch (error) {
-        // The server may close a kept connection just as a request leaves.
-        const isRead = request.method === 'GET' || request.method === 'HEAD';
-        if (!isRead || !attempt.isOnKeptConnection || !hasCode(error, 'ECONNRESET')) throw error;
+        const mayRepeat = options.repeatsReads === true && ['GET', 'HEAD'].includes(request.method);
+        if (!mayRepeat || !attempt.isOnKeptConnection || !hasCode(error, 'ECONNRESET')) throw error;
       }
     }
   };

@@ -34,5 +34,5 @@ function withConnections(
   const agent = access.endpoint.startsWith('https:')
     ? new HttpsAgent({ ...options, secureContext: createSecureContext(given({ ca: access.ca })) })
     : new HttpAgent(options);
-  return { ...access, urls: [access.endpoint], sender: httpSender({ agent, idleMs }) };
+  return { ...access, urls: [access.endpoint], sender: httpSender({ agent, idleMs, repeatsReads: true }) };
 }
