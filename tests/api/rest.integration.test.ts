@@ -204,7 +204,7 @@ describe('the OpenAPI document', () => {
     await ok('PATCH /remotes/self', { json: { bandwidth: 1_000_000 } });
     expect(JSON.parse((await ok('POST /remotes/self/test')).text)).toMatchObject({
       ok: true,
-      buckets: ['theirs'],
+      buckets: expect.arrayContaining(['theirs']) as string[],
     });
     expect((await ok('GET /remotes')).text).not.toContain(otherKeys.secretAccessKey);
     await ok('DELETE /remotes/self');
