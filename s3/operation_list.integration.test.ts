@@ -11,10 +11,7 @@ const routed = new Set(routes.map(({ operation }) => operation.name));
 const inSdk = Object.keys(aws).flatMap((name) => /^([A-Z]\w+)Command$/.exec(name)?.[1] ?? []);
 
 const limits: [RegExp, string][] = [
-  [
-    /Accelerate|Analytics|IntelligentTiering|Inventory|Metrics|Replication/,
-    'answers that nothing is configured',
-  ],
+  [/Accelerate|Analytics|IntelligentTiering|Inventory|Metrics/, 'answers that nothing is configured'],
   [/^RestoreObject$/, 'answers InvalidObjectState, because no object is archived'],
   [/^PutBucketLifecycle/, 'works, without transitions'],
   [/^PutBucketVersioning$/, 'works, without MFA delete'],

@@ -104,6 +104,7 @@ export const settings: readonly Setting[] = [
   },
   documentSetting('object_lock', ['object-lock', 'ObjectLockConfiguration']),
   documentSetting('encryption', ['encryption', 'ServerSideEncryptionConfiguration']),
+  documentSetting('replication', ['replication', 'ReplicationConfiguration'], withIds('ID')),
   documentSetting('lifecycle', ['lifecycle', 'LifecycleConfiguration'], withIds('ID')),
   documentSetting('cors', ['cors', 'CORSConfiguration']),
   documentSetting('events', ['notification', 'NotificationConfiguration'], withIds('Id')),

@@ -111,6 +111,7 @@ const bucket = table({
   public_access_block: document.optional(),
   encryption: document.optional(),
   lifecycle: document.optional(),
+  replication: document.optional(),
   cors: document.optional(),
   events: document.optional(),
   website: document.optional(),

@@ -17,6 +17,7 @@ export type NotificationKind = 'topic' | 'queue' | 'function';
 /** Events that s3d produces, by S3's names. `*` selects all events of a family. */
 const families: Readonly<Record<string, readonly string[]>> = {
   ObjectCreated: ['Put', 'Post', 'Copy', 'CompleteMultipartUpload'],
+  Replication: ['OperationFailedReplication', 'OperationCompletedReplication'],
   ObjectRemoved: ['Delete', 'DeleteMarkerCreated'],
   LifecycleExpiration: ['Delete', 'DeleteMarkerCreated'],
 };

@@ -11,6 +11,7 @@ import { maintenanceCommands } from './maintenance/table.ts';
 import { nodeCommands } from './nodes/table.ts';
 import { programCommands } from './program/table.ts';
 import { remoteCommands } from './remotes/table.ts';
+import { replicationCommands } from './replication/table.ts';
 import { settingCommands } from './settings/table.ts';
 import { setupCommands } from './setup/table.ts';
 import { userCommands } from './users/table.ts';
@@ -29,6 +30,7 @@ export const commands: readonly Command[] = [
   ...accessCommands,
   ...applyCommands,
   ...remoteCommands,
+  ...replicationCommands,
   ...databaseCommands,
   ...lockCommands,
   ...exportCommands,

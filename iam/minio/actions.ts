@@ -33,7 +33,8 @@ const table: readonly Row[] = [
   rows('bucket', 'ListBucketVersions', { theirs: 'ListBucketVersions ListBucket', needs: 'any' }),
   rows('bucket', 'GetBucketPolicy PutBucketPolicy DeleteBucketPolicy GetBucketPolicyStatus'),
   rows('bucket', 'GetBucketTagging PutBucketTagging GetBucketVersioning PutBucketVersioning'),
-  rows('bucket', 'GetBucketNotification PutBucketNotification GetReplicationConfiguration'),
+  rows('bucket', 'GetBucketNotification PutBucketNotification'),
+  rows('bucket', 'GetReplicationConfiguration PutReplicationConfiguration'),
   rows('bucket', 'GetLifecycleConfiguration PutLifecycleConfiguration'),
   rows('bucket', 'GetEncryptionConfiguration PutEncryptionConfiguration'),
   rows('bucket', 'GetBucketObjectLockConfiguration PutBucketObjectLockConfiguration'),
@@ -54,6 +55,7 @@ const table: readonly Row[] = [
   rows('object', 'DeleteObjectTagging DeleteObjectVersionTagging', { theirs: 'DeleteObjectTagging' }),
   rows('object', 'AbortMultipartUpload ListMultipartUploadParts BypassGovernanceRetention'),
   rows('object', 'GetObjectRetention PutObjectRetention GetObjectLegalHold PutObjectLegalHold'),
+  rows('object', 'ReplicateObject ReplicateDelete ReplicateTags'),
 ].flat();
 
 /** Returns whether a list of MinIO's actions covers an action. Unlike in AWS, case matters. */

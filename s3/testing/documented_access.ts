@@ -380,11 +380,11 @@ export const documentedAccess: readonly DocumentedAccess[] = [
     request: get('?accelerate'),
     onBucket: 'GetAccelerateConfiguration',
   },
-  {
-    operation: 'GetBucketReplication',
-    request: get('?replication'),
-    onBucket: 'GetReplicationConfiguration',
-  },
+  ...setting('replication', {
+    GET: ['GetBucketReplication', 'GetReplicationConfiguration'],
+    PUT: ['PutBucketReplication', 'PutReplicationConfiguration'],
+    DELETE: ['DeleteBucketReplication', 'PutReplicationConfiguration'],
+  }),
   ...Object.entries({
     Analytics: '?analytics',
     IntelligentTiering: '?intelligent-tiering',

@@ -26,11 +26,13 @@ export const operationNotes: Readonly<Record<string, string>> = {
   PutBucketLogging:
     "Logs have no records of lifecycle deletions or of deliveries, and may lack requests that were refused before their bucket was looked up. Records end before S3's last field, the source region.",
   PutBucketNotificationConfiguration:
-    'Sends no test event. EventBridge, and events of tagging, ACLs, restoring and replication get 501.',
+    'Sends no test event. EventBridge, and events of tagging, ACLs, restoring and replication time control get 501.',
   PutBucketOwnershipControls:
     'Listings show the owner that an object was written with, also after `BucketOwnerEnforced` was set.',
   PutBucketPolicy:
     'A policy that locks out a key other than root needs no `x-amz-confirm-remove-self-bucket-access`.',
+  PutBucketReplication:
+    "`Role` names a remote, which isn't called before the first version is sent. `Account`, `AccessControlTranslation`, `Metrics` and `ReplicationTime` get 501.",
   PutObject: 'The storage classes GLACIER and DEEP_ARCHIVE get 400 InvalidStorageClass.',
   PutObjectAcl: '`aws-exec-read` gets 501.',
   UploadPart:

@@ -1,7 +1,9 @@
 import type { BucketSetting, UpdateBucketSettingsRequest } from '../../backend.ts';
+import { RemoteError } from '../../remotes/remote.ts';
+import type { ReplicationConfiguration } from '../../replication_configuration.ts';
 import { changeSettings } from '../bucket_settings.ts';
 import { commit } from '../commit.ts';
-import type { EngineContext } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { encodeBucket } from '../rows/rows.ts';
 import { bucketUnchanged, readBucket } from '../read_bucket.ts';
 
@@ -17,6 +19,7 @@ export async function updateBucketSettings(
   await commit(context, async () => {
     const bucket = await readBucket(context, request);
     const changes = Object.entries(request.change(bucket.row)) as [BucketSetting, string | undefined][];
+    await checkReplication(context, new Map(changes).get('replication'));
     const { places, operations } = changeSettings(bucket.row, changes);
     const value = encodeBucket({ ...bucket.row, settingPlaces: places });
     return {
@@ -27,4 +30,17 @@ export async function updateBucketSettings(
       result: undefined,
     };
   });
+}
+
+/** Checks that a new configuration can take effect. The remote isn't called, so that rules can change while it is down. */
+async function checkReplication(context: EngineContext, setting: string | undefined): Promise<void> {
+  if (setting === undefined) return;
+  const { remote, rules } = JSON.parse(setting) as ReplicationConfiguration;
+  try {
+    for (const { destination } of rules) await context.remotes.bucket({ remote, bucket: destination });
+  } catch (error) {
+    if (!(error instanceof RemoteError) || error.code !== 'NoSuchRemote') throw error;
+    refuse('InvalidArgument', error.message, { ArgumentName: 'Role' });
+  }
+  await context.requireFormat();
 }

@@ -55,7 +55,7 @@ describe('the notification configuration of a bucket', () => {
       [queue('', created, 'arn:aws:sqs:us-east-1:1:hook'), '400 InvalidArgument'],
       [queue('', []), '400 MalformedXML'],
       [queue('', ['s3:ObjectCreated']), '400 InvalidArgument'],
-      [queue('', ['s3:Replication:*']), '501 NotImplemented'],
+      [queue('', ['s3:Replication:OperationMissedThreshold']), '501 NotImplemented'],
       [queue(filter({ infix: 'x' })), '400 InvalidArgument'],
       [queue(filter({ prefix: 'x', Prefix: 'y' })), '400 InvalidArgument'],
       [queue(filter({ prefix: 'x'.repeat(1025) })), '400 InvalidArgument'],

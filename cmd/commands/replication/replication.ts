@@ -1,0 +1,94 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ReplicationRoute } from '../../../admin/replication/api.ts';
+import { readableBytes } from '../../../base/byte_sizes.ts';
+import { counted } from '../../../base/counted.ts';
+import { readableDuration } from '../../../base/durations.ts';
+import { exitCodes } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { columns } from '../../cli/columns.ts';
+import { AdminClient, change } from '../client/admin_client.ts';
+
+const pollMs = 1000;
+
+/** `s3d admin replication status`. */
+export async function replicationStatus(call: Call): Promise<number> {
+  const client = await AdminClient.open(call);
+  const waits = call.has('wait');
+  for (;;) {
+    const { routes } = await client.call('GET /replication', { query: { bucket: call.args[0] } });
+    const busy = routes.filter((route) => route.is_backfilling || route.backlog > route.failed);
+    if (!waits || busy.length === 0) {
+      call.output.listing({ routes }, statusLines(routes));
+      return waits && routes.some(({ failed }) => failed > 0) ? exitCodes.failure : exitCodes.ok;
+    }
+    const left = busy.reduce((sum, { backlog }) => sum + backlog, 0);
+    call.output.progress(
+      [`${counted(left, 'version')} left`, ...busy.flatMap((route) => route.last_error ?? [])].join('; '),
+    );
+    await sleep(pollMs);
+  }
+}
+
+/** `s3d admin replication retry`. */
+export function retryReplication(call: Call): Promise<void> {
+  const bucket = call.arg(0);
+  return change(call, 'POST /replication/{bucket}/retry', {
+    path: { bucket },
+    done: `the waiting versions of bucket ${bucket} are tried again`,
+  });
+}
+
+/** `s3d admin replication compare`. */
+export async function compareReplication(call: Call): Promise<number> {
+  const client = await AdminClient.open(call);
+  const path = { bucket: call.arg(0) };
+  const mend = call.has('mend');
+  const total = { compared: 0, differences: 0, queued: 0 };
+  let cursor: string | undefined;
+  do {
+    const page = await client.call('POST /replication/{bucket}/compare', { path, body: { mend, cursor } });
+    for (const difference of page.differences) {
+      const { kind, destination, key, version_id: versionId, is_queued: isQueued } = difference;
+      call.output.listing(
+        difference,
+        `${kind}${isQueued ? ', queued' : ''}: ${destination}/${key} (${versionId})`,
+      );
+      if (isQueued || kind === 'pending') total.queued++;
+    }
+    total.compared += page.compared;
+    total.differences += page.differences.length;
+    cursor = page.next ?? undefined;
+    if (cursor !== undefined) call.output.progress(`${counted(total.compared, 'version')} compared`);
+  } while (cursor !== undefined);
+  const { compared, differences, queued } = total;
+  call.output.result(
+    total,
+    `${counted(compared, 'version')} compared: ${counted(differences, 'difference')}, ${queued} queued`,
+  );
+  return differences > (mend ? queued : 0) ? exitCodes.failure : exitCodes.ok;
+}
+
+function statusLines(routes: readonly ReplicationRoute[]): string[] {
+  if (routes.length === 0) return ['there are no enabled replication rules'];
+  const header = ['BUCKET', 'DESTINATION', 'WAITING', 'SIZE', 'FAILED', 'OLDEST', 'LAST SENT'];
+  const rows = routes.map((route) => [
+    route.bucket,
+    `${route.remote}/${route.destination}`,
+    `${route.is_estimate ? 'about ' : ''}${route.backlog}`,
+    readableBytes(route.backlog_bytes),
+    String(route.failed),
+    route.backlog === 0 ? '-' : readableDuration(route.oldest_age_seconds),
+    route.last_success_at ?? '-',
+  ]);
+  return [...columns([header, ...rows]), ...routes.flatMap(remarksOn)];
+}
+
+function remarksOn(route: ReplicationRoute): string[] {
+  return [
+    ...(route.is_backfilling ? ['existing objects are still being queued'] : []),
+    ...(route.last_error === null ? [] : [`last error: ${route.last_error}`]),
+    ...route.failures.map(
+      ({ key, version_id: versionId, error }) => `${key} (${versionId}) failed: ${error}`,
+    ),
+  ].map((remark) => `${route.bucket} to ${route.destination}: ${remark}`);
+}

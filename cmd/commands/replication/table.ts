@@ -1,0 +1,32 @@
+import type { Command } from '../../cli/command.ts';
+import { accessFlags } from '../shared_flags.ts';
+
+/** Commands for bucket replication. Its rules are set through S3. */
+export const replicationCommands: readonly Command[] = [
+  {
+    name: 'admin replication status',
+    args: '[BUCKET]',
+    summary: 'show what waits to be replicated, for how long, and why',
+    flags: { wait: { help: 'wait until all is sent; the exit code is 1 if only failed versions remain' } },
+    shared: accessFlags,
+    load: () => import('./replication.ts').then(({ replicationStatus }) => replicationStatus),
+  },
+  {
+    name: 'admin replication retry',
+    args: 'BUCKET',
+    summary: 'try the waiting and failed versions of a bucket again now',
+    shared: accessFlags,
+    load: () => import('./replication.ts').then(({ retryReplication }) => retryReplication),
+  },
+  {
+    name: 'admin replication compare',
+    args: 'BUCKET',
+    summary: 'list the versions in which a bucket and its destinations differ',
+    details:
+      'It compares all that the rules select, also replicas and versions from before the rules. ' +
+      "The exit code is 1 if there is a difference; with -mend, if there is one that the queue won't remove.",
+    flags: { mend: { help: 'queue what a destination lacks; nothing is deleted' } },
+    shared: accessFlags,
+    load: () => import('./replication.ts').then(({ compareReplication }) => compareReplication),
+  },
+];
