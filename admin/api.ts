@@ -18,6 +18,7 @@ import { replication } from './replication/api.ts';
 import { settings } from './settings/api.ts';
 import { users } from './users/api.ts';
 import { minioUsers } from './users/minio_api.ts';
+import { tiers, transitionClasses } from './tiers/api.ts';
 
 const document = {
   'GET /openapi.json': { id: 'getOpenapi', summary: 'Returns the OpenAPI document.', answer: anyObject() },
@@ -26,7 +27,7 @@ const document = {
 /** Routes by their tag in the OpenAPI document. */
 export const subjects = {
   objects,
-  account,
+  account: { ...account, ...transitionClasses },
   locks,
   users: { ...users, ...keys, ...minioUsers, ...access },
   cluster,
@@ -34,6 +35,7 @@ export const subjects = {
   remotes,
   migrations,
   replication,
+  tiers,
   service: { ...health, ...settings, ...connections, ...apply, ...document },
   diagnostics: { ...diagnostics, ...history },
 };

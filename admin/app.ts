@@ -31,6 +31,7 @@ import { replicationRoutes } from './replication/routes.ts';
 import { routePath } from './http/route_path.ts';
 import { minioUserRoutes } from './users/minio_routes.ts';
 import { userRoutes } from './users/routes.ts';
+import { storageClassRoutes, tierRoutes } from './tiers/routes.ts';
 
 /**
  * Creates the app of the admin listener. Health checks are open to everybody, and routes under `/account/` to every valid
@@ -50,6 +51,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', consoleApplication(options, loginThrottle));
   // A request that none of these routes answers goes on to the administrators' login.
   app.use('/account/*', adminLogin({ ...options, loginThrottle }, 'anybody'));
+  app.route('/', storageClassRoutes(options));
   app.route('/', accountRoutes(options));
   app.use('*', login);
 
@@ -58,6 +60,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', consoleRoutes(options));
   app.route('/', nodeRoutes(options));
   app.route('/', quotaRoutes(options));
+  app.route('/', tierRoutes(options));
   app.route('/', jobRoutes(options));
   app.route('/', historyRoutes(options));
   app.route('/', configRoutes(options));

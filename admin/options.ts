@@ -5,6 +5,7 @@ import type { AccountDirectory, Credential } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
 import type { ReplicationControl } from '../backend/replication/control.ts';
+import type { Tiers } from '../backend/engine/transitions/tiers.ts';
 import type { Usage } from '../backend/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
 import type { LoginThrottle } from '../base/login_throttle.ts';
@@ -39,6 +40,8 @@ export interface AdminOptions {
   readonly access?: { readonly configured: readonly Credential[]; readonly clock: () => number } | undefined;
   /** Overview, background work, usage and inspection. If absent, there are no routes for them. */
   readonly maintenance?: Maintenance | undefined;
+  /** Storage classes in remotes. If absent, there are no routes for them. */
+  readonly tiers?: Tiers | undefined;
   /** Background jobs. If absent, there are no routes for them. */
   readonly jobs?: JobControl | undefined;
   /** Traffic, capacity and jobs of all gateways. If absent, there are no routes for them. */

@@ -35,6 +35,8 @@ export interface DataStore {
   heal?(id: ContentId, isRight: ContentCheck): void;
   /** Returns whether the locator contains the content itself. Absent: never. */
   isInline?(locator: Locator): boolean;
+  /** Returns whether a write in this class would store the content as it is stored now. Absent: always. */
+  isStoredAs?(locator: Locator, storageClass: string): boolean;
   close(): Promise<void>;
 }
 

@@ -14,6 +14,7 @@ const preview = named('LifecyclePreview', {
   markers: effect,
   uploads: effect,
   locked: effect,
+  moved: effect.optional(),
   next_marker: text.nullable().describe('Null after the last step.'),
 });
 export type LifecyclePreview = Json<typeof preview>;
@@ -25,7 +26,8 @@ export const lifecyclePreview = {
     meaning:
       'The effects in this step; add up those of all steps. deleted: versions that are deleted permanently. hidden: current ' +
       'versions that get a delete marker. markers: delete markers that are removed. uploads: unfinished uploads that are ' +
-      'aborted, without their bytes. locked: versions that are due, but that object lock keeps.',
+      'aborted, without their bytes. locked: versions that are due, but that object lock keeps. ' +
+      'moved: versions that get another storage class.',
     body: z.strictObject({
       configuration: text
         .max(1024 * 1024)

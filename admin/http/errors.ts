@@ -1,6 +1,7 @@
 import type { ErrorHandler } from 'hono';
 import type { ContentfulStatusCode as Status } from 'hono/utils/http-status';
 import { AuthError, StepsExceededError } from '../../auth/errors.ts';
+import { TierRefusedError } from '../../backend/engine/transitions/tiers.ts';
 import { BackendError, type BackendErrorCode } from '../../backend/errors.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -52,6 +53,7 @@ const table: readonly (readonly [
   others: Readonly<Record<string, Status>>,
 ])[] = [
   [BackendError, 400, backendStatuses],
+  [TierRefusedError, 409, { NoSuchTier: 404 }],
   [AuthError, 400, { NotImplemented: 501 }],
   [S3Error, 400, { NotImplemented: 501 }],
   [RemoteError, 503, { NoSuchRemote: 404 }],

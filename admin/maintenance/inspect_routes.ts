@@ -12,6 +12,7 @@ import { describeMayFail } from '../cluster/protection.ts';
 import { Router } from '../http/router.ts';
 import { maintenance as api, type PartLayout } from './api.ts';
 import type { Maintenance } from './ports.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
 
 const maxParts = 100;
 /** No further part is begun after this time. */
@@ -61,9 +62,10 @@ async function describePart(
   maintenance: Sources,
   { part, ...options }: InspectOptions & { readonly part: InspectedObject['parts'][number] },
 ): Promise<PartLayout> {
-  const { locator, storedBytes, isEncrypted, isCompressed } = await maintenance.inspector.content(
+  const { locator, remote, storedBytes, isEncrypted, isCompressed } = await maintenance.inspector.content(
     part.contentId,
   );
+  const readRemote = (): Promise<void> => maintenance.inspector.readRemote(part.contentId, options.signal);
   return {
     number: part.partNumber,
     content_id: Buffer.from(part.contentId).toString('hex'),
@@ -71,7 +73,9 @@ async function describePart(
     stored_bytes: storedBytes,
     encrypted: isEncrypted,
     compressed: isCompressed,
-    ...(await describeStorage(maintenance, { locator, ...options })),
+    ...(remote === undefined
+      ? await describeStorage(maintenance, { locator, ...options })
+      : { storage: 'remote', remote, state: await stateOfCopy(readRemote, options) }),
   };
 }
 
@@ -83,7 +87,10 @@ async function describeStorage(
 > {
   const { cluster } = maintenance;
   if (cluster === undefined || inlineId(locator) !== undefined) {
-    const state = options.reads ? await stateOfCopy(maintenance, { locator, ...options }) : 'unchecked';
+    const state = await stateOfCopy(
+      () => maintenance.inspector.readThrough(locator, options.signal),
+      options,
+    );
     return { storage: cluster === undefined ? 'file' : 'inline', state };
   }
   const content = decodeLocator(locator);
@@ -107,18 +114,20 @@ async function describeStorage(
   };
 }
 
-/** Checks content of which the store has no shards: a file, or a row of the metadata. */
+/** Checks content of which the store has no shards: a file, a row of the metadata, or an object in a remote. */
 async function stateOfCopy(
-  { inspector }: Maintenance,
-  { locator, signal }: InspectOptions & { readonly locator: Locator },
+  read: () => Promise<void>,
+  { reads, signal }: InspectOptions,
 ): Promise<PartLayout['state']> {
+  if (!reads) return 'unchecked';
   try {
-    await inspector.readThrough(locator, signal);
+    await read();
     return 'ok';
   } catch (error) {
     if (error instanceof ContentMissingError) return 'missing';
     if (error instanceof ContentDamagedError) return 'damaged';
     if (signal.aborted) return 'unchecked';
+    if (error instanceof RemoteError) return error.status === 404 ? 'missing' : 'unreadable';
     throw error;
   }
 }

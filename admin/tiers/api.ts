@@ -10,11 +10,11 @@ const tier = named('Tier', {
   state: z
     .enum(['active', 'recalling', 'recalled'])
     .describe('Only an active tier gets new content. recalled: no version is left in it.'),
-  versions: z.int().describe('Number of versions whose content is in the tier.'),
+  versions: z.int().describe('Versions in the tier. A deleted one counts until its garbage is collected.'),
   bytes: z.int().describe('Size of those versions.'),
   remote_objects: z.int().describe('Objects at the remote: one for each part, also of deleted content.'),
   remote_bytes: z.int(),
-  last_error: text.nullable().describe('Why the last pass of the recall left a version behind.'),
+  last_error: text.nullable().describe('The last failure of a running recall.'),
 });
 export type DescribedTier = Json<typeof tier>;
 

@@ -216,6 +216,12 @@ export class DistributedDataStore implements DataStore {
     this.#healer.add(id, isRight);
   }
 
+  isStoredAs(locator: Locator, storageClass: string): boolean {
+    const { data, parity, placement } = decodeLocator(locator);
+    const codec = this.#codecOfClass.get(storageClass) ?? this.#codec;
+    return placement.length === 0 || (data === codec.data && parity === codec.parity);
+  }
+
   isInline(locator: Locator): boolean {
     return inlineId(locator) !== undefined;
   }

@@ -58,6 +58,9 @@ import { translateErrors } from './translate_errors.ts';
 import { updateObject } from './objects/update_object.ts';
 import { updateObjectAcl } from './objects/update_object_acl.ts';
 import { uploadPart, uploadPartCopy } from './uploads/upload_part.ts';
+import { TierWorker } from './background/tier_worker.ts';
+import { Mover } from './transitions/mover.ts';
+import { Tiers } from './transitions/tiers.ts';
 
 const settingTextsBytes = 16 * 1024 ** 2;
 const defaultGarbageLeaseMs = 30_000;
@@ -177,6 +180,8 @@ export interface Engine extends api.Backend {
   readonly content: ContentControl;
   /** Tells how objects and uploads are stored. */
   readonly inspector: Inspector;
+  /** Storage classes in remotes. */
+  readonly tiers: Tiers;
   /** Removes all garbage that is due. Resolves with false if another gateway is doing it. */
   collectGarbage(): Promise<boolean>;
   /** Executes the lifecycle rules that are due. Resolves with false if another gateway is doing it. */
@@ -219,10 +224,12 @@ export async function openEngineAndContext(
 ): Promise<{ readonly engine: Engine; readonly context: EngineContext }> {
   if (options.compression !== undefined) await loadCodecs(options.compression);
   const { context, garbage } = await openContext(options);
-  const lifecycle = new LifecycleWorker(context, {
-    ...options.lifecycle,
+  const moving = {
+    mover: new Mover(context, options.lifecycle),
     leaseMs: options.garbageLeaseMs ?? defaultGarbageLeaseMs,
-  });
+  };
+  const lifecycle = new LifecycleWorker(context, { ...options.lifecycle, ...moving });
+  const tiers = new TierWorker(context, { ...moving, intervalMs: options.garbageIntervalMs });
   await checkKeys(context, options);
   for (const bucket of options.buckets ?? []) await ensureBucket(context, bucket);
   // Only the filesystem backend has buckets in its configuration. A cluster may have too many to read them at each start.
@@ -234,7 +241,7 @@ export async function openEngineAndContext(
   const rotation = keys === undefined ? undefined : new KeyRotation(context, keys, { delayMs });
   const rotating = rotation === undefined || options.encryption?.rotates === false ? [] : [rotation];
   const more = (options.workers ?? []).map((open) => open(context));
-  const workers: EngineWorker[] = [garbage, lifecycle, ...rotating, ...more];
+  const workers: EngineWorker[] = [garbage, lifecycle, tiers, ...rotating, ...more];
   await context.cache.connect();
   for (const worker of options.runsBackgroundJobs === false ? [] : workers) {
     if (worker.job !== undefined) options.onJob?.(worker.job);
@@ -243,7 +250,7 @@ export async function openEngineAndContext(
   // Also an engine without background jobs serves downloads, whose content another gateway's garbage worker must keep.
   const reads = options.type === 'distributed' ? [new SharedReads(context)] : [];
   reads[0]?.start();
-  const behind = { garbage, lifecycle, rotation, workers: [...workers, ...reads] };
+  const behind = { garbage, lifecycle, tiers, rotation, workers: [...workers, ...reads] };
   return { engine: new ObjectEngine(options.type, context, behind), context };
 }
 
@@ -313,6 +320,7 @@ async function openContext(
     delayMs: options.gcDelayMs,
     readDelayMs: readGcDelayMs && (() => readGcDelayMs(state)),
     keepForBackupBytes: options.keepForBackupBytes,
+    hasOtherGateways: options.type === 'distributed',
     isSpaceScarce: options.isSpaceScarce,
     leaseMs: options.garbageLeaseMs ?? defaultGarbageLeaseMs,
     ...given({ intervalMs: options.garbageIntervalMs }),
@@ -344,6 +352,7 @@ class ObjectEngine implements Engine {
   readonly type: api.Backend['type'];
   readonly content: ContentControl;
   readonly inspector: Inspector;
+  readonly tiers: Tiers;
   readonly #context: EngineContext;
   readonly #garbage: GarbageWorker;
   readonly #rotation: KeyRotation | undefined;
@@ -357,6 +366,7 @@ class ObjectEngine implements Engine {
       readonly garbage: GarbageWorker;
       readonly rotation: KeyRotation | undefined;
       readonly lifecycle: LifecycleWorker;
+      readonly tiers: TierWorker;
       readonly workers: readonly EngineWorker[];
     },
   ) {
@@ -364,6 +374,7 @@ class ObjectEngine implements Engine {
     this.locks = new LockService({ database: context.state, logger: context.logger });
     this.content = contentControl(context);
     this.inspector = new Inspector(context);
+    this.tiers = new Tiers(context, behind.tiers);
     this.#context = context;
     this.#garbage = behind.garbage;
     this.#rotation = behind.rotation;

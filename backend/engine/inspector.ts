@@ -9,6 +9,7 @@ import { translateErrors } from './translate_errors.ts';
 import { listMultipartUploads } from './uploads/list_uploads.ts';
 import { readAllParts } from './uploads/read_parts.ts';
 import { findVersion } from './versions/find_version.ts';
+import { remoteReader } from './content/remote_content.ts';
 
 /** An object, and the pieces of content that it consists of. An object that was written at once has one, number 1. */
 export interface InspectedObject extends Pick<
@@ -23,7 +24,9 @@ export interface InspectedObject extends Pick<
 }
 
 export interface InspectedContent {
+  /** Empty if the content is in a remote. */
   readonly locator: Locator;
+  readonly remote?: { readonly name: string; readonly bucket: string; readonly key: string };
   readonly storedBytes: number;
   readonly isEncrypted: boolean;
   readonly isCompressed: boolean;
@@ -68,9 +71,13 @@ export class Inspector {
   /** Returns where one of an object's parts is now. */
   content(contentId: ContentId): Promise<InspectedContent> {
     return this.#run(async () => {
-      const { locator, sealed, sizeBytes } = await this.#row(contentId);
+      const { locator, remote, sealed, sizeBytes } = await this.#row(contentId);
       return {
-        locator: locator ?? refuse('InternalError', 'The row of a part has no locator.'),
+        locator:
+          locator ??
+          (remote && new Uint8Array(0)) ??
+          refuse('InternalError', 'The row of a part has no locator.'),
+        ...(remote && { remote: { name: remote.remote, bucket: remote.bucket, key: remote.key } }),
         storedBytes: sealed?.storedBytes ?? sizeBytes,
         isEncrypted: sealed?.key !== undefined,
         isCompressed: sealed?.table !== undefined,
@@ -84,6 +91,17 @@ export class Inspector {
    */
   async readThrough(locator: Locator, signal: AbortSignal): Promise<void> {
     for await (const _ of await this.#context.data.read(locator, { signal })) signal.throwIfAborted();
+  }
+
+  /**
+   * Does the same for content in a remote.
+   * @throws RemoteError, ContentDamagedError
+   */
+  async readRemote(contentId: ContentId, signal: AbortSignal): Promise<void> {
+    const { remote, sealed, sizeBytes } = await this.#row(contentId);
+    if (remote === undefined || sizeBytes === 0) return;
+    const range = { offset: 0, lengthBytes: sealed?.storedBytes ?? sizeBytes };
+    for await (const _ of await remoteReader(this.#context, remote, signal)(range)) signal.throwIfAborted();
   }
 
   /** Returns a page of a bucket's unfinished uploads. */

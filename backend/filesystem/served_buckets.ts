@@ -44,6 +44,7 @@ function refuseHere(feature: string): never {
 export class ServedBuckets implements Engine {
   readonly type = 'filesystem';
   readonly locks: Engine['locks'];
+  readonly tiers: Engine['tiers'];
   readonly inspector: Engine['inspector'];
   readonly #engine: Engine;
   readonly #context: EngineContext;
@@ -51,6 +52,7 @@ export class ServedBuckets implements Engine {
 
   constructor(engine: Engine, context: EngineContext, trees: ReadonlyMap<string, ServedDirectory>) {
     this.locks = engine.locks;
+    this.tiers = engine.tiers;
     this.inspector = engine.inspector;
     this.#engine = engine;
     this.#context = context;

@@ -25,6 +25,8 @@ export type FrameTable = { readonly lengths: Uint8Array } | { readonly storedByt
 /** Encrypted data key. */
 export interface WrappedKey {
   readonly wrapped: Uint8Array;
+  /** ID to which the key and the frames are bound, if a transition has copied them to content with another ID. */
+  readonly boundTo?: Uint8Array;
   /** Master key with which the data key is encrypted. Absent if it is encrypted with the client's own key (SSE-C). */
   readonly under?: {
     readonly id: string;
@@ -41,6 +43,7 @@ export function sealedRecord(row: SealedRow): Readonly<Record<string, unknown>> 
     f: row.frameBytes,
     s: row.storedBytes,
     w: key?.wrapped,
+    b: key?.boundTo,
     k: key?.under?.id,
     p: key?.under?.fingerprint,
     c: key?.under?.context,
@@ -69,10 +72,11 @@ function keyOf(fields: RecordFields): WrappedKey | undefined {
   const wrapped = fields.optionalBytes('w');
   if (wrapped === undefined) return undefined;
   const id = fields.optionalText('k');
-  if (id === undefined) return { wrapped };
+  const key = { wrapped, ...given({ boundTo: fields.optionalBytes('b') }) };
+  if (id === undefined) return key;
   const context = fields.optionalBytes('c');
   return {
-    wrapped,
+    ...key,
     under: { id, fingerprint: fields.bytes('p'), ...given({ context }) },
   };
 }

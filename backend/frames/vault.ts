@@ -140,7 +140,10 @@ export class Vault {
     const cipher =
       key === undefined
         ? undefined
-        : new FrameCipher(this.#unwrap(content.contentId, key, options.customerKey), content.contentId);
+        : new FrameCipher(
+            this.#unwrap(content.contentId, key, options.customerKey),
+            key.boundTo ?? content.contentId,
+          );
     return readFrames({ sizeBytes: content.sizeBytes, row: sealed, cipher, read }, range);
   }
 
@@ -166,10 +169,8 @@ export class Vault {
     if (target.id === under.id && Buffer.compare(target.fingerprint, under.fingerprint) === 0)
       return undefined;
     const dataKey = this.#unwrap(contentId, key, undefined);
-    return this.#wrap(contentId, dataKey, {
-      key: target,
-      ...given({ context: under.context }),
-    });
+    const wrapping = { key: target, ...given({ context: under.context }) };
+    return { ...key, ...this.#wrap(key.boundTo ?? contentId, dataKey, wrapping) };
   }
 
   #wrap(contentId: ContentId, dataKey: Uint8Array, under: WrapUnder): WrappedKey {
@@ -190,7 +191,7 @@ export class Vault {
     const { under } = key;
     const wrapping = under === undefined ? customerKey : this.#find(under);
     if (wrapping === undefined) throw new Error("content under a client's key was read without that key");
-    const purpose = { contentId, context: under?.context ?? new Uint8Array(0) };
+    const purpose = { contentId: key.boundTo ?? contentId, context: under?.context ?? new Uint8Array(0) };
     try {
       return unwrapDataKey(key.wrapped, { under: wrapping, purpose });
     } catch (error) {

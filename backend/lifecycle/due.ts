@@ -3,6 +3,8 @@ import type { Tags } from '../backend.ts';
 import type { LifecycleFilter, LifecycleRule } from './rules.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
+/** Size below which a version stays out of tiers, unless the rule filters by size. It is S3's default for transitions. */
+const minTieredBytes = 128 * 1024;
 
 /** Creation time of a version or upload. */
 export interface MakingTime {
@@ -91,12 +93,70 @@ export function actionOf(
   return hidden ? 'hide' : undefined;
 }
 
-/** Returns the largest number of noncurrent versions that any rule keeps whatever their age. */
-export function mostKept(rules: readonly LifecycleRule[]): number {
-  return Math.max(
-    0,
-    ...rules.map(({ enabled, noncurrentExpiration: wanted }) => (enabled ? (wanted?.newer ?? 0) : 0)),
+/** Kind of each storage class of the store. A `recalled` tier takes no content. */
+export type ClassKinds = ReadonlyMap<string, 'local' | 'tier' | 'recalled'>;
+
+/**
+ * Returns the class to which the rules move a version now. Undefined if it stays. Classes have no order of their own, so
+ * the transition that became due last wins, and a version that is in the class of a later one is ahead of its rules.
+ */
+export function transitionOf(
+  rules: readonly LifecycleRule[],
+  version: RuledVersion & { readonly position: Position; readonly storageClass: string },
+  { now, kinds }: { readonly now: RuleTime; readonly kinds: ClassKinds },
+): string | undefined {
+  if (version.deleteMarker || kinds.size === 0) return undefined;
+  const isLocal = (kinds.get(version.storageClass) ?? 'local') === 'local';
+  const steps = rules
+    .filter((rule) => rule.enabled && matches(rule.filter, version))
+    .flatMap((rule) => {
+      const { largerThan, smallerThan } = rule.filter;
+      const fitsTier = version.sizeBytes >= minTieredBytes || (largerThan ?? smallerThan) !== undefined;
+      return stepsOf(rule, version, now).filter((step) => {
+        if (step.storageClass === version.storageClass) return true;
+        const kind = kinds.get(step.storageClass);
+        return step.isDue && ((kind === 'local' && isLocal) || (kind === 'tier' && fitsTier));
+      });
+    });
+  const last = steps.sort((a, b) => a.atMs - b.atMs).at(-1)?.storageClass;
+  return last === version.storageClass ? undefined : last;
+}
+
+/** Returns the transitions of a rule for a version in its position. */
+function stepsOf(
+  rule: LifecycleRule,
+  version: RuledVersion & { readonly position: Position },
+  now: RuleTime,
+): { readonly storageClass: string; readonly atMs: number; readonly isDue: boolean }[] {
+  const { position } = version;
+  const since = position.newest ? version : position.noncurrentSince;
+  const transitions = position.newest
+    ? rule.transitions
+    : rule.noncurrentTransitions?.filter(({ newer = 0 }) => position.newerNoncurrent >= newer);
+  return (transitions ?? []).map((step) =>
+    'days' in step
+      ? {
+          ...step,
+          atMs: dueMs(since.mtimeMs, step.days, now.debugDayMs),
+          isDue: isDue(since, step.days, now),
+        }
+      : { ...step, atMs: step.dateMs, isDue: Math.min(now.wallMs, now.storeMs) >= step.dateMs },
   );
+}
+
+/** Returns the storage classes that the rules name, including disabled rules. */
+export function classesOf(rules: readonly LifecycleRule[]): ReadonlySet<string> {
+  const all = rules.flatMap((rule) => [...(rule.transitions ?? []), ...(rule.noncurrentTransitions ?? [])]);
+  return new Set(all.map(({ storageClass }) => storageClass));
+}
+
+/** Returns the largest number of noncurrent versions that any rule leaves alone whatever their age. */
+export function mostKept(rules: readonly LifecycleRule[]): number {
+  return rules
+    .flatMap((rule) =>
+      rule.enabled ? [rule.noncurrentExpiration, ...(rule.noncurrentTransitions ?? [])] : [],
+    )
+    .reduce((most, action) => Math.max(most, action?.newer ?? 0), 0);
 }
 
 /** Returns whether a rule requires the upload to be aborted now. */

@@ -1,7 +1,14 @@
 import { LRUCache } from 'lru-cache';
 import type { Bucket, LifecycleRule } from '../backend.ts';
 
-export type { Expiration, LifecycleFilter, LifecycleRule, NoncurrentExpiration } from '../backend.ts';
+export type {
+  Expiration,
+  LifecycleFilter,
+  LifecycleRule,
+  NoncurrentExpiration,
+  NoncurrentTransition,
+  Transition,
+} from '../backend.ts';
 
 export function encodeLifecycle(rules: readonly LifecycleRule[]): string {
   return JSON.stringify(rules);

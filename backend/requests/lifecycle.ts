@@ -7,6 +7,8 @@ export interface LifecycleRule {
   readonly filter: LifecycleFilter;
   readonly expiration?: Expiration;
   readonly noncurrentExpiration?: NoncurrentExpiration;
+  readonly transitions?: readonly Transition[];
+  readonly noncurrentTransitions?: readonly NoncurrentTransition[];
   /** Days after which an unfinished multipart upload is aborted. */
   readonly abortDays?: number;
 }
@@ -34,6 +36,15 @@ export interface NoncurrentExpiration {
   readonly newer?: number;
 }
 
+/** Moves the current version to another storage class. */
+export type Transition = { readonly storageClass: string } & (
+  { readonly days: number } | { readonly dateMs: number }
+);
+
+export interface NoncurrentTransition extends NoncurrentExpiration {
+  readonly storageClass: string;
+}
+
 /** Asks what rules would do if they were executed now. One request reads a bounded number of rows. */
 export interface LifecyclePreviewRequest extends BucketRequest {
   readonly rules: readonly LifecycleRule[];
@@ -46,8 +57,9 @@ export interface LifecyclePreviewRequest extends BucketRequest {
 /**
  * `deleted`: a version is deleted permanently. `hidden`: a current version gets a delete marker, and stays. `markers`: a
  * delete marker is removed. `uploads`: an unfinished upload is aborted. `locked`: a version is due, but object lock keeps it.
+ * `moved`: a version gets another storage class.
  */
-export type LifecycleEffect = 'deleted' | 'hidden' | 'markers' | 'uploads' | 'locked';
+export type LifecycleEffect = 'deleted' | 'hidden' | 'markers' | 'uploads' | 'locked' | 'moved';
 
 export interface LifecyclePreview {
   /** Number of versions and uploads that were read. */

@@ -14,6 +14,7 @@ import { remoteCommands } from './remotes/table.ts';
 import { replicationCommands } from './replication/table.ts';
 import { settingCommands } from './settings/table.ts';
 import { setupCommands } from './setup/table.ts';
+import { tierCommands } from './tiers/table.ts';
 import { userCommands } from './users/table.ts';
 import { walCommands } from './wal/table.ts';
 
@@ -31,6 +32,7 @@ export const commands: readonly Command[] = [
   ...applyCommands,
   ...remoteCommands,
   ...replicationCommands,
+  ...tierCommands,
   ...databaseCommands,
   ...lockCommands,
   ...exportCommands,

@@ -7,6 +7,8 @@ import {
   type LifecycleFilter,
   type LifecycleRule,
   type NoncurrentExpiration,
+  type NoncurrentTransition,
+  type Transition,
 } from '../../backend/lifecycle/rules.ts';
 import { S3Error } from '../errors.ts';
 import { readDocument } from '../xml/documents.ts';
@@ -21,7 +23,7 @@ const iso8601 = /^\d{4}-\d{2}-\d{2}(?:T\d{2}:\d{2}:\d{2}(?:\.\d{1,9})?(?:Z|[+-]\
 /**
  * Parses a `<LifecycleConfiguration>`.
  * @returns the text that is stored in the bucket's settings.
- * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest; NotImplemented for transitions.
+ * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest
  */
 export function readLifecycleConfiguration(xml: Uint8Array): string {
   const document = readDocument(xml, 'LifecycleConfiguration');
@@ -51,8 +53,13 @@ function readRule(rule: XmlElement): LifecycleRule {
           abort.requiredText('DaysAfterInitiation'),
           "'DaysAfterInitiation' for AbortIncompleteMultipartUpload action",
         );
-  checkTransitions(rule);
-  if (expiration === undefined && noncurrentExpiration === undefined && abortDays === undefined) {
+  const transitions = checkedSteps(rule.all('Transition').map(readTransition), { expiration, kind: '' });
+  const noncurrentTransitions = checkedSteps(
+    rule.all('NoncurrentVersionTransition').map(readNoncurrentTransition),
+    { expiration: noncurrentExpiration, kind: 'NoncurrentVersion' },
+  );
+  const actions = given({ expiration, noncurrentExpiration, abortDays, transitions, noncurrentTransitions });
+  if (Object.keys(actions).length === 0) {
     throw new S3Error('InvalidRequest', 'At least one action needs to be specified in a rule');
   }
   const byTags = filter.tags !== undefined;
@@ -73,7 +80,7 @@ function readRule(rule: XmlElement): LifecycleRule {
     id: id === '' ? randomUUID() : id,
     enabled: status === 'Enabled',
     filter,
-    ...given({ expiration, noncurrentExpiration, abortDays }),
+    ...actions,
   };
 }
 
@@ -155,30 +162,72 @@ function readNoncurrent(expiration: XmlElement | undefined): NoncurrentExpiratio
   if (expiration === undefined) return undefined;
   const action = 'NoncurrentVersionExpiration action';
   const days = positive(expiration.requiredText('NoncurrentDays'), `'NoncurrentDays' for ${action}`);
-  const text = expiration.text('NewerNoncurrentVersions');
-  if (text === undefined) return { days };
+  return { days, ...readNewer(expiration, action) };
+}
+
+function readNewer(parent: XmlElement, action: string): { readonly newer?: number } {
+  const text = parent.text('NewerNoncurrentVersions');
+  if (text === undefined) return {};
   const newer = positive(text, `'NewerNoncurrentVersions' for ${action}`);
   if (newer > maxNewerVersions) {
     throw invalid(`'NewerNoncurrentVersions' for ${action} must be at most ${maxNewerVersions}`);
   }
-  return { days, newer };
+  return { newer };
 }
 
-/**
- * Refuses rules that move objects between storage classes. They aren't supported, and a client must not believe that
- * they work.
- */
-function checkTransitions(rule: XmlElement): void {
-  const transitions = [...rule.all('Transition'), ...rule.all('NoncurrentVersionTransition')];
-  if (transitions.length === 0) return;
-  for (const transition of transitions) {
-    const date = transition.text('Date');
-    if (date !== undefined) midnight(date);
-    if (transition.text('StorageClass') === undefined) throw new S3Error('MalformedXML');
+function readTransition(transition: XmlElement): Transition {
+  const storageClass = transition.requiredText('StorageClass').trim();
+  const date = transition.text('Date');
+  if (date === undefined)
+    return {
+      storageClass,
+      days: notNegative(transition.requiredText('Days'), "'Days' in Transition action"),
+    };
+  if (transition.text('Days') !== undefined) throw malformedXml('a Transition has either Days or a Date');
+  return { storageClass, dateMs: midnight(date) };
+}
+
+function readNoncurrentTransition(transition: XmlElement): NoncurrentTransition {
+  const action = 'NoncurrentVersionTransition action';
+  return {
+    storageClass: transition.requiredText('StorageClass').trim(),
+    days: notNegative(transition.requiredText('NoncurrentDays'), `'NoncurrentDays' in ${action}`),
+    ...readNewer(transition, action),
+  };
+}
+
+/** Checks that a rule's transitions follow each other and come before its expiration. Returns undefined if it has none. */
+function checkedSteps<Step extends Transition>(
+  steps: readonly Step[],
+  {
+    expiration,
+    kind,
+  }: { readonly expiration: Expiration | undefined; readonly kind: '' | 'NoncurrentVersion' },
+): readonly Step[] | undefined {
+  if (steps.length === 0) return undefined;
+  const end = expiration === undefined || 'deleteMarker' in expiration ? [] : [expiration];
+  if (new Set([...steps, ...end].map((step) => 'days' in step)).size > 1) {
+    throw new S3Error(
+      'InvalidRequest',
+      "Found mixed 'Date' and 'Days' based Expiration and Transition actions in a rule",
+    );
   }
-  throw new S3Error('NotImplemented', 'Transitions between storage classes are not implemented.', {
-    Element: 'Transition',
-  });
+  if (new Set(steps.map(({ storageClass }) => storageClass)).size < steps.length) {
+    throw new S3Error(
+      'InvalidRequest',
+      `'StorageClass' must be different for '${kind}Transition' actions in same 'Rule'`,
+    );
+  }
+  const times = steps.map(timeOf);
+  if (new Set(times).size < times.length)
+    throw invalid(`The ${kind}Transition actions of a rule must have different times`);
+  if (end.some((last) => times.some((time) => time >= timeOf(last))))
+    throw invalid(`The ${kind}Expiration action must be later than each ${kind}Transition action`);
+  return steps;
+}
+
+function timeOf(step: { readonly days: number } | { readonly dateMs: number }): number {
+  return 'days' in step ? step.days : step.dateMs;
 }
 
 function one(parent: XmlElement, name: string): XmlElement | undefined {
@@ -187,10 +236,20 @@ function one(parent: XmlElement, name: string): XmlElement | undefined {
   return child;
 }
 
-function positive(text: string, what: string): number {
+function integer(text: string): number {
   const trimmed = text.trim();
   if (!/^-?\d{1,9}$/.test(trimmed)) throw new S3Error('MalformedXML');
-  const number = Number(trimmed);
+  return Number(trimmed);
+}
+
+function notNegative(text: string, what: string): number {
+  const number = integer(text);
+  if (number < 0) throw invalid(`${what} must be nonnegative`);
+  return number;
+}
+
+function positive(text: string, what: string): number {
+  const number = integer(text);
   if (number < 1) throw invalid(`${what} must be a positive integer`);
   return number;
 }

@@ -18,7 +18,18 @@ function ruleElement(rule: LifecycleRule): string {
     element('ID', rule.id),
     filterElement(rule.filter),
     element('Status', rule.enabled ? 'Enabled' : 'Disabled'),
-    rule.expiration === undefined ? '' : parent('Expiration', expirationElement(rule.expiration)),
+    ...(rule.transitions ?? []).map((step) =>
+      parent('Transition', timeElement(step), element('StorageClass', step.storageClass)),
+    ),
+    ...(rule.noncurrentTransitions ?? []).map(({ days, newer, storageClass }) =>
+      parent(
+        'NoncurrentVersionTransition',
+        element('NoncurrentDays', days),
+        element('NewerNoncurrentVersions', newer),
+        element('StorageClass', storageClass),
+      ),
+    ),
+    rule.expiration === undefined ? '' : parent('Expiration', timeElement(rule.expiration)),
     noncurrent === undefined
       ? ''
       : parent(
@@ -44,7 +55,7 @@ function filterElement(filter: LifecycleFilter): string {
   return parent('Filter', filter.form === 'and' ? parent('And', ...conditions) : conditions.join(''));
 }
 
-function expirationElement(expiration: Expiration): string {
+function timeElement(expiration: Expiration): string {
   if ('days' in expiration) return element('Days', expiration.days);
   if ('dateMs' in expiration) return element('Date', new Date(expiration.dateMs).toISOString());
   return element('ExpiredObjectDeleteMarker', expiration.deleteMarker);

@@ -135,7 +135,7 @@ export async function openDistributed(
         shards: mostShards(config),
       }),
       maxObjectBytes: () => settings.current.objects.max_object_size,
-      lifecycle: { debugDayMs: config.lifecycle.debug_day },
+      lifecycle: { debugDayMs: config.lifecycle.debug_day, transitionRate: config.lifecycle.transition_rate },
       requireFormat: formatGate(state, clock),
       onJob: jobs.add,
       runsBackgroundJobs: context.mainThread === undefined,

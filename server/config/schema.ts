@@ -263,6 +263,9 @@ export const configSchema = z.strictObject({
     .prefault({}),
   lifecycle: z
     .strictObject({
+      transition_rate: rateFrom('1MiB')
+        .default('auto')
+        .describe('Read rate of transitions and recalls on each gateway; `auto` is 64 MiB/s'),
       debug_day: duration.optional().describe('For tests: length of a day'),
     })
     .prefault({}),

@@ -60,7 +60,7 @@ export async function startFilesystem(
     readGcDelayMs: (state) => readGcDelayMs(config, state),
     ...given({ garbageIntervalMs: config.gc.interval }),
     maxObjectBytes: () => context.settings.current.objects.max_object_size,
-    lifecycle: { debugDayMs: config.lifecycle.debug_day },
+    lifecycle: { debugDayMs: config.lifecycle.debug_day, transitionRate: config.lifecycle.transition_rate },
     storageClasses: config.storage_classes.map(({ name }) => name),
     clock,
     remotes: (state) => {

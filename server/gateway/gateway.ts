@@ -113,6 +113,7 @@ export async function startGateway(
     configuredBuckets: config.buckets,
     eventTargets: () => context.settings.current.notifications,
     website: config.website,
+    tiers: backend.tiers,
     maintenance: {
       version: readVersion,
       inspector: backend.inspector,

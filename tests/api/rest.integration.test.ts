@@ -207,6 +207,11 @@ describe('the OpenAPI document', () => {
       buckets: expect.arrayContaining(['theirs']) as string[],
     });
     expect((await ok('GET /remotes')).text).not.toContain(otherKeys.secretAccessKey);
+    await ok('POST /tiers', { json: { name: 'FAR', remote: 'self', bucket: 'theirs' } });
+    for (const path of ['/tiers', '/account/storage-classes'])
+      expect((await ok(`GET ${path}`)).text).toContain('"FAR"');
+    for (const order of ['recall', 'resume']) await ok(`POST /tiers/FAR/${order}`);
+    await ok('DELETE /tiers/FAR');
     await ok('DELETE /remotes/self');
   });
 

@@ -2,6 +2,7 @@ import { essential, maxRowLocks, type Condition, type Operation } from '../../..
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent } from '../rows/rows.ts';
+import { releaseFromTier } from '../transitions/tier_ledger.ts';
 
 const removalsAtOnce = 64;
 /** Each content has two rows. */
@@ -76,7 +77,9 @@ export class ContentRemoval {
       const freed = await this.#removeAll(some.map(({ contentId }) => ({ contentId })));
       if ((await this.#dropRows(freed)) < some.length) return undefined;
     }
-    return { ...garbage, unchanged: { ...row, equals: bytes }, operations };
+    const unchanged = { ...row, equals: bytes };
+    if (content.tier === undefined) return { ...garbage, unchanged, operations };
+    return { ...garbage, unchanged, ...(await releaseFromTier(this.#context, { ...garbage, row: content })) };
   }
 
   /** Deletes the metadata rows of removed content. Returns for how many items this succeeded. */
@@ -89,7 +92,11 @@ export class ContentRemoval {
   async #dropGroup(group: readonly FreedContent[]): Promise<number> {
     try {
       await this.#context.state.batch({
-        conditions: [essential, ...group.flatMap(({ unchanged }) => unchanged ?? [])],
+        conditions: [
+          essential,
+          ...group.flatMap(({ unchanged }) => unchanged ?? []),
+          ...group.flatMap(({ conditions = [] }) => conditions),
+        ],
         operations: group.flatMap(({ contentId, deletedKey, operations = [] }) => [
           ...operations,
           { type: 'delete', table: 'objects', key: contentId },
@@ -142,6 +149,8 @@ export interface Garbage {
 interface FreedContent extends Garbage {
   /** Condition that the content's row is as it was read. Absent if the content can't move. */
   readonly unchanged?: Condition;
-  /** Operations of the data store that queue the removal of what is left. */
+  /** Conditions of `operations`. */
+  readonly conditions?: readonly Condition[];
+  /** Operations that queue the removal of what is left. */
   readonly operations?: readonly Operation[];
 }

@@ -15,6 +15,7 @@ import { engineLease } from './engine_lease.ts';
 import { scarceDelayMs, ScarceSpace, type IsSpaceScarce } from './scarce_space.ts';
 import { SharedTasks } from './shared_tasks.ts';
 import { deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
+import { abandonStaleCopies } from '../transitions/staging.ts';
 
 const shortestPauseMs = 5000;
 const longestPauseMs = 60_000;
@@ -48,6 +49,8 @@ interface GarbageOptions {
   readonly readDelayMs?: (() => Promise<number>) | undefined;
   /** Time after which other gateways can take a lease that is no longer renewed. */
   readonly leaseMs: number;
+  /** Whether other gateways may serve downloads, which they list only after some seconds. Default: false. */
+  readonly hasOtherGateways?: boolean;
   /** Interval between two passes. */
   readonly intervalMs?: number;
   /**
@@ -78,6 +81,7 @@ export class GarbageWorker {
   readonly #readDelayMs: () => Promise<number>;
   readonly #keepForBackupBytes: GarbageOptions['keepForBackupBytes'];
   readonly #space: ScarceSpace | undefined;
+  readonly #movedDelayMs: number;
   #warnedMs = -Infinity;
   /** Time of the monotonic clock until which no deleted content is due. */
   #restsUntilMs = -Infinity;
@@ -96,6 +100,7 @@ export class GarbageWorker {
     this.#context = options.context;
     this.#completed = new CompletedUploads(options.context);
     this.#delayMs = options.delayMs;
+    this.#movedDelayMs = options.hasOtherGateways === true ? scarceDelayMs : 0;
     this.#keepForBackupBytes = options.keepForBackupBytes;
     const { context, isSpaceScarce } = options;
     this.#readDelayMs = options.readDelayMs ?? (async () => options.delayMs);
@@ -194,6 +199,7 @@ export class GarbageWorker {
     await new CleanupPass(this.#context, run).run();
     await this.#completed.forgetOld(run);
     if (await this.#isHalted()) return;
+    await abandonStaleCopies(this.#context);
     const startMs = this.#context.monotonicMs();
     await this.#followDelay();
     const delayMs = this.#delayMs;
@@ -205,6 +211,7 @@ export class GarbageWorker {
       ...run,
       job: this.job,
       delayMs,
+      movedDelayMs: this.#movedDelayMs,
       hold,
       early,
       share: (parts) =>
@@ -245,6 +252,7 @@ export class GarbageWorker {
       ...run,
       job: this.job,
       delayMs: Math.max(order.number('delayMs'), await this.#readDelayMs()),
+      movedDelayMs: this.#movedDelayMs,
       hold: { sinceMs, limitBytes: Infinity },
     });
     const part = {

@@ -4,6 +4,7 @@ import type { LeasedRun } from '../../lease.ts';
 import { beforePartition, partitionCount, partitionOf } from '../../partitions.ts';
 import type { Row } from '../../state_rows.ts';
 import type { EngineContext } from '../context.ts';
+import { readsOfGateways } from '../content/shared_reads.ts';
 import { sameMs } from '../store_time.ts';
 import { contentIdOfDeleted, deletedKey, deletedPrefix } from '../rows/row_keys.ts';
 import { decodeDeleted } from '../rows/rows.ts';
@@ -11,7 +12,7 @@ import { shareBefore } from './backlogs.ts';
 import { ContentRemoval } from './content_removal.ts';
 import { mayWork } from './engine_lease.ts';
 import { GarbageAges } from './garbage_ages.ts';
-import { measure, noteSizes, type DeletedContent, type MeasuredContent } from './garbage_sizes.ts';
+import { isInTier, measure, noteSizes, type DeletedContent, type MeasuredContent } from './garbage_sizes.ts';
 import { scarceDelayMs, type EarlyStep } from './scarce_space.ts';
 
 const rowsPerPage = 1000;
@@ -40,6 +41,8 @@ export interface GarbageHold {
 interface ContentSweepOptions extends LeasedRun {
   /** Minimum time between the deletion of content and the removal of its bytes. */
   readonly delayMs: number;
+  /** Least delay for content that a transition has replaced. Default: 0. */
+  readonly movedDelayMs?: number;
   readonly job?: Job;
   readonly hold?: GarbageHold | undefined;
   /** What may be removed before the delay has passed. Absent: nothing. */
@@ -137,7 +140,8 @@ export class ContentSweep {
     }
     const kept: MeasuredContent[] = [];
     for (const content of await measure(this.#context, undecided)) {
-      const isNeeded = !content.isInline && this.#isAfterBackup(content);
+      const isHeld = isInTier(content) ? this.#options.hold?.limitBytes !== 0 : !content.isInline;
+      const isNeeded = isHeld && this.#isAfterBackup(content);
       (this.#isDue(content) && !isNeeded ? free : kept).push(content);
     }
     for (const content of kept) this.#count(content);
@@ -169,10 +173,9 @@ export class ContentSweep {
     await this.#eachPage((garbage) => this.#freeBefore(garbage, excessMs), { isShared: true });
   }
 
-  #freeBefore(garbage: readonly DeletedContent[], releasedBeforeMs: number): Promise<number> {
-    return this.#free(
-      garbage.filter((content) => content.storedMs < releasedBeforeMs && this.#isDue(content)),
-    );
+  async #freeBefore(garbage: readonly DeletedContent[], releasedBeforeMs: number): Promise<number> {
+    const released = garbage.filter((content) => content.storedMs < releasedBeforeMs && this.#isDue(content));
+    return this.#free((await measure(this.#context, released)).filter((content) => !isInTier(content)));
   }
 
   /** Removes the oldest share of the garbage that uses a disk with scarce space. */
@@ -190,6 +193,7 @@ export class ContentSweep {
       const chosen = garbage.filter(
         (content) =>
           content.isInline !== undefined &&
+          !isInTier(content) &&
           content.storedMs < (content.isInline ? inlineMs : storedMs) &&
           this.#mayGoEarly(content),
       );
@@ -273,9 +277,21 @@ export class ContentSweep {
 
   async #free(garbage: readonly DeletedContent[]): Promise<number> {
     const startMs = this.#context.monotonicMs();
-    const freed = await this.#removal.free(garbage);
+    const freed = await this.#removal.free(await this.#withoutRead(garbage));
     if (freed === 0) this.#fruitlessMs += this.#context.monotonicMs() - startMs;
     return freed;
+  }
+
+  /** Nobody has deleted a moved object, so its downloads must finish, however long they take. */
+  async #withoutRead(garbage: readonly DeletedContent[]): Promise<readonly DeletedContent[]> {
+    if (!garbage.some(({ isMoved }) => isMoved === true)) return garbage;
+    const { state, reads } = this.#context;
+    const elsewhere = await readsOfGateways(state, state.timeMs() ?? -Infinity);
+    const mayBeRead = (content: DeletedContent): boolean =>
+      this.#leftMs(content, this.#options.movedDelayMs ?? 0) > 0 ||
+      reads.has(content.contentId) ||
+      elsewhere.has(content.contentId);
+    return garbage.filter((content) => content.isMoved !== true || !mayBeRead(content));
   }
 
   #isAfterBackup({ storedMs }: DeletedContent): boolean {

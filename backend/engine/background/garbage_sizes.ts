@@ -1,3 +1,4 @@
+import { given } from '../../../base/given.ts';
 import { essential, maxRowLocks } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { EngineContext } from '../context.ts';
@@ -17,6 +18,11 @@ export interface DeletedContent extends DeletedRow {
 type Size = Required<Pick<DeletedRow, 'sizeBytes' | 'isInline'>>;
 
 export type MeasuredContent = DeletedContent & Size;
+
+/** Returns whether measured garbage is in a tier: neither in the metadata nor on the disks. Its removal frees no space here. */
+export function isInTier({ sizeBytes, isInline }: DeletedContent): boolean {
+  return sizeBytes === 0 && isInline === false;
+}
 
 /** Returns the garbage with its sizes. They are looked up unless `noteSizes` has stored them. */
 export async function measure(
@@ -38,7 +44,10 @@ export async function measure(
 async function sizeOf(context: EngineContext, contentId: Uint8Array): Promise<Size> {
   const bytes = await context.state.get('objects', contentId);
   if (bytes === undefined) return { sizeBytes: 0, isInline: true };
-  const { sizeBytes, locator, sealed, parts = [] } = decodeContent(bytes);
+  const { sizeBytes, locator, sealed, tier, remote, parts = [] } = decodeContent(bytes);
+  if (tier !== undefined) return { sizeBytes: 0, isInline: false };
+  // Of content at the source of a migration, only the row is ever removed.
+  if (remote !== undefined) return { sizeBytes: bytes.length, isInline: true };
   // Only the last part of an object may be small enough to be inline.
   if (parts[0] !== undefined && parts.length === 1) return sizeOf(context, parts[0].contentId);
   const isInline = sizeBytes === 0 || (locator !== undefined && context.data.isInline?.(locator) === true);
@@ -47,10 +56,12 @@ async function sizeOf(context: EngineContext, contentId: Uint8Array): Promise<Si
 
 /** Stores the sizes in the rows that mark the content as deleted, so that each is looked up only once. */
 export async function noteSizes(context: EngineContext, garbage: readonly MeasuredContent[]): Promise<void> {
-  const news = garbage.flatMap(({ deletedKey: key, value, deletedMs, storedMs, sizeBytes, isInline }) => {
-    const next = encodeDeleted({ deletedMs, storedMs, sizeBytes, isInline });
-    return Buffer.compare(next, value) === 0 ? [] : { key, value, next };
-  });
+  const news = garbage.flatMap(
+    ({ deletedKey: key, value, deletedMs, storedMs, sizeBytes, isInline, isMoved }) => {
+      const next = encodeDeleted({ deletedMs, storedMs, sizeBytes, isInline, ...given({ isMoved }) });
+      return Buffer.compare(next, value) === 0 ? [] : { key, value, next };
+    },
+  );
   for (let at = 0; at < news.length; at += maxRowLocks)
     await replace(context, news.slice(at, at + maxRowLocks));
 }

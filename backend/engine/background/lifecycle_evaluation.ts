@@ -1,8 +1,20 @@
 /** Evaluation of lifecycle rules on rows, which the job and the preview share. */
-import type { MakingTime, Position, RuledVersion, RuleTime } from '../../lifecycle/due.ts';
+import {
+  classesOf,
+  type ClassKinds,
+  type LifecycleAction,
+  type MakingTime,
+  type Position,
+  type RuledVersion,
+  type RuleTime,
+} from '../../lifecycle/due.ts';
+import type { LifecycleRule } from '../../lifecycle/rules.ts';
+import { localClasses } from '../buckets/check_transitions.ts';
+import { readTiers, type TierRow } from '../rows/tier_rows.ts';
 import type { EngineContext } from '../context.ts';
 import type { ReadRow } from '../read_bucket.ts';
 import type { VersionRow } from '../rows/rows.ts';
+import { isLocked } from '../versions/object_lock.ts';
 import type { NewerVersions } from './lifecycle_actions.ts';
 
 export function ruleTime(context: EngineContext, debugDayMs: number | undefined): RuleTime {
@@ -10,13 +22,49 @@ export function ruleTime(context: EngineContext, debugDayMs: number | undefined)
   return { wallMs: context.clock(), storeMs: context.state.timeMs() ?? -Infinity, debugDayMs };
 }
 
+export interface StoreClasses {
+  readonly kinds: ClassKinds;
+  readonly tiers: readonly TierRow[];
+}
+
+/** Returns the classes of the store. For rules without transitions, it reads and returns none. */
+export async function classesFor(
+  context: EngineContext,
+  rules: readonly LifecycleRule[],
+): Promise<StoreClasses> {
+  if (classesOf(rules).size === 0) return { kinds: new Map(), tiers: [] };
+  const tiers = await readTiers(context.state);
+  const kinds = [
+    ...[...localClasses(context)].map((name) => [name, 'local'] as const),
+    ...tiers.map(({ name, isRecalled }) => [name, isRecalled ? 'recalled' : 'tier'] as const),
+  ];
+  return { kinds: new Map(kinds.map(([name, kind]) => [name, kind])), tiers };
+}
+
 export function ruledVersion(
   key: string,
   row: VersionRow,
   position: Position,
-): RuledVersion & { readonly position: Position } {
-  const { mtimeMs, storedMs, sizeBytes, tags } = row;
-  return { key, mtimeMs, storedMs, sizeBytes, tags, deleteMarker: row.deleteMarker === true, position };
+): RuledVersion & { readonly position: Position; readonly storageClass: string } {
+  const { mtimeMs, storedMs, sizeBytes, tags, storageClass } = row;
+  return {
+    key,
+    mtimeMs,
+    storedMs,
+    sizeBytes,
+    tags,
+    storageClass,
+    deleteMarker: row.deleteMarker === true,
+    position,
+  };
+}
+
+/** Returns whether no expiration takes the version away, so that transitions apply. A lock can keep it for years. */
+export function staysInPlace(
+  context: EngineContext,
+  { action, row }: { readonly action: LifecycleAction | undefined; readonly row: VersionRow },
+): boolean {
+  return action === undefined || (action === 'remove' && isLocked(context, row));
 }
 
 /** Position of a version among the others of its key, and the versions on which this position depends. */

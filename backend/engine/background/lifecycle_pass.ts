@@ -1,10 +1,18 @@
 import type { Job } from '../../../base/job.ts';
 import { given } from '../../../base/given.ts';
 import { setImmediate as breathe } from 'node:timers/promises';
-import { startsWith } from '../../../s3db/key_bytes.ts';
+import { bytesEqual, startsWith } from '../../../s3db/key_bytes.ts';
 import { BackendError } from '../../errors.ts';
 import type { Authorize } from '../../backend.ts';
-import { abortsUpload, actionOf, mostKept, prefixesOf, type RuleTime } from '../../lifecycle/due.ts';
+import {
+  abortsUpload,
+  actionOf,
+  classesOf,
+  mostKept,
+  prefixesOf,
+  transitionOf,
+  type RuleTime,
+} from '../../lifecycle/due.ts';
 import { decodeLifecycle, type LifecycleRule } from '../../lifecycle/rules.ts';
 import { abortMultipartUpload } from '../uploads/abort_upload.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
@@ -14,15 +22,27 @@ import { commitMany, type Change } from '../commit_many.ts';
 import { rest } from './engine_lease.ts';
 import { changeFor, type DueVersion } from './lifecycle_actions.ts';
 import type { PassPlace } from './lifecycle_progress.ts';
-import { KeyEvaluation, ruledVersion, ruleTime, type Place } from './lifecycle_evaluation.ts';
+import {
+  classesFor,
+  KeyEvaluation,
+  ruledVersion,
+  ruleTime,
+  staysInPlace,
+  type Place,
+  type StoreClasses,
+} from './lifecycle_evaluation.ts';
 import { afterAllOf, keyOfOrdered, orderedPrefix, uploadIdOfKey, versionsOfKey } from '../rows/row_keys.ts';
 import { decodeUpload, decodeVersion, type VersionRow } from '../rows/rows.ts';
 import type { ReadRow } from '../read_bucket.ts';
+import { mapInLanes } from '../../../base/lanes.ts';
+import type { LeasedRun } from '../../lease.ts';
+import { isDamage, movesAtOnce, type Mover } from '../transitions/mover.ts';
+import { headOf } from '../versions/targets.ts';
 
-export interface PassOptions {
+export interface PassOptions extends LeasedRun {
   readonly bucket: LoadedBucket;
   readonly debugDayMs: number | undefined;
-  readonly signal: AbortSignal;
+  readonly mover: Mover;
   readonly job: Job;
   readonly rowsPerPage: number;
   /** Speed that the pass needs to end in time. Its pauses are shortened as far as it is slower. */
@@ -56,6 +76,10 @@ export class LifecyclePass {
   readonly #options: PassOptions;
   readonly #rules: readonly LifecycleRule[];
   readonly #authorize: Authorize;
+  readonly #mostKept: number;
+  #classes: StoreClasses = { kinds: new Map(), tiers: [] };
+  /** Transitions that are due among the versions evaluated so far. */
+  readonly #moves: Parameters<Mover['move']>[0][] = [];
   #wasStopped = false;
   #mustRepeat = false;
 
@@ -64,13 +88,24 @@ export class LifecyclePass {
     this.#options = options;
     const text = options.bucket.settings.get('lifecycle') ?? '[]';
     this.#rules = decodeLifecycle(text);
+    this.#mostKept = mostKept(this.#rules);
     this.#authorize = (bucket) => {
-      if (bucket.settings.get('lifecycle') !== text) throw new RulesChangedError();
+      if (bucket.settings.get('lifecycle') !== text || bucket.settings.has('migration'))
+        throw new RulesChangedError();
     };
   }
 
   async run(): Promise<PassOutcome> {
-    const { from, until } = this.#options;
+    const { from, until, bucket, job } = this.#options;
+    this.#classes = await classesFor(this.#context, this.#rules);
+    for (const name of classesOf(this.#rules)) {
+      if (!this.#classes.kinds.has(name))
+        job.failed(
+          new Error(
+            `a rule of bucket '${bucket.name}' names the storage class ${name}, which no longer exists`,
+          ),
+        );
+    }
     try {
       if (from.table === 'versions') await this.#eachPage('versions', from.after);
       if (until === undefined)
@@ -131,7 +166,7 @@ export class LifecyclePass {
       if (evaluation?.key !== key) {
         finish();
         evaluation = new KeyEvaluation(key, {
-          mostKept: mostKept(this.#rules),
+          mostKept: this.#mostKept,
           dueOf: (version, place) => this.#dueOf(key, version, place),
         });
       }
@@ -151,17 +186,39 @@ export class LifecyclePass {
       if (more.next === undefined) break;
       // The key has very many versions. Execute what is due so far, to limit the memory used.
       await this.#doAll(evaluation.takeDue());
+      await this.#moveAll();
     }
     finish();
     await this.#doAll(due);
+    await this.#moveAll();
     return next;
   }
 
   #dueOf(key: string, version: ReadRow<VersionRow>, place: Place): DueVersion | undefined {
     const { position, newer } = place;
-    const action = actionOf(this.#rules, ruledVersion(key, version.row, position), this.#now());
-    if (action === undefined) return undefined;
+    const { row } = version;
+    // Another site still needs this version, or it hasn't arrived here yet.
+    if (row.replication === 'PENDING' || row.replication === 'FAILED' || row.isAtSource === true)
+      return undefined;
     const bucket = this.#options.bucket.name;
+    const { kinds, tiers } = this.#classes;
+    const ruled = ruledVersion(key, row, position);
+    const now = this.#now();
+    const action = actionOf(this.#rules, ruled, now);
+    const storageClass = transitionOf(this.#rules, ruled, { now, kinds });
+    if (storageClass !== undefined && staysInPlace(this.#context, { action, row })) {
+      const { versionId, contentId } = row;
+      this.#moves.push({
+        ...{ bucket, key, versionId, contentId, from: row.storageClass, storageClass },
+        tier: tiers.find(({ name }) => name === storageClass),
+        authorize: this.#authorize,
+        isWanted: (target) =>
+          target.version !== undefined &&
+          bytesEqual(target.version.bytes, version.bytes) &&
+          (headOf(target)?.row.versionId === versionId) === position.newest,
+      });
+    }
+    if (action === undefined) return undefined;
     return {
       ...{ bucket, key, version, newest: position.newest, action, authorize: this.#authorize },
       ...given({ newer }),
@@ -204,12 +261,27 @@ export class LifecyclePass {
     }
   }
 
+  async #moveAll(): Promise<void> {
+    await mapInLanes(this.#moves.splice(0), movesAtOnce, async (move) => {
+      if (this.#isStopped()) return;
+      try {
+        const outcome = await this.#options.mover.move(move, this.#options);
+        if (outcome === 'stopped') this.#wasStopped = true;
+        if (outcome === 'postponed') this.#mustRepeat = true;
+      } catch (error) {
+        this.#failed(move.key, error);
+        this.#options.job.failed(error);
+      }
+    });
+  }
+
   /** Handles the failure of one key. It doesn't affect other keys and is retried by another pass. */
   #failed(key: string, error: unknown): void {
     if (error instanceof RulesChangedError) throw error;
     if (error instanceof BackendError && error.code === 'NoSuchUpload') return;
     if (error instanceof BackendError && error.code === 'NoSuchBucket') throw new RulesChangedError();
-    this.#mustRepeat = true;
+    // Damaged content waits for the next day's pass.
+    if (!isDamage(error)) this.#mustRepeat = true;
     this.#context.logger.warn(
       { err: error, bucket: this.#options.bucket.name, key },
       'could not execute a lifecycle rule; will retry',

@@ -1,7 +1,15 @@
 import { decodeRecord, encodeRecord } from '../../../base/cbor_record.ts';
 import { given } from '../../../base/given.ts';
 import type { LifecycleEffect, LifecyclePreview, LifecyclePreviewRequest } from '../../backend.ts';
-import { abortsUpload, actionOf, mostKept, prefixesOf, type RuleTime } from '../../lifecycle/due.ts';
+import {
+  abortsUpload,
+  actionOf,
+  mostKept,
+  prefixesOf,
+  transitionOf,
+  type ClassKinds,
+  type RuleTime,
+} from '../../lifecycle/due.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { readBucket } from '../read_bucket.ts';
@@ -10,7 +18,16 @@ import { decodeUpload, decodeVersion, type VersionRow } from '../rows/rows.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import { existingObject } from '../versions/targets.ts';
 import { NULL_VERSION, versioningOf } from '../versions/versioning.ts';
-import { KeyEvaluation, ruledVersion, ruleTime, type Evaluated, type Place } from './lifecycle_evaluation.ts';
+import { checkTransitions } from '../buckets/check_transitions.ts';
+import {
+  classesFor,
+  KeyEvaluation,
+  ruledVersion,
+  ruleTime,
+  staysInPlace,
+  type Evaluated,
+  type Place,
+} from './lifecycle_evaluation.ts';
 import { startsWith } from '../../../s3db/key_bytes.ts';
 
 const maxExamples = 5;
@@ -45,9 +62,13 @@ export async function previewLifecycle(
   // Everything would count as young, and the answer would promise that nothing is deleted.
   if (now.storeMs === -Infinity) refuse('ServiceUnavailable', "The store's time isn't known yet.");
   const ranges = [
-    ...prefixesOf(rules.filter((rule) => (rule.expiration ?? rule.noncurrentExpiration) !== undefined)).map(
-      (prefix) => ({ table: 'versions', prefix: orderedPrefix(bucket.name, prefix) }) as const,
-    ),
+    ...prefixesOf(
+      rules.filter(
+        (rule) =>
+          (rule.expiration ?? rule.noncurrentExpiration ?? rule.transitions ?? rule.noncurrentTransitions) !==
+          undefined,
+      ),
+    ).map((prefix) => ({ table: 'versions', prefix: orderedPrefix(bucket.name, prefix) }) as const),
     ...prefixesOf(rules.filter((rule) => rule.abortDays !== undefined)).map(
       (prefix) => ({ table: 'multipart', prefix: orderedPrefix(bucket.name, prefix) }) as const,
     ),
@@ -55,7 +76,9 @@ export async function previewLifecycle(
   const limit = Math.ceil(
     options.rowsPerPage * Math.min(1, fullPageRulesLength / JSON.stringify(rules).length),
   );
-  const tally = new Tally(context, { request, bucket, now });
+  await checkTransitions(context, rules);
+  const { kinds } = await classesFor(context, rules);
+  const tally = new Tally(context, { request, bucket, now, kinds });
   let marker = request.marker === undefined ? { range: 0 } : decodeMarker(request.marker, ranges);
   for (let scans = 0; scans < maxScans && tally.examined < limit; scans++) {
     const range = ranges[marker.range];
@@ -93,6 +116,7 @@ interface TallyOptions {
   readonly request: LifecyclePreviewRequest;
   readonly bucket: LoadedBucket;
   readonly now: RuleTime;
+  readonly kinds: ClassKinds;
 }
 
 type KeyState = Pick<Marker, 'evaluated' | 'replacesNull'>;
@@ -105,6 +129,7 @@ class Tally {
     hidden: { count: 0, bytes: 0, examples: [] },
     markers: { count: 0, bytes: 0, examples: [] },
     uploads: { count: 0, bytes: 0, examples: [] },
+    moved: { count: 0, bytes: 0, examples: [] },
     locked: { count: 0, bytes: 0, examples: [] },
   };
   readonly #context: EngineContext;
@@ -148,7 +173,13 @@ class Tally {
     let replacesNull = from.replacesNull === true;
     let nullVersion: VersionRow | undefined;
     const dueOf = ({ row }: { readonly row: VersionRow }, { position }: Place): VersionRow | undefined => {
-      const action = actionOf(request.rules, ruledVersion(key, row, position), now);
+      const ruled = ruledVersion(key, row, position);
+      const action = actionOf(request.rules, ruled, now);
+      if (
+        staysInPlace(this.#context, { action, row }) &&
+        transitionOf(request.rules, ruled, this.#options) !== undefined
+      )
+        this.#add('moved', key, row.sizeBytes);
       if (action === undefined) {
         if (row.versionId === NULL_VERSION) nullVersion = row;
         return undefined;

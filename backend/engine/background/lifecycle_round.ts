@@ -34,7 +34,7 @@ export interface DueBucket {
   readonly progress: Progress & { readonly place: PassPlace; readonly expectedRows: number };
 }
 
-export type RoundOptions = Pick<PassOptions, 'debugDayMs' | 'rowsPerPage'> & { readonly job: Job };
+export type RoundOptions = Pick<PassOptions, 'debugDayMs' | 'rowsPerPage' | 'mover'> & { readonly job: Job };
 
 /** A due bucket as the round has advanced it. */
 interface Begun extends Omit<DueBucket, 'progress'> {
@@ -91,7 +91,7 @@ export class LifecycleRound {
     const pass = new LifecyclePass(this.#context, {
       ...this.#options,
       bucket,
-      signal: run.signal,
+      ...run,
       from: begun.progress.place,
       rowsPerSecond: this.#rowsPerSecond(),
       reached: async (place, rows) => {
@@ -177,7 +177,7 @@ export async function doLifecycleTask(
   const { isStopped, mustRepeat } = await new LifecyclePass(context, {
     ...task,
     bucket,
-    signal: run.signal,
+    ...run,
     from: placeOf(order),
     until: order.optionalBytes('until'),
     rowsPerSecond: order.integer('rowsPerSecond'),

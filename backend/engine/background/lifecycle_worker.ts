@@ -21,14 +21,13 @@ import { STATE_KEYS } from '../rows/row_keys.ts';
 import { decodeBucket } from '../rows/rows.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { findBucket } from '../read_bucket.ts';
+import type { Mover, MoverOptions } from '../transitions/mover.ts';
 
 const defaultTickMs = 60_000;
 const bucketsPerScan = 1000;
 const defaultRowsPerPage = 500;
 
-export interface LifecycleOptions {
-  /** Only for tests: length of a day in rules. Actions are then due at an exact time instead of at midnight. */
-  readonly debugDayMs?: number | undefined;
+export interface LifecycleOptions extends MoverOptions {
   /** Interval between two checks for due actions. Default: a minute, or an eighth of the debug day. */
   readonly tickMs?: number | undefined;
   /** Number of rows per page. After each page, the progress is stored and the worker pauses. */
@@ -53,10 +52,18 @@ export class LifecycleWorker {
   readonly #loop: LeasedLoop;
   readonly #shared: SharedTasks;
 
-  constructor(context: EngineContext, options: LifecycleOptions & { readonly leaseMs: number }) {
-    const { debugDayMs, tickMs, leaseMs } = options;
+  constructor(
+    context: EngineContext,
+    options: LifecycleOptions & { readonly leaseMs: number; readonly mover: Mover },
+  ) {
+    const { debugDayMs, tickMs, leaseMs, mover } = options;
     this.#context = context;
-    this.#round = { debugDayMs, rowsPerPage: options.rowsPerPage ?? defaultRowsPerPage, job: this.job };
+    this.#round = {
+      debugDayMs,
+      mover,
+      rowsPerPage: options.rowsPerPage ?? defaultRowsPerPage,
+      job: this.job,
+    };
     this.#debugDayMs = debugDayMs;
     this.#shared = new SharedTasks(context, {
       job: 'lifecycle',
@@ -117,7 +124,8 @@ export class LifecycleWorker {
       if (!(await mayWork(run))) return false;
       for (const { value } of page.items) {
         const { name, settingPlaces } = decodeBucket(value);
-        if (!settingPlaces.has('lifecycle')) continue;
+        // Until a migration has finished, versions are missing, so rules would misjudge the others.
+        if (!settingPlaces.has('lifecycle') || settingPlaces.has('migration')) continue;
         const bucket = (await findBucket(this.#context, name))?.row;
         if (bucket?.settings.has('lifecycle') !== true) continue;
         present.add(Buffer.from(bucket.id).toString('hex'));

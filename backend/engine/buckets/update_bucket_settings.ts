@@ -6,6 +6,8 @@ import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { encodeBucket } from '../rows/rows.ts';
 import { bucketUnchanged, readBucket } from '../read_bucket.ts';
+import { decodeLifecycle } from '../../lifecycle/rules.ts';
+import { checkTransitions } from './check_transitions.ts';
 
 /**
  * Sets and deletes settings of a bucket in one batch. Writers that have read the old bucket row fail to commit and must
@@ -20,10 +22,12 @@ export async function updateBucketSettings(
     const bucket = await readBucket(context, request);
     const changes = Object.entries(request.change(bucket.row)) as [BucketSetting, string | undefined][];
     await checkReplication(context, new Map(changes).get('replication'));
+    const rules = decodeLifecycle(new Map(changes).get('lifecycle') ?? '[]');
+    const tiersExist = await checkTransitions(context, rules);
     const { places, operations } = changeSettings(bucket.row, changes);
     const value = encodeBucket({ ...bucket.row, settingPlaces: places });
     return {
-      conditions: [bucketUnchanged(bucket)],
+      conditions: [bucketUnchanged(bucket), ...tiersExist],
       operations: [...operations, { type: 'put', table: 'buckets', key: bucket.key, value }],
       // Lifecycle rules delete objects, and a setting such as a policy may be what forbids their deletion.
       freesSpace: changes.every(([name, text]) => name === 'lifecycle' || text === undefined),

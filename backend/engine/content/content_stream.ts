@@ -285,7 +285,7 @@ function piecesOf(row: ContentRow, range: ByteRange): Piece[] {
   return pieces;
 }
 
-function checksumOfPart({ checksum }: ContentRow, part: PartOfContent): ExpectedChecksum | undefined {
+export function checksumOfPart({ checksum }: ContentRow, part: PartOfContent): ExpectedChecksum | undefined {
   if (checksum === undefined || part.checksum === undefined) return undefined;
   return { algorithm: checksum.algorithm, value: Buffer.from(part.checksum).toString('base64') };
 }

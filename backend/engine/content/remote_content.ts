@@ -1,17 +1,48 @@
 import type { ReadStored } from '../../data_store.ts';
+import { FrameCipher } from '../../encryption/frame_cipher.ts';
+import { readFrames } from '../../frames/frame_reader.ts';
+import { FrameWriter } from '../../frames/frame_writer.ts';
+import { sealedBytes } from '../../frames/geometry.ts';
 import type { EngineContext } from '../context.ts';
-import type { RemotePlace } from '../rows/rows.ts';
+import type { Envelope, RemotePlace } from '../rows/rows.ts';
 
-/** Returns the reader of stored bytes that are in a remote. It throws RemoteError if the object there was replaced. */
+/**
+ * Returns the reader of stored bytes that are in a remote. If the object there was replaced, it throws RemoteError, or
+ * ContentMismatchError in a tier.
+ * @param place `isUrgent`: whether a client waits for the bytes (default true)
+ */
 export function remoteReader(
   context: Pick<EngineContext, 'remotes'>,
-  place: RemotePlace,
+  place: RemotePlace & { readonly isUrgent?: boolean },
   signal: AbortSignal | undefined,
 ): ReadStored {
-  return async ({ offset, lengthBytes }) => {
-    const bucket = await context.remotes.bucket(place, { isUrgent: true });
-    const { key, versionId, etag: ifMatch } = place;
+  const { key, versionId, envelope, isUrgent = true } = place;
+  // An envelope proves more than an ETag, which changes when the tier's bucket is copied.
+  const ifMatch = envelope === undefined ? place.etag : undefined;
+  const read: ReadStored = async ({ offset, lengthBytes }) => {
+    const bucket = await context.remotes.bucket(place, { isUrgent });
     const range = { offset: (place.offset ?? 0) + offset, lengthBytes };
     return (await bucket.get({ key, versionId, ifMatch, range, signal })).body;
   };
+  if (envelope === undefined) return read;
+  const { secret, frameBytes, sizeBytes } = envelope;
+  const row = { frameBytes, storedBytes: envelopeBytes(envelope), key: { wrapped: secret } };
+  return (range) => readFrames({ sizeBytes, row, cipher: cipherOf(envelope), read }, range);
+}
+
+/** Returns the bytes of a tier's object. */
+export function intoEnvelope(
+  stored: AsyncIterable<Uint8Array>,
+  envelope: Envelope,
+): AsyncIterable<Uint8Array> {
+  return new FrameWriter({ ...envelope, cipher: cipherOf(envelope), compressor: undefined }).pass(stored);
+}
+
+export function envelopeBytes({ sizeBytes, frameBytes }: Envelope): number {
+  return sealedBytes(sizeBytes, frameBytes);
+}
+
+function cipherOf({ secret }: Envelope): FrameCipher {
+  // No other object has this key, so the frames need no content ID.
+  return new FrameCipher(secret, new Uint8Array(32));
 }

@@ -101,6 +101,17 @@ export interface RemotePlace {
   readonly offset?: number;
   /** Whether the object belongs to the source of a migration, where nothing is ever deleted. */
   readonly isSource?: true;
+  /** Present in a tier. */
+  readonly envelope?: Envelope;
+}
+
+/** Encryption that a tier's object has around the stored bytes, so that each frame that comes back can be verified. */
+export interface Envelope {
+  /** Random AES key of this one object. */
+  readonly secret: Uint8Array;
+  readonly frameBytes: number;
+  /** Number of the stored bytes inside. */
+  readonly sizeBytes: number;
 }
 
 /** Part of a multipart object. Its bytes have their own content row. */
@@ -118,6 +129,8 @@ export interface ContentRow {
   /** Location of the bytes. Absent if they are in parts or in a remote. */
   readonly locator?: Uint8Array;
   readonly remote?: RemotePlace;
+  /** Name of the tier that has the bytes, or those of all parts. */
+  readonly tier?: string;
   readonly parts?: readonly PartOfContent[];
   /** How the stored bytes were compressed and encrypted. Absent if they are stored unchanged. */
   readonly sealed?: SealedRow;
@@ -178,6 +191,8 @@ export interface DeletedRow {
   readonly sizeBytes?: number;
   /** Whether all of the content is in the metadata. Looked up with the size, but not by earlier versions. */
   readonly isInline?: boolean;
+  /** Whether a transition has replaced the content by a copy. */
+  readonly isMoved?: true;
 }
 
 /**
@@ -287,6 +302,7 @@ function replicationOf(fields: RecordFields): VersionRow['replication'] {
 }
 
 function remoteOf(fields: RecordFields): RemotePlace {
+  const envelope = fields.optionalMap('envelope');
   return {
     remote: fields.text('remote'),
     bucket: fields.text('bucket'),
@@ -294,11 +310,19 @@ function remoteOf(fields: RecordFields): RemotePlace {
     etag: fields.text('etag'),
     ...given({ versionId: fields.optionalText('versionId'), offset: fields.optionalInteger('offset') }),
     ...(fields.has('isSource') ? { isSource: true } : {}),
+    ...(envelope && {
+      envelope: {
+        secret: envelope.bytes('secret'),
+        frameBytes: envelope.integer('frameBytes'),
+        sizeBytes: envelope.integer('sizeBytes'),
+      },
+    }),
   };
 }
 
 export function encodeContent(row: ContentRow): Uint8Array {
-  return encodeRecord(row.remote === undefined ? VERSION : EXTENDED, {
+  const isExtended = (row.remote ?? row.tier ?? row.sealed?.key?.boundTo) !== undefined;
+  return encodeRecord(isExtended ? EXTENDED : VERSION, {
     ...row,
     parts: row.parts?.map((part) => [
       part.contentId,
@@ -325,7 +349,7 @@ export function decodeContent(bytes: Uint8Array): ContentRow {
   }
   return {
     sizeBytes: fields.integer('sizeBytes'),
-    ...given({ locator, remote: remote && remoteOf(remote) }),
+    ...given({ locator, remote: remote && remoteOf(remote), tier: fields.optionalText('tier') }),
     ...(parts === undefined ? {} : { parts: parts.map(partOf) }),
     ...(sealed === undefined ? {} : { sealed: sealedOf(sealed) }),
     ...(sse === undefined ? {} : { sse: sseOf(sse) }),
@@ -395,6 +419,7 @@ export function decodeDeleted(bytes: Uint8Array): DeletedRow {
   return {
     deletedMs: fields.integer('deletedMs'),
     ...given({ storedMs, sizeBytes, isInline }),
+    ...(fields.has('isMoved') ? { isMoved: true } : {}),
   };
 }
 

@@ -75,9 +75,10 @@ async function readLayout(call: Call): Promise<ObjectLayout> {
 }
 
 function partLines(part: PartLayout): string[] {
-  const { erasure_code: code, shards = [] } = part;
+  const { erasure_code: code, remote, shards = [] } = part;
   const places = {
     file: 'in a file',
+    remote: `at remote ${remote?.name ?? ''} as ${JSON.stringify(`${remote?.bucket ?? ''}/${remote?.key ?? ''}`)}`,
     inline: 'inline in the metadata',
     shards: `in ${code?.data ?? 0} + ${code?.parity ?? 0} shards`,
   };

@@ -14,7 +14,9 @@ async function start(backend: 'filesystem' | 'distributed') {
 
 it('lists, pauses and runs the jobs of the filesystem backend', async () => {
   const { admin, jobs, job } = await start('filesystem');
-  expect((await jobs()).map(({ name }) => name).join(' ')).toBe('access-log gc lifecycle orphan-audit usage');
+  expect((await jobs()).map(({ name }) => name).join(' ')).toBe(
+    'access-log gc lifecycle orphan-audit tiers usage',
+  );
   await expect
     .poll(() => job('lifecycle'))
     .toMatchObject({ state: 'idle', last_run: expect.any(String) as string });
