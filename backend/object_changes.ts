@@ -9,6 +9,8 @@ export type ObjectEvent =
   | 'ObjectCreated:CompleteMultipartUpload'
   | 'ObjectRemoved:Delete'
   | 'ObjectRemoved:DeleteMarkerCreated'
+  | 'Replication:OperationCompletedReplication'
+  | 'Replication:OperationFailedReplication'
   | 'LifecycleExpiration:Delete'
   | 'LifecycleExpiration:DeleteMarkerCreated';
 

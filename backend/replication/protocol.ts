@@ -14,7 +14,7 @@ export const PROBE_HEADER = 'x-s3d-replication';
  * Header that describes a version, in the form of a query string. It is sent with PutObject, the calls of a multipart
  * upload, DeleteObject (a marker) and PutObjectTagging (later changes of tags and lock).
  */
-export const REPLICA_HEADER = 'x-s3d-replica';
+export const REPLICA_HEADER = 'x-amz-s3d-replica';
 
 /** Returns the bucket's ID, by which a sender notices that a remote leads back to its own bucket. */
 export function probeAnswer(bucket: Pick<Bucket, 'id'>): string {

@@ -1,5 +1,6 @@
 import type { RemoteUses } from '../../backend/remotes/remote.ts';
 import { tiersOfRemote } from '../../backend/engine/transitions/tiers.ts';
+import { replicationUses } from '../../backend/replication/routes.ts';
 
 /** Everything that can keep a remote from being removed. */
-export const remoteUses: readonly RemoteUses[] = [tiersOfRemote];
+export const remoteUses: readonly RemoteUses[] = [replicationUses, tiersOfRemote];

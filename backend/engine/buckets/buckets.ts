@@ -13,6 +13,7 @@ import type { Condition } from '../../../s3db/database.ts';
 import { changeSettings, loadSettings } from '../bucket_settings.ts';
 import { isEncryptedAtRest } from '../content/protection.ts';
 import { checkBucketName } from './bucket_names.ts';
+import { restartRoutes } from '../versions/replication_queue.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
@@ -216,6 +217,7 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
         ...changeSettings(bucket.row, everySettingGone(bucket.row)).operations,
         { type: 'delete', table: 'buckets', key: bucket.key },
         noteEndedBucket(bucket.row),
+        ...restartRoutes(context, bucket.row, undefined),
       ],
       freesSpace: true,
       result: bucket.row,

@@ -6,6 +6,7 @@ import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { encodeBucket } from '../rows/rows.ts';
 import { bucketUnchanged, readBucket } from '../read_bucket.ts';
+import { restartRoutes } from '../versions/replication_queue.ts';
 import { decodeLifecycle } from '../../lifecycle/rules.ts';
 import { checkTransitions } from './check_transitions.ts';
 
@@ -25,10 +26,13 @@ export async function updateBucketSettings(
     const rules = decodeLifecycle(new Map(changes).get('lifecycle') ?? '[]');
     const tiersExist = await checkTransitions(context, rules);
     const { places, operations } = changeSettings(bucket.row, changes);
+    const routes = changes.flatMap(([name, text]) =>
+      name === 'replication' ? restartRoutes(context, bucket.row, text) : [],
+    );
     const value = encodeBucket({ ...bucket.row, settingPlaces: places });
     return {
       conditions: [bucketUnchanged(bucket), ...tiersExist],
-      operations: [...operations, { type: 'put', table: 'buckets', key: bucket.key, value }],
+      operations: [...operations, ...routes, { type: 'put', table: 'buckets', key: bucket.key, value }],
       // Lifecycle rules delete objects, and a setting such as a policy may be what forbids their deletion.
       freesSpace: changes.every(([name, text]) => name === 'lifecycle' || text === undefined),
       result: undefined,

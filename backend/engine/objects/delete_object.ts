@@ -73,7 +73,7 @@ async function hide(context: EngineContext, request: DeleteObjectRequest): Promi
   const isMissing = request.preconditions?.ifMatch !== undefined && target.current === undefined;
   checkDeletePreconditions(request.preconditions, isMissing ? undefined : head?.row);
   if (head === undefined && request.preconditions !== undefined) return { ...nothing, result: {} };
-  const change = await markDeleted(context, target, request.foreign);
+  const change = await markDeleted(context, target, request);
   const shown = { versionId: NULL_VERSION, ...shownVersionId(change.row) };
   return {
     ...change,

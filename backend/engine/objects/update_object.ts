@@ -1,7 +1,8 @@
 import { given } from '../../../base/given.ts';
 import type { Bucket, ObjectLock, ObjectUpdated, UpdateObjectRequest } from '../../backend.ts';
 import type { EngineContext } from '../context.ts';
-import { checkRetentionChange, requireLockOf } from '../versions/object_lock.ts';
+import { mergeAttributes } from '../versions/attributes.ts';
+import { checkInFuture, checkRetentionChange, requireLockOf } from '../versions/object_lock.ts';
 import type { VersionRow } from '../rows/rows.ts';
 import { updateVersion } from '../versions/update_version.ts';
 
@@ -16,7 +17,9 @@ export async function updateObject(
 ): Promise<ObjectUpdated> {
   return updateVersion(context, {
     ...request,
+    isReplicated: request.foreign !== undefined,
     change: (bucket, row) => {
+      if (request.foreign !== undefined) return merged(context, request, { bucket, row });
       const lock = lockAfter(context, request, { bucket, row });
       const tags = request.tags ?? row.tags;
       const { lock: _lock, tags: _tags, ...rest } = row;
@@ -27,6 +30,19 @@ export async function updateObject(
       };
     },
   });
+}
+
+/** Takes the newer changes of another store. Whatever times it claims, it can weaken no more than a client could. */
+function merged(
+  context: EngineContext,
+  { key, tags, foreign, bypassGovernance }: UpdateObjectRequest,
+  version: { readonly bucket: Bucket; readonly row: VersionRow },
+): VersionRow {
+  const attributes = mergeAttributes(version.row, { ...foreign, ...given({ tags }) });
+  if (attributes.lock !== undefined) requireLockOf(version.bucket);
+  checkRetentionChange(context, { key, ...version }, { to: attributes.lock?.retention, bypassGovernance });
+  const { lock: _lock, tags: _tags, ...rest } = version.row;
+  return { ...rest, ...attributes };
 }
 
 function lockAfter(
@@ -41,6 +57,7 @@ function lockAfter(
   const lock = legalHold === undefined ? { ...before } : { ...before, legalHold };
   if (retention === undefined) return lock;
   const to = retention === 'none' ? undefined : retention;
+  if (to !== undefined) checkInFuture(context, to);
   checkRetentionChange(context, { key, ...version }, { to, bypassGovernance });
   const { retention: _, ...rest } = lock;
   return to === undefined ? rest : { ...rest, retention: to };

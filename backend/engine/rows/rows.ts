@@ -12,6 +12,7 @@ import type {
   SystemMetadata,
   Tags,
 } from '../../backend.ts';
+import type { ChangeTimes } from '../../requests/foreign.ts';
 import { checksumAlgorithms } from '../../checksums/checksums.ts';
 import { sseOf, type SseRow } from '../../encryption/sse_row.ts';
 import { sealedOf, sealedRecord, type SealedRow } from '../../frames/sealed_row.ts';
@@ -85,9 +86,23 @@ export interface VersionRow {
    * batches that rely on the history as it was, such as one that makes the second version the newest.
    */
   readonly insertions?: number;
+  /** `REPLICA`, or else the worst status of `copies`. */
   readonly replication?: (typeof replicationStatuses)[number];
+  readonly copies?: readonly Copy[];
+  readonly changedMs?: ChangeTimes;
+  /** Whether this is a delete marker that a lifecycle rule made. Such markers aren't replicated. */
+  readonly isExpiry?: true;
   /** Whether the bytes are still at the source of a migration. */
   readonly isAtSource?: true;
+}
+
+/** State of a version at one destination of replication. It has an entry in the queue unless it is `COMPLETED`. */
+export interface Copy {
+  readonly remote: string;
+  readonly destination: string;
+  readonly status: 'PENDING' | 'COMPLETED' | 'FAILED';
+  /** ID at the destination. Absent until the version has arrived. */
+  readonly versionId?: string;
 }
 
 /** Object in a remote that has the stored bytes of some content. */
@@ -277,7 +292,13 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
       : { checksum: { algorithm: algorithmOf(checksum), type: typeOf(checksum) } }),
     ...given({ acl }),
     ...(fields.has('deleteMarker') && fields.boolean('deleteMarker') ? { deleteMarker: true } : {}),
-    ...given({ nullMtimeMs, replication: replicationOf(fields) }),
+    ...given({
+      nullMtimeMs,
+      replication: replicationOf(fields, 'replication'),
+      copies: fields.optionalArray('copies')?.map(copyOf),
+      changedMs: changeTimesOf(fields.optionalMap('changedMs')),
+    }),
+    ...(fields.has('isExpiry') ? { isExpiry: true } : {}),
     ...marksOf(fields),
     ...(fields.version === EXTENDED ? extensionsOf(fields) : {}),
   };
@@ -294,8 +315,30 @@ function extensionsOf(fields: RecordFields): Partial<VersionRow> {
   };
 }
 
-function replicationOf(fields: RecordFields): VersionRow['replication'] {
-  const name = fields.optionalText('replication');
+function copyOf(value: unknown): Copy {
+  const fields = new RecordFields('version', VERSION, value);
+  const status = replicationOf(fields, 'status');
+  if (status === undefined || status === 'REPLICA')
+    throw new CorruptRecordError('a copy has no valid status');
+  return {
+    remote: fields.text('remote'),
+    destination: fields.text('destination'),
+    status,
+    ...given({ versionId: fields.optionalText('versionId') }),
+  };
+}
+
+function changeTimesOf(fields: RecordFields | undefined): ChangeTimes | undefined {
+  if (fields === undefined) return undefined;
+  return given({
+    tags: fields.optionalInteger('tags'),
+    retention: fields.optionalInteger('retention'),
+    legalHold: fields.optionalInteger('legalHold'),
+  });
+}
+
+function replicationOf(fields: RecordFields, field: string): VersionRow['replication'] {
+  const name = fields.optionalText(field);
   const status = replicationStatuses.find((known) => known === name);
   if (status !== name) throw new CorruptRecordError(`no replication status is called ${String(name)}`);
   return status;

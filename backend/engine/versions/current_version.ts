@@ -8,6 +8,7 @@ import { versionKey } from '../rows/row_keys.ts';
 import { encodeContent, encodeVersion, type ContentRow, type VersionRow } from '../rows/rows.ts';
 import { headAbove, putHead } from './heads.ts';
 import { insertVersion } from './insert_version.ts';
+import { queueNew } from './replication_queue.ts';
 import { dropVersion, type NewHead, type VersionChange, type VersionFields } from './version_change.ts';
 import { headOf, readNull, unchanged, type Target } from './targets.ts';
 import { rowUnchanged } from '../read_bucket.ts';
@@ -84,12 +85,16 @@ export async function replaceCurrent(
   };
 }
 
-/** Returns the operations that make a delete marker the newest version of the key, or insert a foreign one. */
+/**
+ * Returns the operations that make a delete marker the newest version of the key, or insert a foreign one.
+ * @param request absent if a lifecycle rule makes the marker
+ */
 export async function markDeleted(
   context: EngineContext,
   target: Target,
-  foreign?: ForeignVersion,
+  request?: { readonly foreign?: ForeignVersion },
 ): Promise<VersionChange> {
+  const foreign = request?.foreign;
   const fields: VersionFields = {
     contentId: new Uint8Array(0),
     sizeBytes: 0,
@@ -97,6 +102,7 @@ export async function markDeleted(
     owner: target.bucket.row.owner,
     storageClass: STANDARD,
     deleteMarker: true,
+    ...(request === undefined ? { isExpiry: true } : {}),
   };
   return foreign === undefined
     ? putOnTop(context, target, () => fields)
@@ -119,13 +125,13 @@ async function putOnTop(
   const { id: bucketId, name: bucket } = target.bucket.row;
   const enabled = versioningOf(target.bucket.row) === 'Enabled';
   const replaced = enabled ? noVersion : await nullVersion(context, target);
-  const row: VersionRow = {
+  const { row, operations: entries } = queueNew(context, target, {
     ...versionAt(mtimeMs),
     bucketId,
     mtimeMs,
     ...storedAt(context, mtimeMs),
     versionId: enabled ? mintVersionId(context, mtimeMs) : NULL_VERSION,
-  };
+  });
   const key = versionKey(bucket, { key: target.key, mtimeMs });
   const objects = row.deleteMarker === true ? 0 : 1;
   const head = headAbove(row, newest);
@@ -141,6 +147,7 @@ async function putOnTop(
       ...replaced.operations,
       ...putHead(target, head),
       { type: 'put', table: 'versions', key, value: encodeVersion(row) },
+      ...entries,
     ],
   };
 }

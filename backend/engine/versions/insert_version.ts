@@ -10,6 +10,7 @@ import { storedAt } from '../store_time.ts';
 import { makeGarbage, type NewHead, type VersionFields } from './version_change.ts';
 import { headAbove, putHead, rewriteVersion } from './heads.ts';
 import { lockAt, requireLockOf } from './object_lock.ts';
+import { queueNew } from './replication_queue.ts';
 import { headOf, readNamed, readNull, readRow, unchanged, type Target } from './targets.ts';
 import { isOwnId, isPossibleId } from './version_ids.ts';
 import { NULL_VERSION, versioningOf } from './versioning.ts';
@@ -114,7 +115,9 @@ function rowOf(
   const lock = kind === 'replica' ? lockAt(bucket, foreign.lock, mtimeMs) : foreign.lock;
   return {
     ...fields,
-    ...(fields.deleteMarker === true ? {} : given({ etag: foreign.etag, lock })),
+    ...(fields.deleteMarker === true
+      ? {}
+      : given({ etag: foreign.etag, lock, changedMs: foreign.changedMs })),
     bucketId: bucket.id,
     versionId,
     mtimeMs,
@@ -125,7 +128,8 @@ function rowOf(
   };
 }
 
-async function insert(context: EngineContext, target: Target, row: VersionRow): Promise<NewHead> {
+async function insert(context: EngineContext, target: Target, version: VersionRow): Promise<NewHead> {
+  const { row, operations: entries } = queueNew(context, target, version);
   // A row key without a tie-breaker sorts before all others of its millisecond, so such a version gets one now.
   const tied = await readPlainAt(context, target, row.mtimeMs);
   const head = headAfter(headOf(target)?.row, { row, tied: tied?.row });
@@ -143,6 +147,7 @@ async function insert(context: EngineContext, target: Target, row: VersionRow): 
           ]),
       ...putIndexed(target, row),
       ...putHead(target, head),
+      ...entries,
       ...(isOwnId(row.versionId) ? [] : allowForeignIds(target)),
     ],
   };

@@ -62,7 +62,7 @@ export function checkRemovable(
 /**
  * Checks a change of the retention. Anyone who may set a retention can extend an active one. Any other change of an
  * active retention needs the permission to bypass GOVERNANCE, and is impossible under COMPLIANCE.
- * @throws BackendError AccessDenied, InvalidArgument
+ * @throws BackendError AccessDenied
  */
 export function checkRetentionChange(
   context: Pick<EngineContext, 'lockClock'>,
@@ -70,7 +70,6 @@ export function checkRetentionChange(
   change: { readonly to: Retention | undefined; readonly bypassGovernance: Authorize | undefined },
 ): void {
   const { to, bypassGovernance } = change;
-  if (to !== undefined) checkInFuture(context, to);
   const from = inForce(context, version.row.lock?.retention);
   if (from === undefined) return;
   if (to?.mode === from.mode && to.untilMs >= from.untilMs) return;
@@ -78,14 +77,16 @@ export function checkRetentionChange(
   bypassGovernance(version.bucket, existingObject(version.key, version.row));
 }
 
-function inForce(
+/** Returns the retention unless it has ended. */
+export function inForce(
   context: Pick<EngineContext, 'lockClock'>,
   retention: Retention | undefined,
 ): Retention | undefined {
   return retention !== undefined && retention.untilMs > context.lockClock.nowMs() ? retention : undefined;
 }
 
-function checkInFuture(context: Pick<EngineContext, 'lockClock'>, retention: Retention): void {
+/** @throws BackendError InvalidArgument */
+export function checkInFuture(context: Pick<EngineContext, 'lockClock'>, retention: Retention): void {
   if (retention.untilMs > context.lockClock.nowMs()) return;
   refuse('InvalidArgument', 'The retain until date must be in the future!', {
     ArgumentName: 'RetainUntilDate',

@@ -2,6 +2,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Bucket } from '../../backend.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
+import { stampChanges } from './attributes.ts';
+import { queueChanged } from './replication_queue.ts';
 import { rewriteVersion } from './heads.ts';
 import { currentOf, objectOf } from './find_version.ts';
 import { checkKey } from '../object_keys.ts';
@@ -12,6 +14,8 @@ import { versioningOf } from './versioning.ts';
 
 interface VersionUpdate extends TargetName {
   readonly versionId?: string;
+  /** Whether another store made the change. It then has its times, and isn't sent back. */
+  readonly isReplicated?: boolean;
   /** Returns the changed row. Throws to refuse. Called again if another writer changed the version first. */
   readonly change: (bucket: Bucket, row: VersionRow) => VersionRow;
 }
@@ -34,11 +38,18 @@ export async function updateVersion(
         : await readNamed(context, { ...request, versionId });
     const bucket = target.bucket.row;
     const changed = request.change(bucket, row);
+    const needsTimes =
+      request.isReplicated !== true && (row.replication !== undefined || bucket.settings.has('replication'));
+    const stamped = needsTimes ? stampChanges(changed, { before: row, nowMs: context.clock() }) : undefined;
+    const queued = stamped && queueChanged(context, target, { before: row, row: stamped });
     return {
       conditions,
       // The end of a legal hold or of a retention must be possible, or the version can't be deleted.
       freesSpace: !isDeepStrictEqual(changed.lock, row.lock) && row.lock !== undefined,
-      operations: rewriteVersion(target, changed).operations,
+      operations: [
+        ...rewriteVersion(target, queued?.row ?? changed).operations,
+        ...(queued?.operations ?? []),
+      ],
       result: versioningOf(bucket) === 'Never' ? {} : { versionId: row.versionId },
     };
   });

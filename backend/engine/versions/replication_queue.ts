@@ -1,0 +1,127 @@
+import { given } from '../../../base/given.ts';
+import type { Operation } from '../../../s3db/database.ts';
+import type { Bucket } from '../../backend.ts';
+import { routesOf, ruleFor, rulesOf, type Route } from '../../replication_configuration.ts';
+import type { EngineContext } from '../context.ts';
+import { backfillKey, encodeReplicationRow, entryKey, progressKey } from '../rows/replication_rows.ts';
+import type { Copy, VersionRow } from '../rows/rows.ts';
+import type { Target } from './targets.ts';
+
+/** The row of a version, and the queue entries that must be stored in the same batch. */
+export interface Queued {
+  readonly row: VersionRow;
+  readonly operations: readonly Operation[];
+}
+
+export function copyOn(route: Route, row: VersionRow): Copy | undefined {
+  return row.copies?.find((copy) => copy.remote === route.remote && copy.destination === route.destination);
+}
+
+/** Returns whether the copy has an entry in the queue. */
+export function isWaiting(copy: Copy | undefined): boolean {
+  return copy !== undefined && copy.status !== 'COMPLETED';
+}
+
+/** Returns the row with another state of one copy, and the status that follows. No `status` forgets the copy. */
+export function withCopy(
+  row: VersionRow,
+  change: { route: Route; status: Copy['status'] | undefined; versionId: string | undefined },
+): VersionRow {
+  const { route, status, versionId } = change;
+  const { copies: before = [], replication, ...rest } = row;
+  const replaced = copyOn(route, row);
+  const copies = before.filter((copy) => copy !== replaced);
+  const { remote, destination } = route;
+  if (status !== undefined) copies.push({ remote, destination, status, ...given({ versionId }) });
+  const worst = (['FAILED', 'PENDING', 'COMPLETED'] as const).find((one) =>
+    copies.some((copy) => copy.status === one),
+  );
+  return {
+    ...rest,
+    ...(copies.length === 0 ? {} : { copies }),
+    ...given({ replication: replication === 'REPLICA' ? replication : worst }),
+  };
+}
+
+/**
+ * Queues a version on a route. An entry that it already has stays, with its age.
+ * @param version.copyId ID of the copy that only needs the tags and lock. Absent: the whole version is sent.
+ */
+export function enqueue(
+  context: Pick<EngineContext, 'clock'>,
+  version: { route: Route; key: string; row: VersionRow; copyId?: string | undefined },
+): Queued {
+  const { route, key, row, copyId } = version;
+  const copy = copyOn(route, row);
+  const isRepeat = copyId === undefined && copy?.versionId !== undefined;
+  if (isWaiting(copy) && !isRepeat) return { row, operations: [] };
+  const value = encodeReplicationRow({
+    key,
+    versionId: row.versionId,
+    sizeBytes: copyId === undefined ? row.sizeBytes : 0,
+    queuedMs: Math.floor(context.clock()),
+    ...(isRepeat ? { isRepeat } : {}),
+  });
+  return {
+    row: withCopy(row, { route, status: 'PENDING', versionId: copyId }),
+    operations: [{ type: 'put', table: 'state', key: entryKey(route, version), value }],
+  };
+}
+
+/** Queues a new version on each route whose rules select it. Replicas aren't passed on, so no loop can form. */
+export function queueNew(context: EngineContext, { bucket, key }: Target, row: VersionRow): Queued {
+  let queued: Queued = { row, operations: [] };
+  if (row.replication === 'REPLICA') return queued;
+  for (const route of routesOf(bucket.row)) {
+    if (ruleFor(rulesOf(bucket.row, route), { key, row }) === undefined) continue;
+    queued = joined(queued, enqueue(context, { route, key, row: queued.row }));
+  }
+  return queued;
+}
+
+/** Queues a version whose tags or lock a client has changed. */
+export function queueChanged(
+  context: EngineContext,
+  { bucket, key }: Target,
+  { before, row }: { readonly before: VersionRow; readonly row: VersionRow },
+): Queued {
+  let queued: Queued = { row, operations: [] };
+  const isReplica = row.replication === 'REPLICA';
+  for (const route of routesOf(bucket.row)) {
+    const rules = rulesOf(bucket.row, route);
+    const [rule, ruleBefore] = [ruleFor(rules, { key, row }), ruleFor(rules, { key, row: before })];
+    const copy = copyOn(route, row);
+    // A version that matched before and has no copy is older than the rule.
+    const isWanted = isReplica
+      ? (rule ?? ruleBefore)?.replicaModifications === true
+      : copy !== undefined || (rule !== undefined && ruleBefore === undefined);
+    if (!isWanted) continue;
+    const copyId = isReplica && copy === undefined ? row.versionId : copy?.versionId;
+    queued = joined(queued, enqueue(context, { route, key, row: queued.row, copyId }));
+  }
+  return queued;
+}
+
+/** Returns the operations for a change of the bucket's rules: they end all backoff and start the backfills. */
+export function restartRoutes(context: EngineContext, before: Bucket, text: string | undefined): Operation[] {
+  const settings: Bucket['settings'] = new Map(text === undefined ? [] : [['replication', text]]);
+  const after = { name: before.name, settings };
+  const value = encodeReplicationRow({ epoch: mintEpoch(context) });
+  const ended = routesOf(before).flatMap((route) => [progressKey(route), backfillKey(route)]);
+  const begun = routesOf(after).flatMap((route) => [
+    progressKey(route),
+    ...(rulesOf(after, route).some((rule) => rule.existingObjects === true) ? [backfillKey(route)] : []),
+  ]);
+  return [
+    ...ended.map((key): Operation => ({ type: 'delete', table: 'state', key })),
+    ...begun.map((key): Operation => ({ type: 'put', table: 'state', key, value })),
+  ];
+}
+
+export function mintEpoch(context: Pick<EngineContext, 'randomBytes'>): string {
+  return Buffer.from(context.randomBytes(8)).toString('hex');
+}
+
+function joined(first: Queued, second: Queued): Queued {
+  return { row: second.row, operations: [...first.operations, ...second.operations] };
+}

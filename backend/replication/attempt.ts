@@ -1,0 +1,121 @@
+import { backoffMs } from '../../base/backoff.ts';
+import { essential } from '../../s3db/database.ts';
+import { contentOf } from '../engine/content/find_content.ts';
+import type { EngineContext } from '../engine/context.ts';
+import {
+  decodeEntry,
+  encodeReplicationRow,
+  type Failure,
+  type QueueEntry,
+} from '../engine/rows/replication_rows.ts';
+import type { ContentRow, VersionRow } from '../engine/rows/rows.ts';
+import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
+import { RemoteError } from '../remotes/remote.ts';
+import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
+import type { Row } from '../state_rows.ts';
+import type { Destination } from './destination.ts';
+import type { LocalVersion } from './local_versions.ts';
+import type { Result } from './results.ts';
+import { sendToOther } from './send_to_other.ts';
+import { sendToS3d } from './send_to_s3d.ts';
+import { abortLeftover, type Transfer } from './upload.ts';
+
+const afterOutage = { firstMs: 500, maxMs: 60_000 };
+const afterRefusal = { firstMs: 30_000, maxMs: 900_000 };
+const maxMessageLength = 500;
+
+interface Attempt {
+  readonly route: Route;
+  readonly stored: Row;
+  readonly local: LocalVersion;
+  /** The destination, or why it refuses all versions. */
+  readonly destination: Destination | RemoteError;
+  readonly epoch: string;
+  readonly signal: AbortSignal;
+}
+
+class CustomerKeyError extends Error {
+  override readonly message = "objects with SSE-C aren't replicated, because only their client has the key";
+}
+
+/** Returns whether the entry's backoff has ended. */
+export function isDue({ failure }: QueueEntry, now: { epoch: string; nowMs: number }): boolean {
+  if (failure?.epoch !== now.epoch) return true;
+  if (failure.isPermanent) return false;
+  const pauseMs = backoffMs(failure.attempts - 1, failure.isRefusal ? afterRefusal : afterOutage);
+  // A clock that was set back must not prolong the pause.
+  return Math.abs(now.nowMs - failure.atMs) >= pauseMs;
+}
+
+/** Sends a queued version once. Throws only if the signal aborts. */
+export async function attemptToSend(context: EngineContext, attempt: Attempt): Promise<Result> {
+  const { route, local, destination, signal } = attempt;
+  const {
+    key,
+    version: { row },
+  } = local;
+  let { stored } = attempt;
+  const remember: Transfer['remember'] = async (fields) => {
+    const place = { table: 'state', key: stored.key } as const;
+    const value = encodeReplicationRow({ ...decodeEntry(stored.value), ...fields });
+    await context.state.batch({
+      conditions: [{ ...place, equals: stored.value }, essential],
+      operations: [{ type: 'put', ...place, value }],
+    });
+    stored = { key: stored.key, value };
+  };
+  try {
+    const content = await contentToSend(context, row);
+    if (destination instanceof RemoteError) throw destination;
+    const rule = ruleFor(rulesOf(local.bucket.row, route), { key, row });
+    const entry = decodeEntry(stored.value);
+    const transfer: Transfer = {
+      ...destination,
+      context,
+      route,
+      key,
+      row,
+      rule,
+      content,
+      entry,
+      remember,
+      signal,
+    };
+    await abortLeftover(transfer);
+    const copyId = await (destination.isS3d ? sendToS3d(transfer) : sendToOther(transfer));
+    return { stored, sent: { row, copyId } };
+  } catch (error) {
+    signal.throwIfAborted();
+    return { stored, failure: { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) } };
+  }
+}
+
+export function messageOf(error: unknown): string {
+  return (error instanceof Error ? error.message : String(error)).slice(0, maxMessageLength);
+}
+
+async function contentToSend(context: EngineContext, row: VersionRow): Promise<ContentRow | undefined> {
+  if (row.deleteMarker === true) return undefined;
+  const content = await contentOf(context, row.contentId);
+  if (content === undefined) throw new Error("the row of the version's content is missing");
+  if (content.row.sse?.type === 'customer') throw new CustomerKeyError();
+  return content.row;
+}
+
+function failureOf(error: unknown, { stored, destination, epoch }: Attempt): Omit<Failure, 'atMs'> {
+  const isPermanent = error instanceof CustomerKeyError;
+  const isUnreadable =
+    isPermanent || error instanceof ContentMismatchError || error instanceof ContentMissingError;
+  const isRefusal = isUnreadable || (error instanceof RemoteError && !error.isTransient);
+  // Another s3d puts a late version at its place, so the newer ones needn't wait long for it.
+  const mayBeOvertaken = isUnreadable || (isRefusal && 'isS3d' in destination && destination.isS3d);
+  const before = decodeEntry(stored.value).failure;
+  return {
+    message: messageOf(error),
+    attempts: before?.isRefusal === isRefusal ? before.attempts + 1 : 1,
+    epoch,
+    isRefusal,
+    isPermanent,
+    blocksKey: !mayBeOvertaken,
+  };
+}

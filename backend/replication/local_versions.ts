@@ -1,0 +1,85 @@
+import { commitMany } from '../engine/commit_many.ts';
+import type { Proposal } from '../engine/commit.ts';
+import type { EngineContext } from '../engine/context.ts';
+import { rowUnchanged, type ReadRow } from '../engine/read_bucket.ts';
+import { keyOfOrdered } from '../engine/rows/row_keys.ts';
+import { decodeVersion, type VersionRow } from '../engine/rows/rows.ts';
+import { rewriteVersion } from '../engine/versions/heads.ts';
+import { copyOn, enqueue, type Queued } from '../engine/versions/replication_queue.ts';
+import { readVersionTarget, unchanged, type Target } from '../engine/versions/targets.ts';
+import { BackendError } from '../errors.ts';
+import type { BucketRequest } from '../requests/buckets.ts';
+import type { Route } from '../replication_configuration.ts';
+import type { Row } from '../state_rows.ts';
+
+export interface KeyVersion {
+  readonly key: string;
+  readonly row: VersionRow;
+}
+
+export interface LocalVersion extends Target {
+  readonly version: ReadRow<VersionRow>;
+}
+
+/** Rights were checked when the rules were set. */
+export const asStore: Pick<BucketRequest, 'authorize' | 'controlsAccess'> = {
+  authorize: () => undefined,
+  controlsAccess: () => true,
+};
+
+export const noChange: Proposal<undefined> = { conditions: [], operations: [], result: undefined };
+
+/** Returns a version, or undefined if it or its bucket was deleted. */
+export async function findLocal(
+  context: EngineContext,
+  name: { readonly bucket: string; readonly key: string; readonly versionId: string },
+): Promise<LocalVersion | undefined> {
+  try {
+    const { version, ...target } = await readVersionTarget(context, { ...name, ...asStore });
+    return version && { ...target, version };
+  } catch (error) {
+    // InvalidArgument: the bucket never had an ID of this form.
+    if (error instanceof BackendError && ['NoSuchBucket', 'InvalidArgument'].includes(error.code))
+      return undefined;
+    throw error;
+  }
+}
+
+export function versionsIn(bucket: string, rows: readonly Row[]): KeyVersion[] {
+  return rows.map(({ key, value }) => ({ key: keyOfOrdered(bucket, key), row: decodeVersion(value) }));
+}
+
+/** Returns the batch that stores another row for the version, together with the changes to the queue. */
+export function rewrite(local: LocalVersion, { row, operations }: Queued): Proposal<undefined> {
+  return {
+    conditions: [...unchanged(local), rowUnchanged('versions', local.version.key, local.version)],
+    operations: [...rewriteVersion(local, row).operations, ...operations],
+    result: undefined,
+  };
+}
+
+export interface VersionToQueue extends KeyVersion {
+  /** As for `enqueue`. */
+  readonly copyId?: string | undefined;
+}
+
+/** Queues stored versions. It skips those whose copy has changed since they were read, because they are on their way. */
+export async function queueVersions(
+  context: EngineContext,
+  route: Route,
+  versions: readonly VersionToQueue[],
+): Promise<void> {
+  // Scans return the newest version first, but the sender must not see it before the older ones.
+  const changes = versions.toReversed().map(({ key, row, copyId }) => ({
+    object: key,
+    attempt: async (current: EngineContext): Promise<Proposal<undefined>> => {
+      const local = await findLocal(current, { bucket: route.bucket, key, versionId: row.versionId });
+      if (local === undefined) return noChange;
+      if (copyOn(route, local.version.row)?.versionId !== copyOn(route, row)?.versionId) return noChange;
+      return rewrite(local, enqueue(current, { route, key, row: local.version.row, copyId }));
+    },
+  }));
+  for (const outcome of await commitMany(context, changes)) {
+    if (outcome.status === 'rejected') throw outcome.reason;
+  }
+}

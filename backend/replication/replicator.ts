@@ -1,0 +1,163 @@
+import { Job } from '../../base/job.ts';
+import { mapInLanes } from '../../base/lanes.ts';
+import { Waiters } from '../../base/waiting.ts';
+import { refuse, type EngineContext } from '../engine/context.ts';
+import { readBucket } from '../engine/read_bucket.ts';
+import { PROGRESS_PREFIX, routeName, WORK_PREFIX } from '../engine/rows/replication_rows.ts';
+import { mintEpoch } from '../engine/versions/replication_queue.ts';
+import type { LeasedRun } from '../lease.ts';
+import { LeasedLoop } from '../leased_loop.ts';
+import { routesOf, type Route } from '../replication_configuration.ts';
+import type { Bucket } from '../requests/buckets.ts';
+import { ClientPriority, watchLoad } from './client_priority.ts';
+import { comparePage } from './compare.ts';
+import type { ComparePage, CompareRequest, ReplicationControl, RouteStatus } from './control.ts';
+import { asStore } from './local_versions.ts';
+import { RouteSender, type RemoteLanes } from './route_sender.ts';
+import { routesUnder } from './routes.ts';
+import { readStatus, updateProgress } from './status.ts';
+
+const leaseMs = 10_000;
+const pollMs = { idle: 1000, sending: 500 };
+const routesAtOnce = 4;
+
+interface ReplicatorOptions {
+  /** Returns whether clients use the gateway. Default: true, so that only the thread's load counts. */
+  readonly isBusy?: () => boolean;
+}
+
+/**
+ * The background job that sends queued versions. The gateway with the lease runs a sender for each route that has work.
+ * The loop never waits for a destination, so one that hangs delays neither the lease nor other routes.
+ */
+export class Replicator implements ReplicationControl {
+  readonly job = new Job({
+    name: 'replication',
+    scope: 'store',
+    unit: 'versions',
+    pauseRisk: 'new versions get no copy at the other site',
+  });
+  /** Totals since this process started. */
+  readonly counts = { sent: 0, sentBytes: 0, errors: 0 };
+  readonly #context: EngineContext;
+  readonly #loop: LeasedLoop;
+  readonly #priority: ClientPriority;
+  readonly #senders = new Map<string, RouteSender>();
+  readonly #lanes = new Map<string, RemoteLanes>();
+
+  constructor(context: EngineContext, { isBusy = () => true }: ReplicatorOptions = {}) {
+    const { state, holder, logger, randomBytes } = context;
+    const isLoaded = watchLoad();
+    this.#context = context;
+    this.#priority = new ClientPriority(context, () => isLoaded() && isBusy());
+    this.#loop = new LeasedLoop({
+      name: 'replication',
+      key: Buffer.from('replication:lease'),
+      state,
+      holder,
+      logger,
+      randomBytes,
+      leaseMs,
+      // A store without replication writes nothing.
+      takesLeaseItself: true,
+      jobs: [this.job],
+      turn: (run) => {
+        // Keeps the sample short, so that a burst after a quiet hour counts.
+        isLoaded();
+        return this.job.isPaused ? this.#keepOnly([]) : this.job.round(() => this.#turn(run));
+      },
+      pauseMs: () => (this.#senders.size === 0 ? pollMs.idle : pollMs.sending),
+      failure: 'could not read the replication queue; replication continues with the next run',
+    });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  async close(): Promise<void> {
+    await this.#loop.close();
+    await this.#keepOnly([]);
+  }
+
+  /** Sweeps each queue once, and waits for the transfers. What is in its backoff stays. */
+  async runNow(): Promise<void> {
+    await this.#eachSender((sender) => sender.settled());
+    await this.#loop.runNow();
+    await this.#eachSender((sender) => sender.settled());
+    await this.#eachSender((sender) => sender.report());
+  }
+
+  async status(bucket?: string): Promise<RouteStatus[]> {
+    const context = this.#context;
+    const routes =
+      bucket === undefined
+        ? await routesUnder(context.state, PROGRESS_PREFIX)
+        : routesOf((await readBucket(context, { ...asStore, bucket })).row);
+    return mapInLanes(routes, routesAtOnce, (route) => readStatus(context, route));
+  }
+
+  async retry(bucket: string): Promise<void> {
+    const epoch = mintEpoch(this.#context);
+    for (const route of routesOf(await this.#source(bucket)))
+      await updateProgress(this.#context, route, { epoch });
+    this.#loop.wake();
+  }
+
+  async compare(request: CompareRequest): Promise<ComparePage> {
+    return comparePage(this.#context, await this.#source(request.bucket), request);
+  }
+
+  async #source(bucket: string): Promise<Bucket> {
+    const { row } = await readBucket(this.#context, { ...asStore, bucket });
+    if (routesOf(row).length === 0) refuse('InvalidRequest', 'The bucket has no enabled replication rule.');
+    return row;
+  }
+
+  async #turn(run: LeasedRun): Promise<void> {
+    let mine: Route[] = [];
+    try {
+      const routes = await routesUnder(this.#context.state, WORK_PREFIX);
+      if (routes.length > 0 && (await run.keep())) mine = routes;
+      await this.#eachSender((sender) => sender.report());
+    } finally {
+      // Without the metadata, the lease may pass to another gateway unnoticed.
+      await this.#keepOnly(mine);
+    }
+    for (const route of mine) this.#senderOf(route).wake();
+  }
+
+  async #eachSender(call: (sender: RouteSender) => Promise<void>): Promise<void> {
+    await mapInLanes([...this.#senders.values()], routesAtOnce, call);
+  }
+
+  async #keepOnly(routes: readonly Route[]): Promise<void> {
+    const kept = new Set(routes.map(routeName));
+    const ended = [...this.#senders].filter(([name]) => !kept.has(name));
+    for (const [name] of ended) this.#senders.delete(name);
+    await Promise.all(ended.map(([, sender]) => sender.close()));
+  }
+
+  #senderOf(route: Route): RouteSender {
+    const known = this.#senders.get(routeName(route));
+    if (known !== undefined) return known;
+    const lanes = this.#lanes.get(route.remote) ?? { running: 0, freed: new Waiters() };
+    this.#lanes.set(route.remote, lanes);
+    const sender = new RouteSender(this.#context, {
+      route,
+      lanes,
+      priority: this.#priority,
+      onSent: (sizeBytes) => {
+        this.counts.sent++;
+        this.counts.sentBytes += sizeBytes;
+        this.job.did(1);
+      },
+      onError: (error) => {
+        this.counts.errors++;
+        this.job.failed(error);
+      },
+    });
+    this.#senders.set(routeName(route), sender);
+    return sender;
+  }
+}

@@ -1,0 +1,150 @@
+import { isDeepStrictEqual } from 'node:util';
+import { given } from '../../base/given.ts';
+import type { Operation } from '../../s3db/database.ts';
+import type { Proposal } from '../engine/commit.ts';
+import { commitMany } from '../engine/commit_many.ts';
+import type { EngineContext } from '../engine/context.ts';
+import {
+  decodeEntry,
+  encodeReplicationRow,
+  entryKey,
+  type Failure,
+} from '../engine/rows/replication_rows.ts';
+import type { Copy, VersionRow } from '../engine/rows/rows.ts';
+import { copyOn, isWaiting, withCopy } from '../engine/versions/replication_queue.ts';
+import type { ObjectChange } from '../object_changes.ts';
+import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
+import { isAbsenceCertain, type Row } from '../state_rows.ts';
+import { findLocal, noChange, rewrite, type LocalVersion } from './local_versions.ts';
+
+/** How an attempt ended. It has neither `sent` nor `failure` if there was nothing to send. */
+export interface Result {
+  /** Row of the queue entry. */
+  readonly stored: Row;
+  readonly sent?: { readonly row: VersionRow; readonly copyId: string };
+  readonly failure?: Failure;
+}
+
+/** Returns the version that waits for a queue entry, or undefined if it was deleted. */
+export async function versionOfEntry(
+  context: EngineContext,
+  route: Route,
+  stored: Row,
+): Promise<LocalVersion | undefined> {
+  const { key, versionId } = decodeEntry(stored.value);
+  const local = await findLocal(context, { bucket: route.bucket, key, versionId });
+  if (local === undefined) return undefined;
+  const { row } = local.version;
+  // A `null` version may have been replaced by another.
+  const isSame = Buffer.compare(entryKey(route, { key, row }), stored.key) === 0;
+  return isSame && isWaiting(copyOn(route, row)) ? local : undefined;
+}
+
+/** Returns whether the rules still ask for a queued version. An existing copy is kept up to date while its route exists. */
+export function isWanted(route: Route, { bucket, key, version: { row } }: LocalVersion): boolean {
+  const rules = rulesOf(bucket.row, route);
+  const hasCopy = copyOn(route, row)?.versionId !== undefined;
+  return hasCopy ? rules.length > 0 : ruleFor(rules, { key, row }) !== undefined;
+}
+
+/** Commits the results of a route's attempts in shared batches. */
+export class Results {
+  readonly #context: EngineContext;
+  readonly #route: Route;
+  #open:
+    { readonly results: Result[]; readonly outcomes: Promise<PromiseSettledResult<undefined>[]> } | undefined;
+
+  constructor(context: EngineContext, route: Route) {
+    this.#context = context;
+    this.#route = route;
+  }
+
+  /** @param lingerMs time for which a new batch waits for more results */
+  async commit(result: Result, lingerMs: number): Promise<void> {
+    this.#open ??= { results: [], outcomes: this.#commitAfter(lingerMs) };
+    const at = this.#open.results.push(result) - 1;
+    const outcome = (await this.#open.outcomes)[at];
+    if (outcome?.status === 'rejected') throw outcome.reason;
+  }
+
+  async #commitAfter(lingerMs: number): Promise<PromiseSettledResult<undefined>[]> {
+    await this.#context.sleep(lingerMs);
+    const changes = (this.#open?.results ?? []).map((result) => ({
+      object: decodeEntry(result.stored.value).key,
+      attempt: (context: EngineContext) => propose(context, this.#route, result),
+    }));
+    this.#open = undefined;
+    return commitMany(this.#context, changes);
+  }
+}
+
+async function propose(context: EngineContext, route: Route, result: Result): Promise<Proposal<undefined>> {
+  const { stored, failure } = result;
+  const place = { table: 'state', key: stored.key } as const;
+  const [value, local] = await Promise.all([
+    context.state.get(place.table, place.key),
+    versionOfEntry(context, route, stored),
+  ]);
+  // Another sender has taken over.
+  if (value === undefined || Buffer.compare(value, stored.value) !== 0) return noChange;
+  const conditions = [{ ...place, equals: value }];
+  const removal: Operation = { type: 'delete', ...place };
+  if (local === undefined) {
+    if (!(await isAbsenceCertain(context.state))) return noChange;
+    return { conditions, operations: [removal], freesSpace: true, result: undefined };
+  }
+  const before = copyOn(route, local.version.row);
+  const status = statusAfter(route, { local, result });
+  const row = withCopy(local.version.row, {
+    route,
+    status,
+    versionId: result.sent?.copyId ?? before?.versionId,
+  });
+  const entry = decodeEntry(value);
+  const { key, versionId, queuedMs } = entry;
+  const left =
+    result.sent === undefined
+      ? { ...entry, ...given({ failure }) }
+      : { key, versionId, queuedMs, sizeBytes: 0 };
+  const update: Operation = { type: 'put', ...place, value: encodeReplicationRow(left) };
+  const change = rewrite(local, { row, operations: [isWaiting(copyOn(route, row)) ? update : removal] });
+  const isNews =
+    status === 'FAILED' ? before?.status !== status : status === 'COMPLETED' && result.sent !== undefined;
+  return {
+    ...change,
+    conditions: [...conditions, ...change.conditions],
+    changes: isNews ? [eventOf(context, { local, hasFailed: status === 'FAILED' })] : [],
+    // A store with a full disk must still replicate, also because lifecycle rules wait for that.
+    freesSpace: true,
+  };
+}
+
+function statusAfter(
+  route: Route,
+  { local, result }: { local: LocalVersion; result: Result },
+): Copy['status'] | undefined {
+  const { row } = local.version;
+  const copy = copyOn(route, row);
+  if (result.sent !== undefined) {
+    // Tags or lock may have changed while the version was on its way.
+    return isDeepStrictEqual(result.sent.row.changedMs, row.changedMs) ? 'COMPLETED' : 'PENDING';
+  }
+  if (!isWanted(route, local)) return copy?.versionId === undefined ? undefined : 'COMPLETED';
+  return result.failure?.isRefusal === true ? 'FAILED' : copy?.status;
+}
+
+function eventOf(
+  context: EngineContext,
+  { local, hasFailed }: { local: LocalVersion; hasFailed: boolean },
+): ObjectChange {
+  const { versionId, sizeBytes, etag, deleteMarker } = local.version.row;
+  return {
+    event: hasFailed ? 'Replication:OperationFailedReplication' : 'Replication:OperationCompletedReplication',
+    bucket: local.bucket.row,
+    key: local.key,
+    versionId,
+    ...(deleteMarker === true ? {} : { made: { sizeBytes, etag } }),
+    atMs: Math.floor(context.clock()),
+    growth: { bytes: 0, versions: 0 },
+  };
+}

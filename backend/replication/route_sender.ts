@@ -1,0 +1,297 @@
+import { setMaxListeners } from 'node:events';
+import { backoffMs } from '../../base/backoff.ts';
+import { given } from '../../base/given.ts';
+import type { Waiters } from '../../base/waiting.ts';
+import type { EngineContext } from '../engine/context.ts';
+import {
+  decodeEntry,
+  decodeProgress,
+  entriesOfKey,
+  progressKey,
+  queuePrefix,
+  type QueueEntry,
+  type RouteProgress,
+} from '../engine/rows/replication_rows.ts';
+import { headOf } from '../engine/versions/targets.ts';
+import { RemoteError } from '../remotes/remote.ts';
+import type { Route } from '../replication_configuration.ts';
+import type { Bucket } from '../requests/buckets.ts';
+import { scanPages, type Row } from '../state_rows.ts';
+import { attemptToSend, isDue, messageOf } from './attempt.ts';
+import { backfillKeyNow, backfillPage } from './backfill.ts';
+import type { ClientPriority } from './client_priority.ts';
+import { openDestination, type Destination } from './destination.ts';
+import { isWanted, Results, versionOfEntry } from './results.ts';
+import { updateProgress } from './status.ts';
+
+const keysPerRoute = 16;
+const keysPerRemote = 64;
+const pageRows = 256;
+/** Pause after a page without due entries, so that a long queue of refused versions costs little. */
+const idlePageMs = 50;
+const probeLifetimeMs = 10_000;
+const afterOutage = { firstMs: 250, maxMs: 10_000 };
+const logIntervalMs = 60_000;
+/** Number of results that a batch waits for while transfers are slowed down. */
+const resultsPerBatch = 8;
+
+/** Transfers to one remote, on all its routes. */
+export interface RemoteLanes {
+  running: number;
+  readonly freed: Waiters;
+}
+
+interface RouteSenderOptions {
+  readonly route: Route;
+  readonly lanes: RemoteLanes;
+  readonly priority: ClientPriority;
+  readonly onSent: (sizeBytes: number) => void;
+  readonly onError: (error: unknown) => void;
+}
+
+/** Works off the queue of one route: several keys at a time, and the versions of each key in their order. */
+export class RouteSender {
+  readonly #context: EngineContext;
+  readonly #options: RouteSenderOptions;
+  readonly #results: Results;
+  readonly #stop = new AbortController();
+  /** Keys that are being sent. They outlast a sweep, so that a large object delays no other key. */
+  readonly #keys = new Map<string, Promise<void>>();
+  #sweeping: Promise<void> | undefined;
+  /** Row key at which the sweep continues after an outage. */
+  #after: Uint8Array | undefined;
+  #epoch = '';
+  #probe: { readonly atMs: number; readonly answer: Promise<Destination | RemoteError> } | undefined;
+  #outages = 0;
+  #pausedUntilMs = -Infinity;
+  #loggedMs = -Infinity;
+  #unreported: Partial<RouteProgress> | undefined;
+
+  constructor(context: EngineContext, options: RouteSenderOptions) {
+    this.#context = context;
+    this.#options = options;
+    this.#results = new Results(context, options.route);
+    setMaxListeners(0, this.#stop.signal);
+  }
+
+  /** Begins a sweep over the queue, unless one is running. */
+  wake(): void {
+    this.#sweeping ??= this.#sweep()
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => (this.#sweeping = undefined));
+  }
+
+  /** Waits for the running sweep and its transfers. */
+  async settled(): Promise<void> {
+    await this.#sweeping;
+    await Promise.all(this.#keys.values());
+  }
+
+  /** Stores the last error and success, for the status on other gateways. */
+  async report(): Promise<void> {
+    const news = this.#unreported;
+    this.#unreported = undefined;
+    if (news !== undefined) await updateProgress(this.#context, this.#options.route, news);
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort();
+    this.#options.lanes.freed.wakeAll();
+    await this.settled();
+  }
+
+  #isHalted(): boolean {
+    return this.#stop.signal.aborted || this.#context.monotonicMs() < this.#pausedUntilMs;
+  }
+
+  async #sweep(): Promise<void> {
+    const { route, priority } = this.#options;
+    await this.#readEpoch();
+    // The backfill adds one page for each sweep, so that new writes don't queue behind a whole bucket.
+    for (let hasMore = true; hasMore && !this.#isHalted();) {
+      hasMore = false;
+      try {
+        if (this.#after === undefined && this.#outages === 0)
+          hasMore = await backfillPage(this.#context, route);
+      } catch (error) {
+        // A full disk stops the backfill, but not the queue.
+        this.#failed(error);
+      }
+      do await this.#sweepPage();
+      while (this.#after !== undefined && !this.#isHalted());
+      if (hasMore) await priority.makeWay(0, this.#stop.signal);
+    }
+  }
+
+  async #readEpoch(): Promise<void> {
+    const { epoch } = decodeProgress(
+      await this.#context.state.get('state', progressKey(this.#options.route)),
+    );
+    if (epoch === this.#epoch) return;
+    this.#epoch = epoch;
+    this.#after = this.#probe = undefined;
+    this.#outages = 0;
+    this.#pausedUntilMs = -Infinity;
+  }
+
+  async #sweepPage(): Promise<void> {
+    const { route, lanes } = this.#options;
+    await this.#readEpoch();
+    const { items, next } = await this.#context.state.scan({
+      table: 'state',
+      prefix: queuePrefix(route),
+      limit: pageRows,
+      ...given({ startAfter: this.#after }),
+    });
+    // Without entries nothing probes the destination, and the backfill must not wait for that.
+    if (items.length === 0 && this.#after === undefined) this.#outages = 0;
+    const seen = new Set<string>();
+    let hasStarted = false;
+    for (const stored of items) {
+      const entry = decodeEntry(stored.value);
+      if (seen.has(entry.key) || this.#keys.has(entry.key)) continue;
+      const due = this.#isDue(entry);
+      if (due || entry.failure?.blocksKey === true) seen.add(entry.key);
+      if (!due) continue;
+      while (!this.#hasRoom() && !this.#isHalted()) await lanes.freed.wait(1000);
+      if (this.#isHalted()) return;
+      this.#start(entry.key);
+      this.#after = stored.key;
+      hasStarted = true;
+    }
+    this.#after = next;
+    if (!hasStarted && next !== undefined) await this.#context.sleep(idlePageMs, this.#stop.signal);
+  }
+
+  #isDue(entry: QueueEntry): boolean {
+    return isDue(entry, { epoch: this.#epoch, nowMs: this.#context.clock() });
+  }
+
+  #hasRoom(): boolean {
+    // A destination that is down gets one key at a time.
+    return (
+      this.#keys.size < (this.#outages > 0 ? 1 : keysPerRoute) && this.#options.lanes.running < keysPerRemote
+    );
+  }
+
+  #start(key: string): void {
+    const { lanes } = this.#options;
+    lanes.running++;
+    const sending = this.#sendKey(key)
+      .catch((error: unknown) => {
+        this.#failed(error);
+        this.#pause();
+      })
+      .finally(() => {
+        this.#keys.delete(key);
+        lanes.running--;
+        lanes.freed.wakeAll();
+      });
+    this.#keys.set(key, sending);
+  }
+
+  async #sendKey(key: string): Promise<void> {
+    const { route } = this.#options;
+    await backfillKeyNow(this.#context, route, key);
+    const prefix = entriesOfKey(route, key);
+    // The entries are read again after each pass, because sending an old version can queue the newest one.
+    for (let hasSent = true; hasSent;) {
+      hasSent = false;
+      for await (const { items } of scanPages(this.#context.state, {
+        table: 'state',
+        prefix,
+        limit: pageRows,
+      })) {
+        for (const stored of items) {
+          const outcome = await this.#sendEntry(stored, { isLast: stored === items.at(-1) });
+          if (outcome === 'blocked') return;
+          hasSent = outcome === 'sent below newest';
+        }
+      }
+    }
+  }
+
+  async #sendEntry(
+    stored: Row,
+    { isLast }: { isLast: boolean },
+  ): Promise<'passed' | 'blocked' | 'sent below newest'> {
+    const context = this.#context;
+    const { route, priority } = this.#options;
+    const { signal } = this.#stop;
+    signal.throwIfAborted();
+    const entry = decodeEntry(stored.value);
+    if (!this.#isDue(entry)) return entry.failure?.blocksKey === true ? 'blocked' : 'passed';
+    const gapMs = await priority.makeWay(context.clock() - entry.queuedMs, signal);
+    const lingerMs = isLast ? 2 + gapMs * resultsPerBatch : 0;
+    const epoch = this.#epoch;
+    const local = await versionOfEntry(context, route, stored);
+    if (local === undefined || !isWanted(route, local)) {
+      await this.#results.commit({ stored }, lingerMs);
+      return 'passed';
+    }
+    // The parts and the encryption of a migrating version are known only when its bytes have arrived.
+    if (local.version.row.isAtSource === true) return 'blocked';
+    const destination = await this.#destination(local.bucket.row);
+    if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
+    const result = await attemptToSend(context, { route, stored, local, destination, epoch, signal });
+    const { failure } = result;
+    const isNewest = headOf(local)?.row.versionId === entry.versionId;
+    this.#count(entry, failure);
+    await this.#results.commit(result, isNewest ? lingerMs : 0);
+    if (failure !== undefined) return failure.blocksKey ? 'blocked' : 'passed';
+    return isNewest ? 'passed' : 'sent below newest';
+  }
+
+  #count(entry: QueueEntry, failure: QueueEntry['failure']): void {
+    if (failure === undefined) {
+      this.#options.onSent(entry.sizeBytes);
+      this.#unreported = { ...this.#unreported, lastSuccessMs: Math.floor(this.#context.clock()) };
+      return;
+    }
+    this.#failed(new Error(failure.message));
+    if (failure.isRefusal) return;
+    // The next probe tells whether the destination is down, or fails only for this key.
+    this.#probe = undefined;
+    this.#pause();
+  }
+
+  #destination(source: Bucket): Promise<Destination | RemoteError> {
+    const atMs = this.#context.monotonicMs();
+    if (this.#probe === undefined || atMs - this.#probe.atMs > probeLifetimeMs) {
+      this.#probe = { atMs, answer: this.#probeNow(source) };
+    }
+    return this.#probe.answer;
+  }
+
+  async #probeNow(source: Bucket): Promise<Destination | RemoteError> {
+    const request = { route: this.#options.route, source, signal: this.#stop.signal };
+    const answer = await openDestination(this.#context, request).catch((error: unknown) => {
+      if (error instanceof RemoteError) return error;
+      throw error;
+    });
+    if (answer instanceof RemoteError && answer.isTransient) {
+      this.#probe = undefined;
+      if (!this.#isHalted()) this.#outages++;
+      this.#failed(answer);
+      this.#pause();
+    } else this.#outages = 0;
+    return answer;
+  }
+
+  #pause(): void {
+    this.#pausedUntilMs = this.#context.monotonicMs() + backoffMs(this.#outages, afterOutage);
+  }
+
+  #failed(error: unknown): void {
+    if (this.#stop.signal.aborted) return;
+    const { clock, monotonicMs, logger } = this.#context;
+    this.#options.onError(error);
+    this.#unreported = {
+      ...this.#unreported,
+      lastError: { message: messageOf(error), atMs: Math.floor(clock()) },
+    };
+    if (monotonicMs() - this.#loggedMs < logIntervalMs) return;
+    this.#loggedMs = monotonicMs();
+    logger.warn({ err: error, ...this.#options.route }, 'replication failed; the versions stay in the queue');
+  }
+}

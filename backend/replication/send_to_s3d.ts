@@ -1,0 +1,53 @@
+import { copyOn } from '../engine/versions/replication_queue.ts';
+import { RemoteError } from '../remotes/remote.ts';
+import { isSameVersion, lookAt, unfit } from './destination.ts';
+import { encodeReplica } from './protocol.ts';
+import { upload, type Transfer } from './upload.ts';
+
+/** Above this size, a HEAD costs less than sending a version that the destination already has. */
+const lookFirstBytes = 1024 * 1024;
+
+/** Brings a version to another s3d, where repeated calls do no harm. Returns the ID of the copy. */
+export async function sendToS3d(transfer: Transfer): Promise<string> {
+  const { route, row, entry } = transfer;
+  if (copyOn(route, row)?.versionId !== undefined) {
+    // A copy that was deleted there stays deleted.
+    await updateCopy(transfer);
+    return row.versionId;
+  }
+  const looksFirst = entry.failure !== undefined || row.sizeBytes > lookFirstBytes;
+  if (looksFirst && (await updateCopy(transfer))) return row.versionId;
+  try {
+    await createCopy(transfer);
+  } catch (error) {
+    const exists = error instanceof RemoteError && error.code === 'VersionAlreadyExists';
+    if (!exists || !(await updateCopy(transfer))) throw error;
+  }
+  return row.versionId;
+}
+
+async function createCopy(transfer: Transfer): Promise<void> {
+  const { remote, key, row, signal } = transfer;
+  const headers = encodeReplica(row);
+  const { versionId = 'null' } = await (row.deleteMarker === true
+    ? remote.delete({ key, headers, signal })
+    : upload(transfer, { headers }));
+  if (versionId !== row.versionId) {
+    throw unfit("the destination didn't keep the version's ID; upgrade all of its gateways");
+  }
+}
+
+/** Sends the tags and lock. Returns false if the destination doesn't have the version. */
+async function updateCopy({ remote, key, row, signal }: Transfer): Promise<boolean> {
+  const name = { key, versionId: row.versionId, signal };
+  const found = await lookAt(remote, name);
+  if (found === undefined) return false;
+  // Each store can have its own `null` version of a key.
+  if (!isSameVersion(found, row)) {
+    throw unfit(`the destination has other content as version ${row.versionId}; delete one of the two`);
+  }
+  if (found !== 'marker') {
+    await remote.putTags({ ...name, tags: row.tags ?? new Map(), headers: encodeReplica(row) });
+  }
+  return true;
+}

@@ -1,0 +1,183 @@
+import { createHash } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { given } from '../../base/given.ts';
+import type { EngineContext } from '../engine/context.ts';
+import { getObject } from '../engine/objects/get_object.ts';
+import type { QueueEntry } from '../engine/rows/replication_rows.ts';
+import type { ContentRow, PartOfContent } from '../engine/rows/rows.ts';
+import {
+  RemoteError,
+  type RemoteBody,
+  type RemoteHeaders,
+  type RemoteWrite,
+  type RemoteWritten,
+} from '../remotes/remote.ts';
+import type { ReplicationRule, Route } from '../replication_configuration.ts';
+import type { Destination } from './destination.ts';
+import { asStore, type KeyVersion } from './local_versions.ts';
+
+/** A short interruption shouldn't cost all the parts that were sent. */
+const attemptsPerPart = 3;
+const partPauseMs = 200;
+
+/** One attempt to bring a version to a destination. */
+export interface Transfer extends KeyVersion, Destination {
+  readonly context: EngineContext;
+  readonly route: Route;
+  /** Undefined if only tags and lock are sent, and no rule selects the version any more. */
+  readonly rule: ReplicationRule | undefined;
+  /** Undefined for a delete marker. */
+  readonly content: ContentRow | undefined;
+  /** The entry as it was before this attempt. */
+  readonly entry: QueueEntry;
+  /** Stores in the entry what the next attempt must know, also after a crash. */
+  readonly remember: (fields: Pick<QueueEntry, 'sentAbove' | 'uploadId'>) => Promise<void>;
+  readonly signal: AbortSignal;
+}
+
+interface Section {
+  readonly offset: number;
+  readonly sizeBytes: number;
+  /** Base64. */
+  readonly checksum?: string | undefined;
+}
+
+/** Writes the version to the destination, in the parts that it has here. */
+export async function upload(
+  transfer: Transfer,
+  more: Pick<RemoteWrite, 'headers' | 'lock'>,
+): Promise<RemoteWritten> {
+  const { remote, key, row, rule, content, signal } = transfer;
+  const write: RemoteWrite = {
+    key,
+    signal,
+    ...given({
+      metadata: content?.metadata,
+      tags: row.tags,
+      lock: more.lock,
+      storageClass: rule?.storageClass,
+    }),
+    headers: { ...more.headers, ...encryptionHeaders(transfer) },
+  };
+  if (content?.parts !== undefined) {
+    return uploadParts(transfer, { write, parts: content.parts, headers: more.headers ?? {} });
+  }
+  const body = await bodyOf(transfer, {
+    offset: 0,
+    sizeBytes: row.sizeBytes,
+    checksum: content?.checksum?.value,
+  });
+  return remote.put({ ...write, ...body, headers: { ...write.headers, ...body.headers } });
+}
+
+/** Aborts the upload that an earlier attempt may have left unfinished. */
+export async function abortLeftover({ context, remote, key, entry, signal }: Transfer): Promise<void> {
+  const { uploadId } = entry;
+  if (uploadId === undefined) return;
+  try {
+    await remote.abortUpload({ key, uploadId, signal });
+  } catch (error) {
+    if (!(error instanceof RemoteError) || error.isTransient) throw error;
+    if (error.status === 404) return;
+    context.logger.warn(
+      { err: error, key, uploadId },
+      'an unfinished upload stays at a replication destination',
+    );
+  }
+}
+
+/** Reads bytes of the version. They are always verified, or damage would reach the second site as good data. */
+export async function readSection(transfer: Transfer, section: Section): Promise<AsyncIterable<Uint8Array>> {
+  const { context, route, key, row, signal } = transfer;
+  if (section.sizeBytes === 0) return Readable.from([]);
+  const verifying = context.integrity.verifyObjects
+    ? context
+    : { ...context, integrity: { verifyObjects: true, mismatches: 0 } };
+  const { body } = await getObject(verifying, {
+    ...asStore,
+    bucket: route.bucket,
+    key,
+    versionId: row.versionId,
+    preconditions: { ifMatch: [row.etag] },
+    range: { start: section.offset, end: section.offset + section.sizeBytes - 1 },
+    signal,
+  });
+  return body;
+}
+
+export async function md5Of(body: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const hash = createHash('md5');
+  for await (const piece of body) hash.update(piece);
+  return hash.digest();
+}
+
+async function uploadParts(
+  transfer: Transfer,
+  { write, parts, headers }: { write: RemoteWrite; parts: readonly PartOfContent[]; headers: RemoteHeaders },
+): Promise<RemoteWritten> {
+  const { remote, key, signal } = transfer;
+  const kept = transfer.isS3d ? transfer.content?.checksum : undefined;
+  const checksumHeaders = given({
+    'x-amz-checksum-algorithm': kept?.algorithm,
+    'x-amz-checksum-type': kept?.type,
+  });
+  const uploadId = await remote.createUpload({ ...write, headers: { ...write.headers, ...checksumHeaders } });
+  await transfer.remember({ uploadId });
+  const sent: { partNumber: number; etag: string }[] = [];
+  let offset = 0;
+  for (const { partNumber, sizeBytes, checksum } of parts) {
+    const section = { offset, sizeBytes, checksum: checksum && Buffer.from(checksum).toString('base64') };
+    const etag = await retrying(transfer, async () => {
+      const body = await bodyOf(transfer, section);
+      return remote.uploadPart({
+        key,
+        uploadId,
+        partNumber,
+        signal,
+        ...body,
+        headers: { ...headers, ...body.headers },
+      });
+    });
+    sent.push({ partNumber, etag });
+    offset += sizeBytes;
+  }
+  return remote.completeUpload({ key, uploadId, parts: sent, headers, signal });
+}
+
+async function retrying<T>({ context, signal }: Transfer, call: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await call();
+    } catch (error) {
+      if (!(error instanceof RemoteError && error.isTransient) || attempt === attemptsPerPart) throw error;
+      await context.sleep(attempt * partPauseMs, signal);
+    }
+  }
+}
+
+/** Returns bytes with a digest for the destination to check. Not every store knows checksums, but all know Content-MD5. */
+async function bodyOf(
+  transfer: Transfer,
+  section: Section,
+): Promise<RemoteBody & Pick<RemoteWrite, 'headers'>> {
+  const { sizeBytes, checksum } = section;
+  const algorithm = transfer.content?.checksum?.algorithm;
+  const digest =
+    transfer.isS3d && algorithm !== undefined && checksum !== undefined
+      ? { headers: { [`x-amz-checksum-${algorithm.toLowerCase()}`]: checksum } }
+      : { contentMd5: await md5Of(await readSection(transfer, section)) };
+  return { ...digest, sizeBytes, body: await readSection(transfer, section) };
+}
+
+function encryptionHeaders({ content, rule }: Transfer): RemoteHeaders {
+  const sse = content?.sse;
+  if (sse?.type !== 'aws:kms') return given({ 'x-amz-server-side-encryption': sse?.type });
+  const hasContext = sse.context.length > '{}'.length;
+  return given({
+    'x-amz-server-side-encryption': sse.type,
+    'x-amz-server-side-encryption-aws-kms-key-id': rule?.kmsKeyId,
+    'x-amz-server-side-encryption-context': hasContext
+      ? Buffer.from(sse.context).toString('base64')
+      : undefined,
+  });
+}
