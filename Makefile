@@ -25,7 +25,7 @@ INSTALLED := node_modules/.package-lock.json
 .PHONY: help run cluster test integration check check-wasm check-source clients e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
 .PHONY: sim-driver sim-scale sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
 .PHONY: bench bench-content bench-faults bench-garbage bench-idle bench-keys bench-memory bench-million bench-peers bench-policy
-.PHONY: bench-s3db bench-scale bench-soak bench-sources bench-storage bench-strangers
+.PHONY: bench-replication bench-s3db bench-scale bench-soak bench-sources bench-storage bench-strangers
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 14
@@ -155,6 +155,9 @@ bench-content: $(WASM) ## compression algorithms, the location cache, and GET wi
 bench-policy: $(WASM) ## what 100 statements cost a request (target: 50 microseconds), and GETs with three policies (within 5%). OTHER=checkout
 	node tests/bench/policy.ts
 	node tests/bench/policy_gets.ts $(if $(OTHER),--other $(OTHER))
+
+bench-replication: $(WASM) ## p99 of PUTs with replication, also with the target down or stalled; the target is 1.2 times that without
+	node tests/bench/replication.ts
 
 bench-strangers: $(WASM) ## what requests without a signature cost at most, on every listener; the target is 5 ms. SEED=n repeats a run
 	node tests/bench/strangers.ts $(addprefix --seed ,$(SEED))

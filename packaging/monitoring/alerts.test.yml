@@ -324,6 +324,28 @@ tests:
           exp_samples: [{ labels: '{alertname="S3dLifecycleBehind"}', value: 1 }],
         }
 
+  - name: replication stands still
+    interval: 1m
+    input_series:
+      - series: 's3d_replication_oldest_age_seconds{job="s3d", instance="a", bucket="b", remote="r"}'
+        values: 0+60x30
+    promql_expr_test:
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 21m
+        exp_samples: [{ labels: '{alertname="S3dReplicationBehind"}', value: 1 }]
+
+  - name: a destination refuses replicas
+    interval: 1m
+    input_series:
+      - series: 's3d_replication_failed_versions{job="s3d", instance="a", bucket="b", remote="r"}'
+        values: 1+0x10
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="S3dReplicationFailed"}', value: 1 }]
+
   - name: a job can't keep its interval
     interval: 1m
     input_series:

@@ -168,6 +168,22 @@ groups:
           summary: The lifecycle rules of {{ $value }} buckets have not been executed completely for a day.
           action: Search the gateways' logs for "lifecycle", which names the bucket and the error.
 
+      - alert: S3dReplicationBehind
+        expr: max by (job, bucket, remote) (s3d_replication_oldest_age_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The copy of {{ $labels.bucket }} at {{ $labels.remote }} is {{ $value | humanizeDuration }} behind.
+          action: Run "s3d admin replication status" for the last error, and "s3d admin jobs" to see if it is paused.
+
+      - alert: S3dReplicationFailed
+        expr: max by (job, bucket, remote) (s3d_replication_failed_versions) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Versions of {{ $labels.bucket }} can't be replicated to {{ $labels.remote }}.
+          action: Remove the cause that "s3d admin replication status" names, then run "s3d admin replication retry BUCKET".
+
       - alert: S3dJobLate
         expr: max by (job, name, node) (s3d_job_overrun_ratio) > 1
         for: 1h

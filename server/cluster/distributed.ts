@@ -38,6 +38,7 @@ import { clusterMetrics } from '../gateway/metrics.ts';
 import { metadataMetrics } from '../metrics/backlogs.ts';
 import { changeObservers } from '../gateway/change_observers.ts';
 import type { ReadUsages } from '../gateway/quotas.ts';
+import type { GatewayReplication } from '../gateway/replication.ts';
 import { startRepair } from './repair.ts';
 import { viewFailedDisks } from './failed_disks_view.ts';
 import { watchDamage } from '../shard_host/damage_reports.ts';
@@ -60,6 +61,7 @@ export interface DistributedParts {
   readonly database: ConnectedDatabase;
   readonly state: DistributedState;
   readonly usages: ReadUsages;
+  readonly replication: GatewayReplication;
   readonly storedSettings: StoredSettings;
   readonly remotes: RemoteControl;
   readonly jobs: JobBoard;
@@ -119,7 +121,12 @@ export async function openDistributed(
     epochs: epochTimes(config),
     healRate: () => rateOr(settings.current.repair.rate, healBytesPerSecond),
   });
-  const { observing, usages } = changeObservers(settings, { logger, registry: metrics, holder, jobs });
+  const { observing, usages, replication } = changeObservers(settings, {
+    logger,
+    registry: metrics,
+    holder,
+    jobs,
+  });
   const remotes = openRemotes(context, state);
   const backend = await openWithKeys(context, () =>
     openEngine({
@@ -156,7 +163,19 @@ export async function openDistributed(
   if (context.mainThread === undefined)
     startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
   watchDamage(context, { state, own });
-  return { backend, remotes, nodes, own, database, state, registry, usages, storedSettings, jobs };
+  return {
+    backend,
+    remotes,
+    nodes,
+    own,
+    database,
+    state,
+    registry,
+    usages,
+    replication,
+    storedSettings,
+    jobs,
+  };
 }
 
 /** Returns the maximum number of nodes that an object needs. */
@@ -187,6 +206,7 @@ export async function startDistributed(
     database,
     state,
     usages,
+    replication,
     storedSettings,
     remotes,
     jobs,
@@ -257,6 +277,7 @@ export async function startDistributed(
     cluster: maintenance,
     jobs,
     usages,
+    replication,
     storedSettings,
     join: joinEndpoint(context, members, database.replicas),
   });

@@ -34,6 +34,7 @@ import { warnOfUnreadableFiles } from './providers.ts';
 import { openPublicCertificates } from './public_certificates.ts';
 import { openQueryApi } from './query_api.ts';
 import type { ReadUsages } from './quotas.ts';
+import { replicationMetrics, type GatewayReplication } from './replication.ts';
 import { openUsers } from './runtime_users.ts';
 import { openS3App, serveClients } from './s3_listener.ts';
 import { connectionControl } from './stored_connections.ts';
@@ -58,13 +59,14 @@ export async function startGateway(
     readonly cluster?: ClusterMaintenance;
     readonly join?: JoinEndpoint | undefined;
     readonly usages: ReadUsages;
+    readonly replication: GatewayReplication;
     readonly remotes: RemoteControl | undefined;
     readonly jobs: JobBoard;
     readonly storedSettings: StoredSettings;
   },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
-  const { backend, state, registry, control, join, usages, jobs } = served;
+  const { backend, state, registry, control, join, usages, replication, jobs } = served;
   const notice = new StopNotice();
   const declared = new DeclaredState(context);
   const view = {
@@ -72,7 +74,7 @@ export async function startGateway(
     obstacles: () =>
       notice.obstacles(async () => [...(await served.view.obstacles()), ...declared.obstacles()]),
     warnings: async () => [
-      ...(await Promise.all([served.view.warnings?.() ?? [], jobs.delays()])).flat(),
+      ...(await Promise.all([served.view.warnings?.() ?? [], jobs.delays(), replication.warnings()])).flat(),
       ...expiryWarnings(identity.used(), clock()),
       ...jobs.warnings(),
       ...declared.warnings(),
@@ -80,6 +82,7 @@ export async function startGateway(
   };
   expiryMetric(registry, identity.used);
   jobMetrics(registry, () => jobs.known());
+  replicationMetrics(registry, () => replication.replicator);
   const host = hostOf(roles, config);
   const isAdminSecure = adminUsesTls(config);
   const certificate = isAdminSecure ? await identity.certificate(host) : undefined;
@@ -91,7 +94,7 @@ export async function startGateway(
   shutdown.add('locks', async () => locks.close());
 
   const { port } = config;
-  const metrics = s3Metrics(registry);
+  const metrics = replication.yieldingTo(s3Metrics(registry));
   const health = healthOf(view);
   const queryApi = openQueryApi(context, { identities, backend });
   const app = openS3App(context, { backend, credentials, queryApi, metrics, health, jobs });
@@ -139,6 +142,7 @@ export async function startGateway(
     accounts: credentials,
     resetTagIndex: (bucket: string) => resetTagIndex({ state, logger }, bucket),
     usages,
+    replication: replication.replicator,
     registry,
     region: config.region,
     logger,

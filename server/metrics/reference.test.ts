@@ -9,6 +9,7 @@ import { contentMetrics } from '../gateway/content.ts';
 import { clusterMetrics, filesystemMetrics } from '../gateway/metrics.ts';
 import { queueMetrics } from '../gateway/notifications.ts';
 import { quotaParts } from '../gateway/quotas.ts';
+import { replicationMetrics } from '../gateway/replication.ts';
 import { accessLogMetrics, metadataMetrics } from './backlogs.ts';
 import { processMeters } from './meters.ts';
 import { withStandardNames } from './registry.ts';
@@ -35,6 +36,7 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
     quotaParts({ registry, holder: '' });
     contentMetrics(registry, unread);
     metadataMetrics(registry, { state: { scan: unread, exists: unread }, gcDelayMs: 0, clock: unread });
+    replicationMetrics(registry, unread);
     jobMetrics(registry, unread);
     accessLogMetrics(registry, { stats: { pendingBytes: 0, delivered: 0, dropped: 0 } });
   },

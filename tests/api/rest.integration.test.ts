@@ -7,7 +7,7 @@ import { openApiDocument } from '../../admin/openapi/document.ts';
 import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import { joinCredential, joinService } from '../../server/certificates/join_credential.ts';
 import { exportZip } from '../../iam/minio/testing/export_zip.ts';
-import { otherKeys, testRegion } from '../harness/test_config.ts';
+import { otherKeys, testKeys, testRegion } from '../harness/test_config.ts';
 import { CheckedClient, violations } from './checked_client.ts';
 import { startAdminStore, type AdminStore } from './store.ts';
 
@@ -213,6 +213,25 @@ describe('the OpenAPI document', () => {
     for (const order of ['recall', 'resume']) await ok(`POST /tiers/FAR/${order}`);
     await ok('DELETE /tiers/FAR');
     await ok('DELETE /remotes/self');
+  });
+
+  it('describes replication', async () => {
+    const endpoint = `https://127.0.0.1:${store.config.port}`;
+    const key = { access_key_id: testKeys.accessKeyId, secret_access_key: testKeys.secretAccessKey };
+    await ok('POST /remotes', { json: { name: 'mirror', endpoint, ca: store.ca, ...key } });
+    const Rules = [{ Status: 'Enabled', Destination: { Bucket: 'arn:aws:s3:::replicas' } }];
+    const replication = { Role: 'arn:s3d:remote:::mirror', Rules };
+    const buckets = {
+      replicas: { versioning: 'Enabled' },
+      originals: { versioning: 'Enabled', replication },
+    };
+    await ok('POST /apply', { json: { declaration: { buckets } } });
+    expect((await ok('GET /replication')).json).toMatchObject({
+      routes: [{ bucket: 'originals', backlog: 0 }],
+    });
+    await ok('POST /replication/originals/retry');
+    const compared = await ok('POST /replication/originals/compare', { json: { mend: true } });
+    expect(compared.json).toEqual({ compared: 0, differences: [], next: null });
   });
 
   it('describes users and keys', async () => {

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReplicationRoute } from '../../../admin/replication/api.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
@@ -6,27 +5,25 @@ import { readableDuration } from '../../../base/durations.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
+import { follow, type WorkState } from '../../cli/follow.ts';
 import { AdminClient, change } from '../client/admin_client.ts';
-
-const pollMs = 1000;
 
 /** `s3d admin replication status`. */
 export async function replicationStatus(call: Call): Promise<number> {
   const client = await AdminClient.open(call);
+  const read = () => client.call('GET /replication', { query: { bucket: call.args[0] } });
+  let answer = await read();
   const waits = call.has('wait');
-  for (;;) {
-    const { routes } = await client.call('GET /replication', { query: { bucket: call.args[0] } });
-    const busy = routes.filter((route) => route.is_backfilling || route.backlog > route.failed);
-    if (!waits || busy.length === 0) {
-      call.output.listing({ routes }, statusLines(routes));
-      return waits && routes.some(({ failed }) => failed > 0) ? exitCodes.failure : exitCodes.ok;
-    }
-    const left = busy.reduce((sum, { backlog }) => sum + backlog, 0);
-    call.output.progress(
-      [`${counted(left, 'version')} left`, ...busy.flatMap((route) => route.last_error ?? [])].join('; '),
-    );
-    await sleep(pollMs);
+  if (waits) {
+    const again = ['s3d admin replication status', ...call.args, '-wait'].join(' ');
+    const left = await follow(call.output, {
+      again,
+      read: async () => progressOf((answer = await read()).routes),
+    });
+    if (left !== undefined) return left;
   }
+  call.output.listing(answer, statusLines(answer.routes));
+  return waits && answer.routes.some(({ failed }) => failed > 0) ? exitCodes.failure : exitCodes.ok;
 }
 
 /** `s3d admin replication retry`. */
@@ -66,6 +63,13 @@ export async function compareReplication(call: Call): Promise<number> {
     `${counted(compared, 'version')} compared: ${counted(differences, 'difference')}, ${queued} queued`,
   );
   return differences > (mend ? queued : 0) ? exitCodes.failure : exitCodes.ok;
+}
+
+function progressOf(routes: readonly ReplicationRoute[]): WorkState {
+  const busy = routes.filter((route) => route.is_backfilling || route.backlog > route.failed);
+  const left = busy.reduce((sum, { backlog }) => sum + backlog, 0);
+  const errors = busy.flatMap((route) => route.last_error ?? []);
+  return { isDone: busy.length === 0, text: [`${counted(left, 'version')} left`, ...errors].join('; ') };
 }
 
 function statusLines(routes: readonly ReplicationRoute[]): string[] {

@@ -5,6 +5,7 @@ import { prefixPolicy } from '../../../auth/policy/prefix_policy.ts';
 import { deriveSigningKey } from '../../../auth/signature.ts';
 import { staticCredentials } from '../../../auth/static_credentials.ts';
 import { formatBasicIso } from '../../../auth/timestamp.ts';
+import { encodeReplica } from '../../../backend/replication/protocol.ts';
 import { FormReader } from '../../http/multipart_form.ts';
 import { alice, bob, openHarness, type Harness, region, textOf } from '../../testing/harness.ts';
 
@@ -101,6 +102,17 @@ describe('uploads of forms', () => {
     expect(await send([...plain, file])).toBe('403 AccessDenied');
     expect(await stored('b', 'in/k')).toBe(undefined);
     expect((await s3.backend.ownershipOf('open', 'in/k'))?.owner.id).toBe(alice.accountId);
+  });
+
+  it('store no replica, even if the signer could', async () => {
+    await s3.backend.updateBucketSettings({
+      bucket: 'b',
+      authorize: () => undefined,
+      change: () => ({ versioning: 'Enabled' }),
+    });
+    const replica = encodeReplica({ versionId: 'chosen', mtimeMs: 1 });
+    const fields = [...plain, ...Object.entries(replica), ...signed({ conditions: [replica] }), file];
+    expect(await send(fields)).toBe('400 InvalidRequest');
   });
 
   it("stay within the signer's prefix and obey its Deny, whatever the form allows", async () => {

@@ -1,0 +1,100 @@
+import type { Registry } from 'prom-client';
+import type { EngineContext } from '../../backend/engine/context.ts';
+import type { RouteStatus } from '../../backend/replication/control.ts';
+import { Replicator } from '../../backend/replication/replicator.ts';
+import { ClientActivity } from '../../base/client_activity.ts';
+import { counted } from '../../base/counted.ts';
+import { readableDuration } from '../../base/durations.ts';
+import type { S3Metrics } from '../../s3/observe.ts';
+import { readCounter, readGauge } from '../metrics/instruments.ts';
+import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
+
+/** The same age as in the alert S3dReplicationBehind. */
+const lateMs = 15 * 60_000;
+/** Anybody can ask for the health, so its answer must be cheap. */
+const healthKeepMs = 10_000;
+
+/** Connects the engine's replicator with the rest of a gateway. */
+export class GatewayReplication {
+  readonly #clients = new ClientActivity();
+  readonly #routes = sharedReading(() => this.replicator.status(), {
+    keepMs: () => healthKeepMs,
+    waitMs: 500,
+  });
+  #replicator: Replicator | undefined;
+
+  /** Creates the replicator, as one of the engine's `workers`. */
+  readonly open = (context: EngineContext): Replicator =>
+    (this.#replicator = new Replicator(context, { isBusy: () => !this.#clients.isIdle }));
+
+  get replicator(): Replicator {
+    if (this.#replicator === undefined) throw new Error('the engine is not open yet');
+    return this.#replicator;
+  }
+
+  /** Returns metrics that also make the sender step back for clients. All gateway threads report their requests there. */
+  yieldingTo(metrics: S3Metrics): S3Metrics {
+    return {
+      requestStarted: () => {
+        this.#clients.saw();
+        metrics.requestStarted();
+      },
+      requestFinished: (observation) => metrics.requestFinished(observation),
+    };
+  }
+
+  async warnings(): Promise<string[]> {
+    return replicationWarnings((await this.#routes()) ?? []);
+  }
+}
+
+/** Returns the warnings for `/health`. They name no bucket and no remote, because they are public. */
+export function replicationWarnings(
+  routes: readonly Pick<RouteStatus, 'oldestAgeMs' | 'failed'>[],
+): string[] {
+  const oldestMs = routes.reduce((most, { oldestAgeMs }) => Math.max(most, oldestAgeMs), 0);
+  const failed = routes.reduce((sum, route) => sum + route.failed, 0);
+  return [
+    ...(oldestMs > lateMs ? [`replication is ${readableDuration(oldestMs / 1000)} behind`] : []),
+    ...(failed > 0 ? [`the replication of ${counted(failed, 'version')} has failed`] : []),
+  ].map((problem) => `${problem}; see 's3d admin replication status'`);
+}
+
+/** Registers the metrics of replication. The gauges are read from the queue, so they are right while no sender works. */
+export function replicationMetrics(
+  registry: Registry,
+  replicator: () => Pick<Replicator, 'status' | 'counts'>,
+): void {
+  const routes = sharedReading(() => replicator().status(), {
+    keepMs: (all) => keepMsOfRows(all.reduce((rows, { backlog }) => rows + 1 + backlog, 0)),
+  });
+  const gauge = (name: string, help: string, value: (route: RouteStatus) => number): void =>
+    readGauge(registry, {
+      name,
+      help,
+      labelNames: ['bucket', 'remote', 'destination'],
+      read: async () =>
+        ((await routes()) ?? []).map((route) => {
+          const { bucket, remote, destination } = route;
+          return [{ bucket, remote, destination }, value(route)];
+        }),
+    });
+  gauge(
+    's3d_replication_oldest_age_seconds',
+    'Time for which the oldest entry of the queue has waited, or 0',
+    (route) => route.oldestAgeMs / 1000,
+  );
+  gauge(
+    's3d_replication_pending_versions',
+    'Versions that wait, including the failed ones; estimated for a long queue',
+    (route) => route.backlog,
+  );
+  gauge('s3d_replication_pending_bytes', 'Size of the versions that wait', (route) => route.backlogBytes);
+  gauge('s3d_replication_failed_versions', 'Versions with the status FAILED', (route) => route.failed);
+
+  const counter = (name: string, help: string, field: keyof Replicator['counts']): void =>
+    readCounter(registry, { name, help, read: () => [[{}, replicator().counts[field]]] });
+  counter('s3d_replication_sent_versions_total', 'Versions that this gateway has replicated', 'sent');
+  counter('s3d_replication_sent_bytes_total', 'Content that this gateway has replicated', 'sentBytes');
+  counter('s3d_replication_errors_total', 'Attempts of this gateway to replicate that failed', 'errors');
+}
