@@ -13,7 +13,6 @@ const inSdk = Object.keys(aws).flatMap((name) => /^([A-Z]\w+)Command$/.exec(name
 const limits: [RegExp, string][] = [
   [/Accelerate|Analytics|IntelligentTiering|Inventory|Metrics/, 'answers that nothing is configured'],
   [/^RestoreObject$/, 'answers InvalidObjectState, because no object is archived'],
-  [/^PutBucketLifecycle/, 'works, without transitions'],
   [/^PutBucketVersioning$/, 'works, without MFA delete'],
   [/^PutBucketLogging$/, 'works, without target grants'],
   [/^PutBucketNotification/, 'works, for webhooks and NATS'],

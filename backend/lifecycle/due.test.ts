@@ -5,6 +5,7 @@ import {
   dueMs,
   expirationOf,
   prefixesOf,
+  transitionOf,
   type MakingTime,
   type RuledVersion,
 } from './due.ts';
@@ -157,4 +158,30 @@ describe('prefixesOf', () => {
     expect(prefixesOf([...rules, rule({ enabled: false }, { prefix: '' })])).toEqual(['a/', 'b/']);
     expect(prefixesOf([...rules, rule({})])).toEqual(['']);
   });
+});
+
+it.each([
+  ['stays before the first transition', { day: 0 }, undefined],
+  ['takes the transition that is due', { day: 1 }, 'WARM'],
+  ['skips to the last one that is due', { day: 5 }, 'COLD'],
+  ['stays unless both clocks agree', { day: 5, storeDay: 0 }, undefined],
+  ['stays if it is ahead of its rule', { day: 1, storageClass: 'COOL' }, undefined],
+  ['stays out of tiers if it is small', { day: 5, sizeBytes: 131_071 }, 'COOL'],
+  ['stays out of a recalled tier', { day: 9 }, 'COLD'],
+  ['never leaves a tier for a local class', { day: 3, storageClass: 'OTHER' }, undefined],
+])('a version %s', (_, facts: { day: number; storeDay?: number }, expected) => {
+  const transitions = Object.entries({ COLD: 5, WARM: 1, COOL: 3, ICE: 7 }).map(([storageClass, days]) => ({
+    storageClass,
+    days,
+  }));
+  const kinds = new Map(
+    Object.entries({ WARM: 'local', COOL: 'local', COLD: 'tier', OTHER: 'tier', ICE: 'recalled' } as const),
+  );
+  const usual = { key: 'k', mtimeMs: 0, sizeBytes: 131_072, deleteMarker: false, storageClass: 'STANDARD' };
+  const moved = transitionOf(
+    [{ id: 'r', enabled: true, filter: { form: 'filter' }, transitions }],
+    { ...usual, ...facts, position: { newest: true, alone: true } },
+    { kinds, now: { wallMs: facts.day, storeMs: facts.storeDay ?? facts.day, debugDayMs: 1 } },
+  );
+  expect(moved).toBe(expected);
 });

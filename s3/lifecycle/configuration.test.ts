@@ -11,6 +11,9 @@ const read = (...rules: string[]): string =>
   );
 const on = '<Status>Enabled</Status><Prefix>a</Prefix>';
 const days = '<Expiration><Days>1</Days></Expiration>';
+const date = '<Date>2030-01-01T00:00:00.000Z</Date>';
+const step = (time: string, storageClass = 'A'): string =>
+  `<Transition>${time}<StorageClass>${storageClass}</StorageClass></Transition>`;
 
 function codeOf(...rules: string[]): string {
   try {
@@ -30,10 +33,25 @@ describe('a lifecycle configuration', () => {
       '<ID>three</ID><Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter><Status>Enabled</Status><Expiration><Date>2030-01-01T00:00:00.000Z</Date></Expiration>',
       '<ID>four</ID><Filter><And><Prefix>p</Prefix><Tag><Key>k</Key><Value>v</Value></Tag><ObjectSizeGreaterThan>1</ObjectSizeGreaterThan><ObjectSizeLessThan>9</ObjectSizeLessThan></And></Filter><Status>Enabled</Status><NoncurrentVersionExpiration><NoncurrentDays>2</NoncurrentDays><NewerNoncurrentVersions>5</NewerNoncurrentVersions></NoncurrentVersionExpiration>',
       '<ID>five</ID><Filter><Prefix></Prefix></Filter><Status>Enabled</Status><AbortIncompleteMultipartUpload><DaysAfterInitiation>7</DaysAfterInitiation></AbortIncompleteMultipartUpload>',
+      `<ID>six</ID><Prefix>a</Prefix><Status>Enabled</Status>${step('<Days>0</Days>')}${step('<Days>9</Days>', 'B')}<NoncurrentVersionTransition><NoncurrentDays>2</NoncurrentDays><NewerNoncurrentVersions>5</NewerNoncurrentVersions><StorageClass>A</StorageClass></NoncurrentVersionTransition>`,
+      `<ID>seven</ID><Prefix>a</Prefix><Status>Enabled</Status>${step(date)}`,
     ];
     const written = lifecycleConfigurationXml(read(...rules));
     for (const rule of rules) expect(written).toContain(`<Rule>${rule}</Rule>`);
     expect(lifecycleConfigurationXml(read(`${on}${days}`))).toMatch(/<ID>[0-9a-f-]{36}<\/ID>/);
+  });
+
+  it.each([
+    ['MalformedXML', step('')],
+    ['MalformedXML', step(`<Days>1</Days>${date}`)],
+    ['MalformedXML', '<Transition><Days>1</Days></Transition>'],
+    ['InvalidArgument', step('<Days>-1</Days>')],
+    ['InvalidArgument', step('<Days>1</Days>') + days],
+    ['InvalidArgument', step(date) + step(date, 'B')],
+    ['InvalidRequest', step(date) + days],
+    ['InvalidRequest', step('<Days>1</Days>') + step('<Days>2</Days>')],
+  ])('is refused with %s for the transitions %s', (code, actions) => {
+    expect(codeOf(on + actions)).toBe(code);
   });
 
   it('is refused where it says nothing that can be carried out', () => {
@@ -93,7 +111,6 @@ describe('a lifecycle configuration', () => {
           `${filter(tag)}<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>`,
         ],
       ],
-      NotImplemented: [[`${on}<Transition><Days>1</Days><StorageClass>GLACIER</StorageClass></Transition>`]],
     };
     for (const [code, documents] of Object.entries(cases)) {
       for (const rules of documents) expect([rules, codeOf(...rules)]).toEqual([rules, code]);

@@ -22,7 +22,7 @@ export const operationNotes: Readonly<Record<string, string>> = {
   PutBucketEncryption:
     'Every account may name the keys. `aws:kms:dsse` is refused, and so is `BlockedEncryptionTypes` other than `NONE` (501). A bucket key is remembered, but changes nothing.',
   PutBucketLifecycleConfiguration:
-    "Transitions get 501. One pass a day looks at every version under the rules' prefixes.",
+    "Transitions have no order of classes and no minimum age. One pass a day looks at every version under the rules' prefixes.",
   PutBucketLogging:
     "Logs have no records of lifecycle deletions or of deliveries, and may lack requests that were refused before their bucket was looked up. Records end before S3's last field, the source region.",
   PutBucketNotificationConfiguration:

@@ -5,7 +5,7 @@
  * be created, each process has its own host. `--engine postgres` replaces the databases by one PostgreSQL server, and
  * `--engine patroni` by three under Patroni. With `--layout 1x4`, `3x4` or `zones`, each host has one process and
  * several real disks instead (`cluster/layouts.ts`). Clients write and read known content through all gateways, while a
- * nemesis injects one fault after another.
+ * nemesis injects one fault after another. Without `--layout`, lifecycle rules move some objects to another erasure code.
  *
  * At the end, every object must be correct through every gateway, every shard must be intact, and there must be no
  * orphans. After all objects were deleted, nothing may be left. Enough operations must have succeeded, and enough faults
@@ -160,6 +160,9 @@ async function campaign(on: TestNetwork): Promise<object> {
     });
     plans.push(nemesis.plan);
     await makeBucket(fleet);
+    // The faults of the other layouts count shards while nothing may be written.
+    const hasTransitions = layout === undefined;
+    if (hasTransitions) await workload.addTransitions();
     const startMs = performance.now();
     const minutesSince = (): number => (performance.now() - startMs) / 60_000;
     workload.start();
@@ -175,6 +178,8 @@ async function campaign(on: TestNetwork): Promise<object> {
     await heal(scene);
     await whole(scene, 'the last fault');
     await workload.verify();
+    if (hasTransitions && time.minutes >= 1 && workload.counts.readsOfMoved === 0)
+      violate('no object was read after a transition');
     const full = await settled(
       { wholeness, fleet },
       'every object',

@@ -14,6 +14,8 @@ export interface SuiteUser {
 export interface Preparation {
   /** Users that replace the usual ones, by section. */
   readonly users?: Readonly<Record<string, SuiteUser>>;
+  /** Storage classes besides STANDARD. */
+  readonly storageClasses?: readonly string[];
   /** Further sections of the suite's settings. */
   readonly settings?: string;
   /** Folder in which pytest runs, such as a patched copy. Default: the checkout. */
@@ -23,6 +25,8 @@ export interface Preparation {
 
 export interface Part {
   readonly files: readonly string[];
+  /** pytest's expression (`-m`) that chooses among the cases of the files. Default: all. */
+  readonly marks?: string;
   /** Cases that count all buckets. They come first and run alone. */
   readonly lonely?: readonly string[];
   /** Whether the cases share users or roles, so that they must run one at a time. */
@@ -33,10 +37,22 @@ export interface Part {
   readonly prepare?: (place: { readonly config: TestConfig; readonly suite: string }) => Promise<Preparation>;
 }
 
+const transitionMarks = 'lifecycle_transition and not cloud_transition';
+
 export const parts: Readonly<Record<string, Part>> = {
   s3: {
     files: ['s3tests/functional/test_s3.py', 's3tests/functional/test_headers.py'],
     lonely: ['s3tests/functional/test_s3.py::test_list_buckets_paginated'],
+    marks: `not (${transitionMarks})`,
+  },
+  // With three classes, the part `s3` would repeat each of its copies nine times.
+  transitions: {
+    files: ['s3tests/functional/test_s3.py'],
+    marks: transitionMarks,
+    config: ['name = "WARM"\ndata = 2\nparity = 2', 'name = "COLD"\ndata = 4\nparity = 1']
+      .map((keys) => `[[storage_classes]]\n${keys}\n`)
+      .join(''),
+    prepare: async () => ({ storageClasses: ['WARM', 'COLD'] }),
   },
   iam: {
     files: ['s3tests/functional/test_iam.py'],

@@ -121,7 +121,7 @@ async function conclude(outcomes: readonly CaseOutcome[], outcomesFile: string):
 }
 
 async function runs(
-  { files, lonely = [], isSerial = false }: Part,
+  { files, marks = '', lonely = [], isSerial = false }: Part,
   { suite, before }: { readonly suite: string; readonly before: readonly CaseOutcome[] },
 ): Promise<readonly Run[]> {
   const workers = isSerial ? 0 : Number(flags.workers);
@@ -137,7 +137,11 @@ async function runs(
       .sort((a, b) => Number(lonely.includes(b)) - Number(lonely.includes(a)));
     return cases.length === 0 ? [] : [{ name: '-again', workers: 0, cases }];
   }
-  const others = { name: '', workers, cases: [...lonely.flatMap((name) => ['--deselect', name]), ...files] };
+  const others = {
+    name: '',
+    workers,
+    cases: [...lonely.flatMap((name) => ['--deselect', name]), '-m', marks, ...files],
+  };
   return lonely.length === 0 ? [others] : [{ name: '-alone', workers: 0, cases: lonely }, others];
 }
 
@@ -275,7 +279,10 @@ async function runSuite(run: {
   });
 }
 
-function suiteSettings(port: number, { users = {}, settings = '' }: Preparation): string {
+function suiteSettings(
+  port: number,
+  { users = {}, settings = '', storageClasses = [] }: Preparation,
+): string {
   const account = (section: string, usual: SuiteUser): string => {
     const { name, id, accessKeyId, secretAccessKey } = users[section] ?? usual;
     return `
@@ -301,6 +308,7 @@ ssl_verify = False
 bucket prefix = s3d-{random}-
 ${account('s3 main', main)}api_name = ${region}
 lc_debug_interval = ${lifecycleDayS}
+storage_classes = ${storageClasses.join(', ')}
 kms_keyid = ${kmsKeys[0]}
 kms_keyid2 = ${kmsKeys[1]}
 ${account('s3 alt', other)}

@@ -1,13 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { DescribedTier } from '../../../admin/tiers/api.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
+import { follow } from '../../cli/follow.ts';
 import { AdminClient } from '../client/admin_client.ts';
-
-const pollMs = 1000;
 
 /** `s3d admin tier add`. */
 export async function addTier(call: Call): Promise<void> {
@@ -48,21 +45,23 @@ export async function recallTier(call: Call): Promise<number> {
     call.output.result(answer, `tier ${name} is being recalled; 's3d admin tier list' shows what is left`);
     return exitCodes.ok;
   }
-  for (let before: DescribedTier | undefined; ; await sleep(pollMs)) {
-    const tier = (await client.call('GET /tiers')).tiers.find((listed) => listed.name === name);
-    if (tier?.state === 'recalled') {
-      call.output.result(tier, `everything is back from tier ${name}`);
-      return exitCodes.ok;
-    }
-    if (tier?.state !== 'recalling') {
-      call.output.warn(`tier ${name} was resumed or removed meanwhile`);
-      return exitCodes.failure;
-    }
-    if (tier.versions !== before?.versions)
-      call.output.note(`${counted(tier.versions, 'version')} with ${readableBytes(tier.bytes)} left`);
-    if (tier.last_error !== null && tier.last_error !== before?.last_error) call.output.warn(tier.last_error);
-    before = tier;
+  const find = async () => (await client.call('GET /tiers')).tiers.find((listed) => listed.name === name);
+  const interrupted = await follow(call.output, {
+    again: 's3d admin tier list',
+    read: async () => {
+      const { state, versions = 0, bytes = 0, last_error: error = null } = (await find()) ?? {};
+      const left = `${counted(versions, 'version')} with ${readableBytes(bytes)} left`;
+      return { isDone: state !== 'recalling', text: error === null ? left : `${left}; ${error}` };
+    },
+  });
+  if (interrupted !== undefined) return interrupted;
+  const tier = await find();
+  if (tier?.state !== 'recalled') {
+    call.output.warn(`tier ${name} was resumed or removed meanwhile`);
+    return exitCodes.failure;
   }
+  call.output.result(tier, `everything is back from tier ${name}`);
+  return exitCodes.ok;
 }
 
 /** `s3d admin tier resume`. */

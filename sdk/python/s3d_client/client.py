@@ -275,6 +275,10 @@ class Client(Transport):
         """Returns the host name for a bucket's website. Needs s3:GetBucketWebsite."""
         return self._json("GET", "/account/buckets/{bucket}/website-host", path={"bucket": bucket})
 
+    def list_storage_classes(self) -> models.StorageClassList:
+        """Lists the storage classes to which a lifecycle rule can move objects."""
+        return self._json("GET", "/account/storage-classes")
+
     def list_locks(
         self,
         *,
@@ -950,6 +954,100 @@ class Client(Transport):
         """
         return self._json("POST", "/remotes/{name}/test", path={"name": name}, query={"bucket": bucket})
 
+    def start_migrations(
+        self,
+        remote: str,
+        *,
+        buckets: list[str] | None = None,
+        account_id: str | None = None,
+        without: list[Literal["policy", "encryption", "public-access-block"]] | None = None,
+        dry_run: bool | None = None,
+    ) -> models.MigrationStart:
+        """Creates buckets of a remote here, with their settings, and starts to copy them. It can be repeated.
+
+        :param buckets: Default: all that the remote lists.
+        :param account_id: Owner of the buckets. Default: the caller's account.
+        :param without: Settings to leave out.
+        :param dry_run: Only shows what would happen.
+        """
+        return self._json(
+            "POST",
+            "/migrations",
+            fields={
+                "remote": remote,
+                "buckets": buckets,
+                "account_id": account_id,
+                "without": without,
+                "dry_run": dry_run,
+            },
+        )
+
+    def list_migrations(self) -> models.MigrationList:
+        """Lists the migrations, also the finished ones."""
+        return self._json("GET", "/migrations")
+
+    def get_migration_report(self, bucket: str, *, marker: str | None = None) -> models.MigrationReport:
+        """Lists a page of the versions that could not be carried over, or that differ.
+
+        :param marker: next_marker of the previous answer.
+        """
+        return self._json(
+            "GET",
+            "/migrations/{bucket}/report",
+            path={"bucket": bucket},
+            query={"marker": marker},
+        )
+
+    def pause_migration(self, bucket: str) -> models.Migration:
+        """Pauses the copying. Clients still reach all objects."""
+        return self._json("POST", "/migrations/{bucket}/pause", path={"bucket": bucket})
+
+    def resume_migration(self, bucket: str) -> models.Migration:
+        """Ends the pause."""
+        return self._json("POST", "/migrations/{bucket}/resume", path={"bucket": bucket})
+
+    def verify_migration(self, bucket: str) -> models.Migration:
+        """Starts to compare the bucket with its source."""
+        return self._json("POST", "/migrations/{bucket}/verify", path={"bucket": bucket})
+
+    def preview_migration_lifecycle(
+        self,
+        bucket: str,
+        *,
+        marker: str | None = None,
+    ) -> models.LifecyclePreview:
+        """Takes one step of previewLifecycle with the rules that wait for the finish.
+
+        :param marker: next_marker of the previous answer.
+        """
+        return self._json(
+            "GET",
+            "/migrations/{bucket}/lifecycle-preview",
+            path={"bucket": bucket},
+            query={"marker": marker},
+        )
+
+    def finish_migration(
+        self,
+        bucket: str,
+        *,
+        lifecycle: Literal["start", "drop"] | None = None,
+    ) -> models.Migration:
+        """Stops using the source. It is refused until a verification is clean.
+
+        :param lifecycle: What becomes of the lifecycle rules of the source. Required if there are any.
+        """
+        return self._json(
+            "POST",
+            "/migrations/{bucket}/finish",
+            path={"bucket": bucket},
+            fields={"lifecycle": lifecycle},
+        )
+
+    def cancel_migration(self, bucket: str) -> models.Outcome:
+        """Gives up a migration. The bucket keeps what has arrived and what clients wrote."""
+        return self._json("DELETE", "/migrations/{bucket}", path={"bucket": bucket})
+
     def get_replication_status(self, *, bucket: str | None = None) -> models.ReplicationStatus:
         """Returns what waits for each destination of each bucket with enabled replication rules.
 
@@ -979,6 +1077,37 @@ class Client(Transport):
             path={"bucket": bucket},
             fields={"mend": mend, "cursor": cursor},
         )
+
+    def list_tiers(self) -> models.TierList:
+        """Lists the tiers with what they hold."""
+        return self._json("GET", "/tiers")
+
+    def add_tier(
+        self,
+        name: str,
+        remote: str,
+        bucket: str,
+        *,
+        prefix: str | None = None,
+    ) -> models.Tier:
+        """Makes a remote's bucket a storage class, after it has written, read and deleted an object there."""
+        return self._json(
+            "POST",
+            "/tiers",
+            fields={"name": name, "remote": remote, "bucket": bucket, "prefix": prefix},
+        )
+
+    def remove_tier(self, name: str) -> models.Outcome:
+        """Removes a tier. Fails with TierInUse while it holds content or a lifecycle rule names it."""
+        return self._json("DELETE", "/tiers/{name}", path={"name": name})
+
+    def recall_tier(self, name: str) -> models.Outcome:
+        """Stops transitions to a tier, and brings its content back in the background."""
+        return self._json("POST", "/tiers/{name}/recall", path={"name": name})
+
+    def resume_tier(self, name: str) -> models.Outcome:
+        """Ends a recall, so that lifecycle rules move content to the tier again."""
+        return self._json("POST", "/tiers/{name}/resume", path={"name": name})
 
     def get_health(self) -> models.Health:
         """Returns the readiness for reads, with details for administrators."""

@@ -597,6 +597,7 @@ LifecyclePreview = TypedDict("LifecyclePreview", {
     "markers": "LifecycleEffect",
     "uploads": "LifecycleEffect",
     "locked": "LifecycleEffect",
+    "moved": NotRequired["LifecycleEffect"],
     # Null after the last step.
     "next_marker": str | None,
 })
@@ -661,6 +662,60 @@ MayFail = TypedDict("MayFail", {
     "zones": NotRequired[int],
     # Absent with PostgreSQL.
     "databases": NotRequired[int],
+})
+
+Migration = TypedDict("Migration", {
+    "bucket": str,
+    "remote": str,
+    # copied: verify it next. verified: it can be finished. different: see the report.
+    "state": Literal["copying", "copied", "verifying", "verified", "different", "finished"],
+    "paused": bool,
+    "started": str,
+    # Versions and delete markers that have arrived. The total is not known before the end.
+    "versions": int,
+    "bytes": int,
+    # Versions that the last verification has compared.
+    "checked": int,
+    # Number of entries in the report.
+    "problems": int,
+    # Why it does not advance. It keeps trying.
+    "error": str | None,
+    # Whether lifecycle rules of the source wait for the finish.
+    "has_lifecycle": bool,
+    # Settings that are not carried over as they were, with the reason.
+    "notes": list[str],
+})
+
+MigrationList = TypedDict("MigrationList", {
+    "migrations": "list[Migration]",
+})
+
+MigrationPlan = TypedDict("MigrationPlan", {
+    "bucket": str,
+    # ready: it would start. unchanged: it was started from this remote before.
+    "outcome": Literal["ready", "started", "unchanged", "refused"],
+    # Names of the settings that are carried over.
+    "settings": list[str],
+    # Settings that are not carried over as they were, with the reason.
+    "notes": list[str],
+    # Why it is refused.
+    "obstacles": list[str],
+})
+
+MigrationProblem = TypedDict("MigrationProblem", {
+    "key": str,
+    "version_id": str | None,
+    "message": str,
+})
+
+MigrationReport = TypedDict("MigrationReport", {
+    "problems": "list[MigrationProblem]",
+    "next_marker": str | None,
+})
+
+MigrationStart = TypedDict("MigrationStart", {
+    "account_id": str,
+    "buckets": "list[MigrationPlan]",
 })
 
 MinioDifference = TypedDict("MinioDifference", {
@@ -778,7 +833,8 @@ PartLayout = TypedDict("PartLayout", {
     "stored_bytes": int,
     "encrypted": bool,
     "compressed": bool,
-    "storage": Literal["shards", "inline", "file"],
+    "storage": Literal["shards", "inline", "file", "remote"],
+    "remote": NotRequired["RemoteObject"],
     "state": Literal["ok", "unchecked", "degraded", "unreadable", "missing", "damaged"],
     "erasure_code": NotRequired["ErasureCode"],
     # Further shards that may be lost. Negative if too few are left.
@@ -970,6 +1026,12 @@ RemoteList = TypedDict("RemoteList", {
     "remotes": "list[Remote]",
 })
 
+RemoteObject = TypedDict("RemoteObject", {
+    "name": str,
+    "bucket": str,
+    "key": str,
+})
+
 RemoteTest = TypedDict("RemoteTest", {
     "ok": bool,
     # The buckets that the key can see.
@@ -1153,6 +1215,15 @@ ShardPlace = TypedDict("ShardPlace", {
     "rack": NotRequired[str],
 })
 
+StorageClass = TypedDict("StorageClass", {
+    "name": str,
+    "tier": bool,
+})
+
+StorageClassList = TypedDict("StorageClassList", {
+    "classes": "list[StorageClass]",
+})
+
 StoreDisk = TypedDict("StoreDisk", {
     "name": str,
     "free_bytes": int | None,
@@ -1233,6 +1304,30 @@ StoredAmount = TypedDict("StoredAmount", {
 StoredObject = TypedDict("StoredObject", {
     "etag": str,
     "size": int,
+})
+
+Tier = TypedDict("Tier", {
+    # The storage class that lifecycle rules name.
+    "name": str,
+    "remote": str,
+    "bucket": str,
+    "prefix": str,
+    "created": str,
+    # Only an active tier gets new content. recalled: no version is left in it.
+    "state": Literal["active", "recalling", "recalled"],
+    # Versions in the tier. A deleted one counts until its garbage is collected.
+    "versions": int,
+    # Size of those versions.
+    "bytes": int,
+    # Objects at the remote: one for each part, also of deleted content.
+    "remote_objects": int,
+    "remote_bytes": int,
+    # The last failure of a running recall.
+    "last_error": str | None,
+})
+
+TierList = TypedDict("TierList", {
+    "tiers": "list[Tier]",
 })
 
 TrafficHistory = TypedDict("TrafficHistory", {

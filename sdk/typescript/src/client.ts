@@ -598,6 +598,7 @@ export interface LifecyclePreview {
   markers: LifecycleEffect;
   uploads: LifecycleEffect;
   locked: LifecycleEffect;
+  moved?: LifecycleEffect | undefined;
   /** Null after the last step. */
   next_marker: string | null;
 }
@@ -662,6 +663,60 @@ export interface MayFail {
   zones?: number | undefined;
   /** Absent with PostgreSQL. */
   databases?: number | undefined;
+}
+
+export interface Migration {
+  bucket: string;
+  remote: string;
+  /** copied: verify it next. verified: it can be finished. different: see the report. */
+  state: 'copying' | 'copied' | 'verifying' | 'verified' | 'different' | 'finished';
+  paused: boolean;
+  started: string;
+  /** Versions and delete markers that have arrived. The total is not known before the end. */
+  versions: number;
+  bytes: number;
+  /** Versions that the last verification has compared. */
+  checked: number;
+  /** Number of entries in the report. */
+  problems: number;
+  /** Why it does not advance. It keeps trying. */
+  error: string | null;
+  /** Whether lifecycle rules of the source wait for the finish. */
+  has_lifecycle: boolean;
+  /** Settings that are not carried over as they were, with the reason. */
+  notes: string[];
+}
+
+export interface MigrationList {
+  migrations: Migration[];
+}
+
+export interface MigrationPlan {
+  bucket: string;
+  /** ready: it would start. unchanged: it was started from this remote before. */
+  outcome: 'ready' | 'started' | 'unchanged' | 'refused';
+  /** Names of the settings that are carried over. */
+  settings: string[];
+  /** Settings that are not carried over as they were, with the reason. */
+  notes: string[];
+  /** Why it is refused. */
+  obstacles: string[];
+}
+
+export interface MigrationProblem {
+  key: string;
+  version_id: string | null;
+  message: string;
+}
+
+export interface MigrationReport {
+  problems: MigrationProblem[];
+  next_marker: string | null;
+}
+
+export interface MigrationStart {
+  account_id: string;
+  buckets: MigrationPlan[];
 }
 
 export interface MinioDifference {
@@ -779,7 +834,8 @@ export interface PartLayout {
   stored_bytes: number;
   encrypted: boolean;
   compressed: boolean;
-  storage: 'shards' | 'inline' | 'file';
+  storage: 'shards' | 'inline' | 'file' | 'remote';
+  remote?: RemoteObject | undefined;
   state: 'ok' | 'unchecked' | 'degraded' | 'unreadable' | 'missing' | 'damaged';
   erasure_code?: ErasureCode | undefined;
   /** Further shards that may be lost. Negative if too few are left. */
@@ -971,6 +1027,12 @@ export interface RemoteList {
   remotes: Remote[];
 }
 
+export interface RemoteObject {
+  name: string;
+  bucket: string;
+  key: string;
+}
+
 export interface RemoteTest {
   ok: boolean;
   /** The buckets that the key can see. */
@@ -1154,6 +1216,15 @@ export interface ShardPlace {
   rack?: string | undefined;
 }
 
+export interface StorageClass {
+  name: string;
+  tier: boolean;
+}
+
+export interface StorageClassList {
+  classes: StorageClass[];
+}
+
 export interface StoreDisk {
   name: string;
   free_bytes: number | null;
@@ -1234,6 +1305,30 @@ export interface StoredAmount {
 export interface StoredObject {
   etag: string;
   size: number;
+}
+
+export interface Tier {
+  /** The storage class that lifecycle rules name. */
+  name: string;
+  remote: string;
+  bucket: string;
+  prefix: string;
+  created: string;
+  /** Only an active tier gets new content. recalled: no version is left in it. */
+  state: 'active' | 'recalling' | 'recalled';
+  /** Versions in the tier. A deleted one counts until its garbage is collected. */
+  versions: number;
+  /** Size of those versions. */
+  bytes: number;
+  /** Objects at the remote: one for each part, also of deleted content. */
+  remote_objects: number;
+  remote_bytes: number;
+  /** The last failure of a running recall. */
+  last_error: string | null;
+}
+
+export interface TierList {
+  tiers: Tier[];
 }
 
 export interface TrafficHistory {
@@ -1741,6 +1836,11 @@ export class Client {
       path: { bucket: request.bucket },
       options,
     });
+  }
+
+  /** Lists the storage classes to which a lifecycle rule can move objects. */
+  listStorageClasses(options?: CallOptions): Promise<StorageClassList> {
+    return this.#transport.json({ method: 'GET', route: '/account/storage-classes', options });
   }
 
   /** Lists the locks that have a holder or waiters. */
@@ -2659,6 +2759,134 @@ export class Client {
     });
   }
 
+  /** Creates buckets of a remote here, with their settings, and starts to copy them. It can be repeated. */
+  startMigrations(
+    request: {
+      remote: string;
+      /** Default: all that the remote lists. */
+      buckets?: string[] | undefined;
+      /** Owner of the buckets. Default: the caller's account. */
+      account_id?: string | undefined;
+      /** Settings to leave out. */
+      without?: ('policy' | 'encryption' | 'public-access-block')[] | undefined;
+      /** Only shows what would happen. */
+      dry_run?: boolean | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<MigrationStart> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/migrations',
+      fields: {
+        remote: request.remote,
+        buckets: request.buckets,
+        account_id: request.account_id,
+        without: request.without,
+        dry_run: request.dry_run,
+      },
+      options,
+    });
+  }
+
+  /** Lists the migrations, also the finished ones. */
+  listMigrations(options?: CallOptions): Promise<MigrationList> {
+    return this.#transport.json({ method: 'GET', route: '/migrations', options });
+  }
+
+  /** Lists a page of the versions that could not be carried over, or that differ. */
+  getMigrationReport(
+    request: {
+      bucket: string;
+      /** next_marker of the previous answer. */
+      marker?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<MigrationReport> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/migrations/{bucket}/report',
+      path: { bucket: request.bucket },
+      query: { marker: request.marker },
+      options,
+    });
+  }
+
+  /** Pauses the copying. Clients still reach all objects. */
+  pauseMigration(request: { bucket: string }, options?: CallOptions): Promise<Migration> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/migrations/{bucket}/pause',
+      path: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Ends the pause. */
+  resumeMigration(request: { bucket: string }, options?: CallOptions): Promise<Migration> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/migrations/{bucket}/resume',
+      path: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Starts to compare the bucket with its source. */
+  verifyMigration(request: { bucket: string }, options?: CallOptions): Promise<Migration> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/migrations/{bucket}/verify',
+      path: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Takes one step of previewLifecycle with the rules that wait for the finish. */
+  previewMigrationLifecycle(
+    request: {
+      bucket: string;
+      /** next_marker of the previous answer. */
+      marker?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<LifecyclePreview> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/migrations/{bucket}/lifecycle-preview',
+      path: { bucket: request.bucket },
+      query: { marker: request.marker },
+      options,
+    });
+  }
+
+  /** Stops using the source. It is refused until a verification is clean. */
+  finishMigration(
+    request: {
+      bucket: string;
+      /** What becomes of the lifecycle rules of the source. Required if there are any. */
+      lifecycle?: 'start' | 'drop' | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<Migration> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/migrations/{bucket}/finish',
+      path: { bucket: request.bucket },
+      fields: { lifecycle: request.lifecycle },
+      options,
+    });
+  }
+
+  /** Gives up a migration. The bucket keeps what has arrived and what clients wrote. */
+  cancelMigration(request: { bucket: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'DELETE',
+      route: '/migrations/{bucket}',
+      path: { bucket: request.bucket },
+      options,
+    });
+  }
+
   /** Returns what waits for each destination of each bucket with enabled replication rules. */
   getReplicationStatus(
     request: {
@@ -2701,6 +2929,54 @@ export class Client {
       route: '/replication/{bucket}/compare',
       path: { bucket: request.bucket },
       fields: { mend: request.mend, cursor: request.cursor },
+      options,
+    });
+  }
+
+  /** Lists the tiers with what they hold. */
+  listTiers(options?: CallOptions): Promise<TierList> {
+    return this.#transport.json({ method: 'GET', route: '/tiers', options });
+  }
+
+  /** Makes a remote's bucket a storage class, after it has written, read and deleted an object there. */
+  addTier(
+    request: { name: string; remote: string; bucket: string; prefix?: string | undefined },
+    options?: CallOptions,
+  ): Promise<Tier> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/tiers',
+      fields: { name: request.name, remote: request.remote, bucket: request.bucket, prefix: request.prefix },
+      options,
+    });
+  }
+
+  /** Removes a tier. Fails with TierInUse while it holds content or a lifecycle rule names it. */
+  removeTier(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'DELETE',
+      route: '/tiers/{name}',
+      path: { name: request.name },
+      options,
+    });
+  }
+
+  /** Stops transitions to a tier, and brings its content back in the background. */
+  recallTier(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/tiers/{name}/recall',
+      path: { name: request.name },
+      options,
+    });
+  }
+
+  /** Ends a recall, so that lifecycle rules move content to the tier again. */
+  resumeTier(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/tiers/{name}/resume',
+      path: { name: request.name },
       options,
     });
   }

@@ -58,7 +58,7 @@ export class Workload {
   /** The keys that each worker uses at present. */
   readonly #keysOf: OwnedKey[][];
   readonly #shared = new Map<string, SharedWrite[]>();
-  readonly counts = { calls: 0, verified: 0, wroteBytes: 0 };
+  readonly counts = { calls: 0, verified: 0, wroteBytes: 0, readsOfMoved: 0 };
   #stopping = false;
   #running: Promise<unknown> = Promise.resolve();
   #sequence = 0;
@@ -79,6 +79,18 @@ export class Workload {
   async stop(): Promise<void> {
     this.#stopping = true;
     await this.#running;
+  }
+
+  /** Has a lifecycle rule move the objects of the first two workers to another erasure code, as soon as they are written. */
+  async addTransitions(): Promise<void> {
+    const transition = '<Transition><Days>0</Days><StorageClass>STANDARD_IA</StorageClass></Transition>';
+    const rules = ['w0/', 'w1/'].map(
+      (prefix) => `<Rule><Prefix>${prefix}</Prefix><Status>Enabled</Status>${transition}</Rule>`,
+    );
+    const body = Buffer.from(`<LifecycleConfiguration>${rules.join('')}</LifecycleConfiguration>`);
+    const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
+    const answer = await this.#surely('PUT', `/${bucket}?lifecycle`, { body, headers });
+    if (answer.status !== 200) throw new Error(`the lifecycle rules were refused: ${describe(answer)}`);
   }
 
   /** Runs an action while no request of a worker is under way. */
@@ -385,6 +397,7 @@ export class Workload {
     };
     try {
       const answer = await fleet.caller(node).call(call);
+      if (answer.headers['x-amz-storage-class'] === 'STANDARD_IA') this.counts.readsOfMoved += 1;
       log({ ...entry, ms: Math.round(performance.now() - startMs), status: answer.status });
       return answer;
     } catch (error) {
@@ -426,17 +439,21 @@ export class Workload {
   }
 
   async #readSurely(key: string, node?: number): Promise<S3Answer> {
-    return this.#surely('GET', `/${bucket}/${key}`, node);
+    return this.#surely('GET', `/${bucket}/${key}`, { node });
   }
 
   /**
    * Repeats a request until any gateway answers.
    * @throws if none answers for a long time
    */
-  async #surely(method: 'GET' | 'DELETE', path: string, node?: number): Promise<S3Answer> {
+  async #surely(
+    method: 'GET' | 'PUT' | 'DELETE',
+    path: string,
+    { node, ...content }: { node?: number | undefined; body?: Buffer; headers?: Record<string, string> } = {},
+  ): Promise<S3Answer> {
     let last = 'nothing';
     for (let attempt = 0; attempt < 40; attempt += 1) {
-      const answer = await this.#try(this.#options.random, { method, path }, node);
+      const answer = await this.#try(this.#options.random, { method, path, ...content }, node);
       if (answer !== undefined && answer.status < 500) return answer;
       last = answer === undefined ? 'no answer' : describe(answer);
       await sleep(1000);
