@@ -84,15 +84,13 @@ async function walkOurs(comparison: Comparison, cursor: Cursor): Promise<Step> {
   const { destination } = route;
   return {
     compared: versions.length,
-    differences: found
-      .flat()
-      .map(({ key, row, kind, isQueued }) => ({
-        destination,
-        key,
-        versionId: row.versionId,
-        kind,
-        isQueued,
-      })),
+    differences: found.flat().map(({ key, row, kind, isQueued }) => ({
+      destination,
+      key,
+      versionId: row.versionId,
+      kind,
+      isQueued,
+    })),
     next: { route: cursor.route, ...(next === undefined ? { listing: { keyMarker: '' } } : { after: next }) },
   };
 }

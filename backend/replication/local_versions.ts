@@ -1,12 +1,13 @@
+import type { Condition } from '../../s3db/database.ts';
 import { commitMany } from '../engine/commit_many.ts';
 import type { Proposal } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
-import { rowUnchanged, type ReadRow } from '../engine/read_bucket.ts';
-import { keyOfOrdered } from '../engine/rows/row_keys.ts';
+import { bucketUnchanged, rowUnchanged, type ReadRow } from '../engine/read_bucket.ts';
+import { keyOfOrdered, versionKey } from '../engine/rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../engine/rows/rows.ts';
 import { rewriteVersion } from '../engine/versions/heads.ts';
 import { copyOn, enqueue, type Queued } from '../engine/versions/replication_queue.ts';
-import { readVersionTarget, unchanged, type Target } from '../engine/versions/targets.ts';
+import { headOf, readVersionTarget, unchanged, type Target } from '../engine/versions/targets.ts';
 import { BackendError } from '../errors.ts';
 import type { BucketRequest } from '../requests/buckets.ts';
 import type { Route } from '../replication_configuration.ts';
@@ -52,13 +53,25 @@ export function versionsIn(bucket: string, rows: readonly Row[]): KeyVersion[] {
 /** Returns the batch that stores another row for the version, together with the changes to the queue. */
 export function rewrite(local: LocalVersion, { row, operations }: Queued): Proposal<undefined> {
   return {
-    conditions: [...unchanged(local), rowUnchanged('versions', local.version.key, local.version)],
+    conditions: [...headConditions(local), rowUnchanged('versions', local.version.key, local.version)],
     operations: [...rewriteVersion(local, row).operations, ...operations],
     result: undefined,
   };
 }
 
-export interface VersionToQueue extends KeyVersion {
+/**
+ * An older version only has to stay out of the head, which it does while a newer one exists. With a condition on the head
+ * itself, a key that is written all the time would never be replicated.
+ */
+function headConditions(local: LocalVersion): Condition[] {
+  const { bucket, key, version } = local;
+  const head = headOf(local)?.row;
+  if (head === undefined || head.mtimeMs <= version.row.mtimeMs) return unchanged(local);
+  const newer = versionKey(bucket.row.name, { ...head, key });
+  return [bucketUnchanged(bucket), { table: 'versions', key: newer, exists: true }];
+}
+
+interface VersionToQueue extends KeyVersion {
   /** As for `enqueue`. */
   readonly copyId?: string | undefined;
 }

@@ -32,6 +32,7 @@ const idlePageMs = 50;
 const probeLifetimeMs = 10_000;
 const afterOutage = { firstMs: 250, maxMs: 10_000 };
 const logIntervalMs = 60_000;
+const lingerMs = 2;
 /** Number of results that a batch waits for while transfers are slowed down. */
 const resultsPerBatch = 8;
 
@@ -194,7 +195,7 @@ export class RouteSender {
     const { route } = this.#options;
     await backfillKeyNow(this.#context, route, key);
     const prefix = entriesOfKey(route, key);
-    // The entries are read again after each pass, because sending an old version can queue the newest one.
+    // The entries are read again after an older version, because sending it can queue the newest one.
     for (let hasSent = true; hasSent;) {
       hasSent = false;
       for await (const { items } of scanPages(this.#context.state, {
@@ -203,7 +204,7 @@ export class RouteSender {
         limit: pageRows,
       })) {
         for (const stored of items) {
-          const outcome = await this.#sendEntry(stored, { isLast: stored === items.at(-1) });
+          const outcome = await this.#sendEntry(stored);
           if (outcome === 'blocked') return;
           hasSent = outcome === 'sent below newest';
         }
@@ -211,10 +212,7 @@ export class RouteSender {
     }
   }
 
-  async #sendEntry(
-    stored: Row,
-    { isLast }: { isLast: boolean },
-  ): Promise<'passed' | 'blocked' | 'sent below newest'> {
+  async #sendEntry(stored: Row): Promise<'passed' | 'blocked' | 'sent below newest'> {
     const context = this.#context;
     const { route, priority } = this.#options;
     const { signal } = this.#stop;
@@ -222,11 +220,10 @@ export class RouteSender {
     const entry = decodeEntry(stored.value);
     if (!this.#isDue(entry)) return entry.failure?.blocksKey === true ? 'blocked' : 'passed';
     const gapMs = await priority.makeWay(context.clock() - entry.queuedMs, signal);
-    const lingerMs = isLast ? 2 + gapMs * resultsPerBatch : 0;
     const epoch = this.#epoch;
     const local = await versionOfEntry(context, route, stored);
     if (local === undefined || !isWanted(route, local)) {
-      await this.#results.commit({ stored }, lingerMs);
+      await this.#results.commit({ stored }, 0);
       return 'passed';
     }
     // The parts and the encryption of a migrating version are known only when its bytes have arrived.
@@ -237,7 +234,8 @@ export class RouteSender {
     const { failure } = result;
     const isNewest = headOf(local)?.row.versionId === entry.versionId;
     this.#count(entry, failure);
-    await this.#results.commit(result, isNewest ? lingerMs : 0);
+    // A key's next version waits for this commit, so only the newest one waits for a fuller batch.
+    await this.#results.commit(result, isNewest ? lingerMs + gapMs * resultsPerBatch : 0);
     if (failure !== undefined) return failure.blocksKey ? 'blocked' : 'passed';
     return isNewest ? 'passed' : 'sent below newest';
   }
