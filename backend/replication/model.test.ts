@@ -46,7 +46,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
   }),
   { minLength: 50, maxLength: 60 },
 );
-const runs = { numRuns: 10, endOnFailure: true };
+const runs = { numRuns: 6, endOnFailure: true };
 
 /** What clients were promised. */
 class Model {

@@ -348,7 +348,7 @@ test('lifecycle waits for pending versions, and its markers stay here', async ()
 });
 
 test.each(['rules', 'bucket'])(
-  'nothing stays behind when the %s are removed during an outage',
+  'nothing stays behind after the removal of the %s during an outage',
   async (what) => {
     const [near] = await openPair();
     near.network = unreachable;

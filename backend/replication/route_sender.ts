@@ -228,6 +228,7 @@ export class RouteSender {
     }
     // The parts and the encryption of a migrating version are known only when its bytes have arrived.
     if (local.version.row.isAtSource === true) return 'blocked';
+    if (this.#outages > 0 && this.#isHalted()) return 'blocked';
     const destination = await this.#destination(local.bucket.row);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
     const result = await attemptToSend(context, { route, stored, local, destination, epoch, signal });
@@ -269,7 +270,7 @@ export class RouteSender {
     });
     if (answer instanceof RemoteError && answer.isTransient) {
       this.#probe = undefined;
-      if (!this.#isHalted()) this.#outages++;
+      this.#outages++;
       this.#failed(answer);
       this.#pause();
     } else this.#outages = 0;

@@ -143,7 +143,7 @@ export class Site implements AsyncDisposable {
           parts: { after: 0, max: 10 },
         };
         const { body, replicationStatus: _, ...head } = await this.engine.getObject(request);
-        return { ...version, ...head, body: await text(body) };
+        return { ...version, ...head, lock: head.lock ?? {}, body: await text(body) };
       }),
     );
   }
