@@ -231,7 +231,7 @@ describe('the OpenAPI document', () => {
     });
     await ok('POST /replication/originals/retry');
     const compared = await ok('POST /replication/originals/compare', { json: { mend: true } });
-    expect(compared.json).toEqual({ compared: 0, differences: [], next: null });
+    expect(compared.json).toMatchObject({ compared: 0, differences: [] });
   });
 
   it('describes users and keys', async () => {

@@ -94,5 +94,5 @@ function remarksOn(route: ReplicationRoute): string[] {
     ...route.failures.map(
       ({ key, version_id: versionId, error }) => `${key} (${versionId}) failed: ${error}`,
     ),
-  ].map((remark) => `${route.bucket} to ${route.destination}: ${remark}`);
+  ].map((remark) => `${route.bucket} to ${route.remote}/${route.destination}: ${remark}`);
 }
