@@ -180,6 +180,8 @@ export interface ObjectHead {
   /** Parts of a multipart object that `parts` of the request selected. */
   readonly parts?: readonly ObjectPart[];
   readonly storageClass: string;
+  /** Whether the class is a tier, which an upload or a copy can't name. */
+  readonly isInTier?: true;
   /**
    * Range of the response (status 206), present if the request asked for one. For an empty part, `end` is `start - 1`.
    */

@@ -21,6 +21,7 @@ export function objectHeaders(
   writeMetadata(object.metadata, headers);
   if (object.versionId !== undefined) headers['x-amz-version-id'] = object.versionId;
   if (object.storageClass !== 'STANDARD') headers['x-amz-storage-class'] = object.storageClass;
+  if (object.isInTier === true) headers['x-s3d-tier'] = 'true';
   if (object.tags !== undefined) headers['x-amz-tagging-count'] = String(object.tags.size);
   if (object.replicationStatus !== undefined) headers['x-amz-replication-status'] = object.replicationStatus;
   writeLock(object.lock, headers);

@@ -94,7 +94,10 @@ test(
     await expect.poll(objectsAtRemote, patiently).toBe(parts.length);
     await expectIntact();
     expect(await admin('tier', 'list')).toMatch(/COLD +far +data\/near\/ +active +1 /);
-    expect(await admin('inspect', `${Bucket}/${named.Key}`)).toMatch(/part 2 +ok .* at remote far/);
+    expect(await admin('object', 'inspect', Bucket, named.Key)).toMatch(/part 2 +ok .* at remote far/);
+    const archive = join(config.directory, 'archive.tar');
+    await s3dOutput(['export', Bucket, archive, '-config', config.file]);
+    await s3dOutput(['import', 'imported', archive, '-config', config.file]);
     await expect(admin('tier', 'remove', 'COLD')).rejects.toThrow('still holds content');
     await expect(admin('remote', 'remove', 'far')).rejects.toThrow('the tier COLD');
 

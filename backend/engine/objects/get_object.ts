@@ -107,6 +107,7 @@ function headOf(request: HeadObjectRequest, version: VersionRow, content: Conten
     lastModifiedMs: version.mtimeMs,
     metadata: content.metadata ?? { system: {}, user: {} },
     storageClass: version.storageClass,
+    ...(content.tier === undefined ? {} : { isInTier: true }),
     ...encryptionField(content.sse),
     ...given({ tags: version.tags, lock: version.lock, replicationStatus: version.replication, checksum }),
     ...(content.parts === undefined ? {} : { partsCount: content.parts.length }),

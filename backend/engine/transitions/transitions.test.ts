@@ -11,8 +11,8 @@ import { encodeLifecycle } from '../../lifecycle/rules.ts';
 import { auditHaltedKey } from '../../lineage.ts';
 import type { RemoteBucket } from '../../remotes/remote.ts';
 import type { Engine } from '../engine.ts';
-import { versionsOfKey } from '../rows/row_keys.ts';
-import { decodeVersion, encodeVersion } from '../rows/rows.ts';
+import { deletedKey, versionsOfKey } from '../rows/row_keys.ts';
+import { decodeVersion, encodeContent, encodeDeleted, encodeVersion } from '../rows/rows.ts';
 import {
   authorize,
   bucket,
@@ -169,7 +169,7 @@ describe('a transition', () => {
       ] as const) {
         await step(storageClass);
         await collect();
-        expect(await head()).toEqual({ ...before, storageClass });
+        expect(await head()).toEqual({ ...before, storageClass, ...(there > 0 && { isInTier: true }) });
         expect((await buffer((await other.getObject(request)).body)).equals(whole)).toBe(true);
         expect(await copies()).toEqual({ here: 2 - there, there });
       }
@@ -391,6 +391,16 @@ describe('a tier', () => {
     expect(await copies()).toEqual({ here: 0, there: 1 });
     await collect();
     expect((await copies()).there).toBe(0);
+  });
+
+  it('is the only remote place where garbage is deleted', async () => {
+    const remote = { remote: 'far', bucket: 'cold', key: 'theirs', etag: '', isSource: true } as const;
+    await far.put({ key: remote.key, body: once(content), sizeBytes: content.length });
+    const contentId = randomBytes(32);
+    await fixture.state.set('objects', contentId, encodeContent({ sizeBytes: content.length, remote }));
+    await fixture.state.set('objects', deletedKey(contentId), encodeDeleted({ deletedMs: nowMs }));
+    await collect();
+    expect([await fixture.state.exists('objects', contentId), (await copies()).there]).toEqual([false, 2]);
   });
 
   it('passes its content on to another tier', async () => {

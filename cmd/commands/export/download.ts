@@ -41,7 +41,11 @@ export async function readAttributes(
     ? await client.document({ method: 'GET', key, query: { tagging: '', versionId } }, 'Tagging')
     : undefined;
   const tags = tagging?.all('TagSet').flatMap((set) => set.all('Tag')) ?? [];
-  const preserved = Object.entries(headers).filter(([name]) => preservedHeaders.test(name));
+  // No upload can name a tier, so an archive with its class couldn't be imported.
+  const leftOut = headers['x-s3d-tier'] === undefined ? undefined : 'x-amz-storage-class';
+  const preserved = Object.entries(headers).filter(
+    ([name]) => name !== leftOut && preservedHeaders.test(name),
+  );
   return {
     size: Number(headers['content-length']),
     etag: headers.etag ?? '',
