@@ -14,6 +14,7 @@ import type { RunningReads } from './content/running_reads.ts';
 import type { ContentRowCache } from './rows/content_row_cache.ts';
 import type { LifecycleRules } from '../lifecycle/rules.ts';
 import type { LockClock } from './lock_clock.ts';
+import type { MigrationSource } from './migration_source.ts';
 import type { ChangeObserver } from '../object_changes.ts';
 import type { Remotes } from '../remotes/remote.ts';
 
@@ -38,6 +39,8 @@ export interface EngineContext {
   readonly state: GlobalState;
   readonly data: DataStore;
   readonly remotes: Remotes;
+  /** `source` is set by the worker that has one, before the engine serves requests. */
+  readonly migration: { source?: MigrationSource | undefined };
   /**
    * Resolves if every process of the store can read format version 3: foreign versions, remote content, replication and
    * transitions. Call it before the first such row or setting is written.

@@ -44,6 +44,7 @@ import type { IsSpaceScarce } from './background/scarce_space.ts';
 import { getObject, headObject } from './objects/get_object.ts';
 import { LifecycleRules } from '../lifecycle/rules.ts';
 import { LifecycleWorker, type LifecycleOptions } from './background/lifecycle_worker.ts';
+import type { MigrationSource } from './migration_source.ts';
 import { LockClock } from './lock_clock.ts';
 import { KeyRotation, type RotationProgress } from './background/key_rotation.ts';
 import { listObjects } from './objects/list_objects.ts';
@@ -148,6 +149,8 @@ export type EnginePorts = Pick<EngineContext, 'state' | 'logger' | 'clock' | 'ra
 export interface EngineWorker {
   /** The work as operators see it. Absent if it is none of their concern. */
   readonly job?: Job;
+  /** Without a worker that has this, the objects of migrating buckets are unavailable. */
+  readonly migrationSource?: MigrationSource;
   start(): void;
   close(): Promise<void>;
 }
@@ -241,6 +244,7 @@ export async function openEngineAndContext(
   const rotation = keys === undefined ? undefined : new KeyRotation(context, keys, { delayMs });
   const rotating = rotation === undefined || options.encryption?.rotates === false ? [] : [rotation];
   const more = (options.workers ?? []).map((open) => open(context));
+  for (const worker of more) context.migration.source ??= worker.migrationSource;
   const workers: EngineWorker[] = [garbage, lifecycle, tiers, ...rotating, ...more];
   await context.cache.connect();
   for (const worker of options.runsBackgroundJobs === false ? [] : workers) {
@@ -266,6 +270,7 @@ async function openContext(
     state: options.state,
     data: options.data,
     remotes: options.remotes?.(state) ?? noRemotes,
+    migration: {},
     requireFormat: options.requireFormat ?? (() => Promise.resolve()),
     vault: new Vault({ data: options.data, ring: () => keys?.ring, randomBytes: random }),
     protection: {

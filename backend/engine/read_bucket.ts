@@ -1,9 +1,10 @@
 import { byteString } from '../../base/byte_string.ts';
 import { rememberLast } from '../../base/remember_last.ts';
-import type { Condition } from '../../s3db/database.ts';
+import type { Condition, ScanPage } from '../../s3db/database.ts';
 import type { BucketRequest, ExistingObject, ExistingUpload } from '../backend.ts';
 import { loadSettings, type LoadedBucket } from './bucket_settings.ts';
 import { refuse, type EngineContext } from './context.ts';
+import type { Listing, MigrationSource } from './migration_source.ts';
 import { bucketKey } from './rows/row_keys.ts';
 import { decodeBucket } from './rows/rows.ts';
 
@@ -63,10 +64,12 @@ function authorized(
  * The rows may be newer than the bucket's row. If a policy is removed and a secret stored between the two, the old
  * policy must not reveal it. A write notices this when it commits. A read sets `isAnswer`; then the bucket's row is
  * confirmed afterwards, except for callers who control the access to the bucket.
+ *
+ * In a migrating bucket, the rows of the request's `key` are completed from the source, and then read again.
  */
 export async function readWithBucket<Read>(
   context: EngineContext,
-  request: Request,
+  request: Request & { readonly key?: string },
   inside: {
     readonly read: (bucket: Promise<LoadedBucket | undefined>) => Promise<Read>;
     readonly bucketIds: (read: Read) => Iterable<Uint8Array>;
@@ -78,6 +81,8 @@ export async function readWithBucket<Read>(
     readonly isAnswer?: boolean;
   },
 ): Promise<{ bucket: ReadRow<LoadedBucket>; read: Read }> {
+  const { key } = request;
+  let admittedBy: string | undefined;
   for (let reads = 0; reads < maxReads; reads++) {
     const finding = findBucket(context, request.bucket);
     const row = finding.then((bucket) => bucket?.row);
@@ -88,10 +93,37 @@ export async function readWithBucket<Read>(
       (id) => found === undefined || Buffer.compare(id, found.row.id) === 0,
     );
     if (!ownRows) continue;
+    if (found !== undefined && key !== undefined && found.row.settings.get('migration') !== admittedBy) {
+      await sourceOf(context, found.row)?.admit(found.row, { key, authorize: request.authorize });
+      admittedBy = found.row.settings.get('migration');
+      continue;
+    }
     const bucket = authorized(found, request, inside.object?.(read), inside.upload?.(read));
     if (inside.isAnswer !== true || (await isConfirmed(context, request, bucket))) return { bucket, read };
   }
   return refuse('SlowDown', 'The bucket keeps changing. Please try again.');
+}
+
+/** Returns the source of a migrating bucket, and undefined for any other bucket. */
+export function sourceOf(context: EngineContext, bucket: LoadedBucket): MigrationSource | undefined {
+  if (!bucket.settings.has('migration')) return undefined;
+  return (
+    context.migration.source ??
+    refuse('ServiceUnavailable', 'This process cannot serve a bucket that is being migrated.')
+  );
+}
+
+/** Does the scan of a listing. In a migrating bucket, the page includes what is still at the source. */
+export async function scanListing(
+  context: EngineContext,
+  listing: Request & Listing,
+  inBucket: Promise<LoadedBucket | undefined>,
+): Promise<ScanPage> {
+  const [page, bucket] = await Promise.all([context.state.scan(listing.scan), inBucket]);
+  const source = bucket && sourceOf(context, bucket);
+  if (bucket === undefined || source === undefined) return page;
+  listing.authorize(bucket);
+  return source.scan(bucket, listing);
 }
 
 /** Returns whether what was read after the bucket's row may be shown to the caller: the row hasn't changed since. */

@@ -60,7 +60,8 @@ export class QuotaObserver {
       key: deltaKey(bucket.id, this.#options.randomBytes(8)),
       value: encodeUsage({ bucket: bucket.name, ...growth }),
     };
-    const setting = bucket.settings.get('quota');
+    // What a migration brings was stored before. Refusing it would keep clients from reading and deleting it.
+    const setting = change.foreign === 'import' ? undefined : bucket.settings.get('quota');
     const gate = setting === undefined ? undefined : await this.#admit(change, quotaOf(setting));
     return { operations: [delta, ...(gate?.operations ?? [])], conditions: gate?.conditions ?? [] };
   };

@@ -152,7 +152,7 @@ async function makePrivate(context: EngineContext, bucket: string): Promise<void
  * Returns the conditions for a new bucket: no bucket and no uploads exist under its name. Ends the uploads of a deleted
  * bucket first.
  */
-async function nothingThere(context: EngineContext, bucket: string): Promise<Condition[]> {
+export async function nothingThere(context: EngineContext, bucket: string): Promise<Condition[]> {
   await endStrandedUploads(context, bucket);
   return [
     rowUnchanged('buckets', bucketKey(bucket), undefined),
@@ -165,7 +165,7 @@ async function nothingThere(context: EngineContext, bucket: string): Promise<Con
   ];
 }
 
-function newBucket(
+export function newBucket(
   context: EngineContext,
   bucket: Pick<BucketRow, 'name' | 'owner' | 'region' | 'public'>,
 ): BucketRow {
@@ -199,6 +199,11 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
   const ordered = orderedPrefix(request.bucket, '');
   const deleted = await commit(context, async () => {
     const bucket = await readBucket(context, request);
+    if (bucket.row.settings.has('migration')) {
+      refuse('BucketNotEmpty', 'The bucket is being migrated. Finish or cancel its migration first.', {
+        BucketName: request.bucket,
+      });
+    }
     const [anyObject, anyVersion] = await Promise.all([
       context.state.scan({ table: 'objects', prefix: objects, limit: 1 }),
       context.state.scan({ table: 'versions', prefix: ordered, limit: 1 }),

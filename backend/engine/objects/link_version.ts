@@ -1,5 +1,5 @@
 import type { ForeignVersion, ObjectMetadata, Owner, Tags } from '../../backend.ts';
-import { commit } from '../commit.ts';
+import { commit, type Proposal } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { checkKey } from '../object_keys.ts';
@@ -23,27 +23,32 @@ interface LinkRequest extends TargetName {
  * @throws BackendError VersionAlreadyExists
  */
 export async function linkVersion(context: EngineContext, request: LinkRequest): Promise<void> {
+  await commit(context, () => proposeLink(context, request));
+}
+
+export async function proposeLink(
+  context: EngineContext,
+  request: LinkRequest,
+): Promise<Proposal<undefined>> {
   const { key, source, sizeBytes } = request;
   checkKey(key);
   const contentId = contentIdOf(request.bucket, key, mintId(context));
-  await commit(context, async () => {
-    const target = await readTarget(context, request);
-    const { row, growth, conditions, operations } = await replaceCurrent(context, target, {
-      ...request,
-      contentId,
-      etag: source.etag,
-      place: { remote: { ...source, isSource: true } },
-    });
-    const change = {
-      event: 'ObjectCreated:Put',
-      bucket: target.bucket.row,
-      key,
-      made: { sizeBytes, etag: row.etag },
-      atMs: row.mtimeMs,
-      ...shownVersionId(row),
-      growth,
-      foreign: request.foreign.kind,
-    } as const;
-    return { conditions, operations, changes: [change], result: undefined };
+  const target = await readTarget(context, request);
+  const { row, growth, conditions, operations } = await replaceCurrent(context, target, {
+    ...request,
+    contentId,
+    etag: source.etag,
+    place: { remote: { ...source, isSource: true } },
   });
+  const change = {
+    event: 'ObjectCreated:Put',
+    bucket: target.bucket.row,
+    key,
+    made: { sizeBytes, etag: row.etag },
+    atMs: row.mtimeMs,
+    ...shownVersionId(row),
+    growth,
+    foreign: request.foreign.kind,
+  } as const;
+  return { conditions, operations, changes: [change], result: undefined };
 }

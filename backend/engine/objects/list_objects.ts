@@ -1,10 +1,10 @@
 import { given } from '../../../base/given.ts';
 import type { ListObjectsRequest, ObjectPage, ObjectSummary, TagFilter } from '../../backend.ts';
-import type { EngineContext } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { checkListingText } from '../object_keys.ts';
 import { currentKey, keyOfCurrent } from '../rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../rows/rows.ts';
-import { readBucket, readWithBucket } from '../read_bucket.ts';
+import { readBucket, readWithBucket, scanListing } from '../read_bucket.ts';
 import { findTagged } from './find_tagged.ts';
 
 /**
@@ -21,8 +21,8 @@ export async function listObjects(context: EngineContext, request: ListObjectsRe
   }
   if (request.tag !== undefined) return listTagged(context, { ...request, tag: request.tag });
   const { read } = await readWithBucket(context, request, {
-    read: async () => {
-      const page = await context.state.scan({
+    read: async (inBucket) => {
+      const scan = {
         table: 'objects',
         prefix: currentKey(bucket, prefix),
         limit: maxKeys,
@@ -30,7 +30,8 @@ export async function listObjects(context: EngineContext, request: ListObjectsRe
         ...(startAfter === undefined || startAfter === ''
           ? {}
           : { startAfter: currentKey(bucket, startAfter) }),
-      });
+      } as const;
+      const page = await scanListing(context, { ...request, scan, marker: startAfter }, inBucket);
       return { page, rows: page.items.map(({ key, value }) => ({ key, row: decodeVersion(value) })) };
     },
     bucketIds: ({ rows }) => rows.map(({ row }) => row.bucketId),
@@ -48,7 +49,17 @@ async function listTagged(
   context: EngineContext,
   request: ListObjectsRequest & { readonly tag: TagFilter },
 ): Promise<ObjectPage> {
-  const hits = await findTagged(context, request);
+  const hits = await findTagged(context, {
+    ...request,
+    authorize: (bucket) => {
+      request.authorize(bucket);
+      if (bucket.settings.has('migration'))
+        refuse(
+          'InvalidBucketState',
+          'Objects can be listed by tag when the migration of the bucket is finished.',
+        );
+    },
+  });
   const shown = hits.slice(0, request.maxKeys);
   return {
     objects: shown.flatMap(({ name, row }) => (row === undefined ? [] : [summaryOf(name, row)])),

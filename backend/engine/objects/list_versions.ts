@@ -18,7 +18,7 @@ import {
 import { decodeVersion, type VersionRow } from '../rows/rows.ts';
 import { headOf, readHead, readVersionTarget } from '../versions/targets.ts';
 import { checkVersionId } from '../versions/version_ids.ts';
-import { readBucket, readWithBucket } from '../read_bucket.ts';
+import { readBucket, readWithBucket, scanListing, sourceOf } from '../read_bucket.ts';
 import { NULL_VERSION } from '../versions/versioning.ts';
 
 /**
@@ -40,13 +40,14 @@ export async function listObjectVersions(
   const startAfter = await startOf(context, request);
   const { read } = await readWithBucket(context, request, {
     read: async (inBucket) => {
-      const page = await context.state.scan({
+      const scan = {
         table: 'versions',
         prefix: orderedPrefix(bucket, prefix),
         limit: maxKeys,
         ...(delimiter === undefined || delimiter === '' ? {} : { delimiter: escapeZeros(delimiter) }),
         ...given({ startAfter }),
-      });
+      } as const;
+      const page = await scanListing(context, { ...request, scan, marker: keyMarker }, inBucket);
       const rows = page.items.map(({ key, value }) => ({ key, row: decodeVersion(value) }));
       const [first] = rows;
       // Newer versions of the first key may be on an earlier page, or may have been deleted since.
@@ -127,6 +128,8 @@ async function startOf(
   if (keyMarker === undefined || versionIdMarker === undefined) {
     return orderedStartAfter(bucket, { prefix, delimiter, marker: keyMarker });
   }
+  const { row } = await readBucket(context, request);
+  if (keyMarker !== '') await sourceOf(context, row)?.admit(row, { ...request, key: keyMarker });
   if (/^at-[0-9a-f]{36}$/.test(versionIdMarker)) {
     return positionKey(bucket, { key: keyMarker, position: Buffer.from(versionIdMarker.slice(3), 'hex') });
   }
@@ -135,7 +138,6 @@ async function startOf(
   if (indexed !== undefined) return indexed;
   const mtimeMs = timeOfVersionId(versionIdMarker);
   if (mtimeMs !== undefined) return versionKey(bucket, { key: keyMarker, mtimeMs });
-  const { row } = await readBucket(context, request);
   checkVersionId(versionIdMarker, { bucket: row, argument: 'version-id-marker' });
   const { version } = await readVersionTarget(context, { ...request, ...name });
   return version?.key ?? versionsOfKey(bucket, keyMarker);

@@ -15,7 +15,7 @@ import { encodeUpload } from '../rows/rows.ts';
 import { storedAt } from '../store_time.ts';
 import { storageClassOf } from '../objects/storage_classes.ts';
 import { headOf, readHead } from '../versions/targets.ts';
-import { bucketUnchanged, readBucket } from '../read_bucket.ts';
+import { bucketUnchanged, readBucket, sourceOf } from '../read_bucket.ts';
 
 export async function createMultipartUpload(
   context: EngineContext,
@@ -32,6 +32,7 @@ export async function createMultipartUpload(
     checkLockAsked(context, request.lock, bucket.row);
     const asked = request.encryption ?? defaultEncryption(context, bucket.row);
     const { sse: encryption, conditions } = await protectUpload(context, asked, round);
+    await sourceOf(context, bucket.row)?.admit(bucket.row, request);
     const newest = headOf(await readHead(context, request, Promise.resolve(bucket.row)));
     const value = encodeUpload({
       bucketId: bucket.row.id,

@@ -1,0 +1,24 @@
+import type { ScanPage, ScanRequest } from '../../s3db/database.ts';
+import type { Authorize, Bucket } from '../backend.ts';
+import type { BucketRow } from './rows/rows.ts';
+
+/** The store that a bucket with the setting `migration` is moving in from. `backend/migration` implements it. */
+export interface MigrationSource {
+  /** Resolves when the key's rows are complete: every version that the source has is here, or was deleted here. */
+  readonly admit: (
+    bucket: BucketRow & Bucket,
+    request: { readonly key: string; readonly authorize: Authorize },
+  ) => Promise<void>;
+  /** Returns the page that the scan will have when everything has arrived. */
+  readonly scan: (bucket: BucketRow & Bucket, listing: Listing) => Promise<ScanPage>;
+}
+
+/** A listing, and the scan that answers it. */
+export interface Listing {
+  readonly scan: ScanRequest & { readonly table: 'objects' | 'versions' };
+  readonly prefix: string;
+  readonly delimiter?: string;
+  /** Key or common prefix after which the page starts. If it starts within this key, the key must have been admitted. */
+  readonly marker: string | undefined;
+  readonly signal?: AbortSignal;
+}

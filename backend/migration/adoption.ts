@@ -1,0 +1,109 @@
+import { setMaxListeners } from 'node:events';
+import { mapInLanes } from '../../base/lanes.ts';
+import { withTimeout } from '../../base/waiting.ts';
+import type { Authorize } from '../backend.ts';
+import type { LoadedBucket } from '../engine/bucket_settings.ts';
+import { refuse, type EngineContext } from '../engine/context.ts';
+import type { MigrationSource } from '../engine/migration_source.ts';
+import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import { BackendError } from '../errors.ts';
+import { markArrived } from './copy_key.ts';
+import { copyVersion } from './copy_version.ts';
+import { addLink } from './links.ts';
+import { migrationOf } from './rows.ts';
+import { readHistory, type SourceVersion } from './source.ts';
+import { foreignOf, hasArrived, isOvertaken, openTransfer, readLocal, type Transfer } from './transfer.ts';
+
+/** Keys that are adopted at once. Callers who seem to have no rights get a small share of their own. */
+const maxAdoptions = { allowed: 1024, doubtful: 16 };
+const versionsAtOnce = 4;
+/** A long history takes longer. Its adoption goes on, and the client's next attempt waits for it again. */
+const maxWaitMs = 25_000;
+
+/** Gives keys their history when clients ask for them before the worker has copied them. */
+export class Adoptions {
+  readonly #context: EngineContext;
+  readonly #running = new Map<string, Promise<void>>();
+  readonly #counts = { allowed: 0, doubtful: 0 };
+  readonly #closing = new AbortController();
+
+  constructor(context: EngineContext) {
+    this.#context = context;
+    setMaxListeners(0, this.#closing.signal);
+  }
+
+  readonly admit: MigrationSource['admit'] = async (bucket, { key, authorize }) => {
+    const migration = migrationOf(bucket);
+    if (migration === undefined || (await hasArrived({ context: this.#context, migration }, key))) return;
+    const name = `${migration.id}/${key}`;
+    let adoption = this.#running.get(name);
+    if (adoption === undefined) {
+      const share = seemsAllowed(bucket, { key, authorize }) ? 'allowed' : 'doubtful';
+      if (this.#counts[share] >= maxAdoptions[share]) refuseBusy();
+      this.#counts[share] += 1;
+      adoption = this.#adopt(bucket, key).finally(() => {
+        this.#counts[share] -= 1;
+        this.#running.delete(name);
+      });
+      this.#running.set(name, adoption);
+    }
+    await withTimeout(adoption, { ms: maxWaitMs, late: refuseBusy });
+  };
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await Promise.allSettled(this.#running.values());
+  }
+
+  async #adopt(bucket: LoadedBucket, key: string): Promise<void> {
+    try {
+      const transfer = await openTransfer(this.#context, bucket, {
+        signal: this.#closing.signal,
+        isUrgent: true,
+      });
+      const [newest, ...older] = (await readHistory(transfer.source, key)).versions;
+      // A key that the source lacks gets no row, or reads could fill the metadata.
+      if (newest === undefined) return;
+      await adoptVersion(transfer, newest);
+      await mapInLanes(older, versionsAtOnce, (version) => adoptVersion(transfer, version));
+      await markArrived(transfer, key);
+    } catch (cause) {
+      if (!(cause instanceof BackendError)) throw cause;
+      // The refusal is about our write, and would mislead the client about its own request.
+      throw Object.assign(
+        new BackendError('ServiceUnavailable', 'The object has not been migrated yet. Please try again.'),
+        { cause },
+      );
+    }
+  }
+}
+
+async function adoptVersion(transfer: Transfer, version: SourceVersion): Promise<void> {
+  transfer.source.signal?.throwIfAborted();
+  if ((await readLocal(transfer, version)) !== undefined) return;
+  try {
+    if (version.deleteMarker)
+      await copyVersion(transfer, version, foreignOf(transfer, version, { kind: 'import', operations: [] }));
+    else await addLink(transfer, version);
+  } catch (error) {
+    if (!isOvertaken(error)) throw error;
+  }
+}
+
+/** The real decision needs the object's tags, so a refusal isn't final here. */
+function seemsAllowed(
+  bucket: LoadedBucket,
+  { key, authorize }: { readonly key: string; readonly authorize: Authorize },
+): boolean {
+  try {
+    authorize(bucket, { key, owner: bucket.owner, versionId: NULL_VERSION });
+    return true;
+  } catch {
+    // The request is authorized again after the adoption, which throws this error if it still applies.
+    return false;
+  }
+}
+
+function refuseBusy(): never {
+  return refuse('SlowDown', 'The object is being migrated. Please try again.');
+}

@@ -1,0 +1,327 @@
+import { given } from '../../base/given.ts';
+import type { Batch } from '../../s3db/database.ts';
+import { bytesEqual } from '../../s3db/key_bytes.ts';
+import type { BucketSetting, Owner } from '../backend.ts';
+import { changeSettings, type LoadedBucket } from '../engine/bucket_settings.ts';
+import { checkBucketName } from '../engine/buckets/bucket_names.ts';
+import { newBucket, nothingThere } from '../engine/buckets/buckets.ts';
+import { checkTransitions } from '../engine/buckets/check_transitions.ts';
+import { commit } from '../engine/commit.ts';
+import { refuse, type EngineContext } from '../engine/context.ts';
+import { bucketUnchanged, findBucket, rowUnchanged, type ReadRow } from '../engine/read_bucket.ts';
+import { bucketKey, orderedPrefix } from '../engine/rows/row_keys.ts';
+import { encodeBucket, type BucketRow } from '../engine/rows/rows.ts';
+import type { GlobalState } from '../global_state.ts';
+import { decodeLifecycle } from '../lifecycle/rules.ts';
+import { scanPages } from '../state_rows.ts';
+import {
+  decodeMigration,
+  decodeProblem,
+  KEYS,
+  readMigration,
+  settingOf,
+  storeMigration,
+  type MigrationRow,
+  type Problem,
+} from './rows.ts';
+
+const rowsPerPage = 1000;
+
+interface StartRequest {
+  readonly remote: string;
+  readonly bucket: string;
+  readonly owner: Owner;
+  /** Valid settings, without `lifecycle`. An existing bucket keeps its other settings. */
+  readonly settings: ReadonlyMap<BucketSetting, string>;
+  /** Lifecycle setting that waits for the finish. */
+  readonly lifecycle?: string | undefined;
+  readonly notes?: readonly string[];
+}
+
+interface FinishOptions {
+  /** Whether the lifecycle rules of the source take effect. Default: they are dropped. */
+  readonly startsLifecycle?: boolean;
+  /** Whether to give up the versions that the last verification has reported. */
+  readonly acceptsProblems?: boolean;
+}
+
+export interface MigrationStatus extends Omit<
+  MigrationRow,
+  'id' | 'bucketId' | 'phase' | 'step' | 'cursor' | 'revision'
+> {
+  readonly state: 'copying' | 'copied' | 'verifying' | 'verified' | 'different' | 'finished';
+  readonly owner: Owner;
+}
+
+interface Found {
+  readonly migration: ReadRow<MigrationRow>;
+  readonly bucket: ReadRow<LoadedBucket>;
+}
+
+type Change = Partial<Batch> & { readonly row: MigrationRow };
+
+/**
+ * Starts and steers migrations, from any gateway. The caller checks rights. Methods throw BackendError: NoSuchBucket if
+ * the bucket has no migration, and InvalidBucketState if its state doesn't allow the call.
+ */
+export class MigrationControl {
+  readonly #context: EngineContext;
+  readonly #wake: () => void;
+
+  constructor(context: EngineContext, wake: () => void) {
+    this.#context = context;
+    this.#wake = wake;
+  }
+
+  /** Throws what `start` would refuse with, and changes nothing. */
+  async check(request: StartRequest): Promise<void> {
+    await this.#readForStart(request);
+  }
+
+  /** Creates the bucket, or takes an empty one. From then on, clients see the source's objects in it. */
+  async start(request: StartRequest): Promise<MigrationStatus> {
+    const context = this.#context;
+    const { remote, bucket: name, owner, lifecycle, notes = [] } = request;
+    const status = await commit(context, async () => {
+      const { migration, bucket } = await this.#readForStart(request);
+      const base = bucket?.row ?? newBucket(context, { name, owner, region: context.region, public: false });
+      const row: MigrationRow = {
+        id: Buffer.from(context.randomBytes(8)).toString('hex'),
+        remote,
+        bucket: name,
+        bucketId: base.id,
+        phase: 'copy',
+        step: 'reset',
+        cursor: '',
+        revision: 0,
+        isPaused: false,
+        startedMs: Math.floor(context.clock()),
+        versions: 0,
+        bytes: 0,
+        checked: 0,
+        problems: 0,
+        error: undefined,
+        lifecycle,
+        notes,
+      };
+      const guard = { table: 'buckets', key: bucketKey(name) };
+      const isEmpty = { table: 'versions', prefix: orderedPrefix(name, ''), empty: true, guard } as const;
+      return {
+        conditions: [
+          rowUnchanged('state', KEYS.migration(name), migration),
+          ...(bucket === undefined ? await nothingThere(context, name) : [bucketUnchanged(bucket), isEmpty]),
+        ],
+        operations: [
+          ...storeBucket({ ...base, hasForeignIds: true }, [
+            ...request.settings,
+            ['migration', settingOf(row)],
+          ]),
+          ...storeMigration(row),
+        ],
+        result: statusOf(row, base),
+      };
+    });
+    this.#wake();
+    return status;
+  }
+
+  /** Returns undefined if the bucket has no migration. A finished one stays as long as its bucket. */
+  async status(bucket: string): Promise<MigrationStatus | undefined> {
+    const found = await this.#find(bucket);
+    return found && statusOf(found.migration.row, found.bucket.row);
+  }
+
+  async list(): Promise<MigrationStatus[]> {
+    const statuses: MigrationStatus[] = [];
+    for (const row of await readAll(this.#context.state)) {
+      const bucket = await findBucket(this.#context, row.bucket);
+      if (bucket !== undefined && belongsTo(row, bucket.row)) statuses.push(statusOf(row, bucket.row));
+    }
+    return statuses;
+  }
+
+  /** Returns a page of the problems of the last copy or verification, ordered by key. */
+  async report(
+    bucket: string,
+    marker?: string,
+  ): Promise<{ readonly problems: Problem[]; readonly next?: string }> {
+    const { migration } = (await this.#find(bucket)) ?? refuseUnknown(bucket);
+    if (migration.row.step === 'reset') return { problems: [] };
+    const prefix = KEYS.problem(bucket);
+    const startAfter = Buffer.concat([prefix, Buffer.from(marker ?? '', 'base64url')]);
+    const { items, next } = await this.#context.state.scan({
+      table: 'state',
+      prefix,
+      startAfter,
+      limit: rowsPerPage,
+    });
+    return {
+      problems: items.map(({ value }) => decodeProblem(value)),
+      ...given({ next: next && Buffer.from(next.subarray(prefix.length)).toString('base64url') }),
+    };
+  }
+
+  pause(bucket: string): Promise<MigrationStatus> {
+    return this.#change(bucket, (row) => ({ row: { ...row, isPaused: true } }));
+  }
+
+  resume(bucket: string): Promise<MigrationStatus> {
+    return this.#change(bucket, (row) => ({ row: { ...row, isPaused: false } }));
+  }
+
+  /** Starts a verification unless one is running, and ends a pause. It reports what is missing, and copies it. */
+  verify(bucket: string): Promise<MigrationStatus> {
+    return this.#change(bucket, (row) => {
+      if (row.step === 'done') return { row: { ...enter(row, 'verify'), checked: 0, problems: 0 } };
+      if (row.phase === 'copy') refuseState(`Bucket ${bucket} is still being copied. Verify it afterwards.`);
+      return { row: { ...row, isPaused: false } };
+    });
+  }
+
+  /** Stops using the source. */
+  finish(name: string, options: FinishOptions = {}): Promise<MigrationStatus> {
+    return this.#change(name, async (row, bucket) => {
+      if (row.phase !== 'verify' || row.step !== 'done') refuseState(`Bucket ${name} is not verified yet.`);
+      if (row.problems > 0 && options.acceptsProblems !== true)
+        refuseState(`Bucket ${name} differs from its source. Read the report, and verify it again.`);
+      const newLinks = KEYS.newLinks(row);
+      if (await this.#context.state.exists('state', newLinks))
+        refuseState(`Clients have found new objects at the source of bucket ${name}. Verify it again.`);
+      const lifecycle = options.startsLifecycle === true ? row.lifecycle : undefined;
+      const own = bucket.settings.get('lifecycle');
+      if (lifecycle !== undefined && own !== undefined && own !== lifecycle)
+        refuseState(
+          `Bucket ${name} has lifecycle rules of its own. Delete them, or drop those of the source.`,
+        );
+      return {
+        row: { ...enter(row, 'finished'), lifecycle: undefined },
+        conditions: [
+          rowUnchanged('state', newLinks, undefined),
+          ...(await checkTransitions(this.#context, decodeLifecycle(lifecycle ?? '[]'))),
+        ],
+        operations: storeBucket(bucket, [
+          ['migration', undefined],
+          ['lifecycle', lifecycle ?? own],
+        ]),
+      };
+    });
+  }
+
+  /** Gives up. The bucket keeps the versions whose bytes have arrived, and what clients wrote. */
+  async cancel(name: string): Promise<void> {
+    await this.#change(name, (row, bucket) => ({
+      row: enter(row, 'cancelled'),
+      operations: storeBucket(bucket, [['migration', undefined]]),
+    }));
+  }
+
+  async #readForStart(request: StartRequest): Promise<Partial<Found>> {
+    const context = this.#context;
+    const { bucket: name } = request;
+    checkBucketName(name);
+    await context.requireFormat();
+    await context.remotes.bucket(request);
+    if (context.protection.plainBuckets.has(name))
+      refuseState(`Bucket ${name} serves a directory, so nothing can be migrated into it.`);
+    const migration = await readMigration(context.state, name);
+    const bucket = await findBucket(context, name);
+    if (migration?.row.step === 'cleanup')
+      refuseState(`The last migration of bucket ${name} is still being cleaned up. Try again later.`);
+    if (bucket === undefined) return given({ migration });
+    const { owner, settings } = bucket.row;
+    if (owner.id !== request.owner.id) refuseState(`Bucket ${name} belongs to another account.`);
+    if (settings.has('migration')) refuseState(`Bucket ${name} is already being migrated.`);
+    if (settings.has('lifecycle'))
+      refuseState(`Bucket ${name} has lifecycle rules, which could delete what arrives. Delete them first.`);
+    if (
+      request.settings.get('versioning') === 'Suspended' &&
+      (settings.has('object-lock') || settings.has('replication'))
+    )
+      refuseState(`Bucket ${name} needs versioning, which is suspended at the source.`);
+    const { items } = await context.state.scan({
+      table: 'versions',
+      prefix: orderedPrefix(name, ''),
+      limit: 1,
+    });
+    if (items.length > 0) refuseState(`Bucket ${name} exists here and is not empty.`);
+    return given({ migration, bucket });
+  }
+
+  async #find(name: string): Promise<Found | undefined> {
+    const migration = await readMigration(this.#context.state, name);
+    const bucket = await findBucket(this.#context, name);
+    return migration && bucket && belongsTo(migration.row, bucket.row) ? { migration, bucket } : undefined;
+  }
+
+  async #change(
+    name: string,
+    change: (row: MigrationRow, bucket: LoadedBucket) => Change | Promise<Change>,
+  ): Promise<MigrationStatus> {
+    const status = await commit(this.#context, async () => {
+      const { migration, bucket } = (await this.#find(name)) ?? refuseUnknown(name);
+      if (migration.row.phase === 'finished') refuseState(`The migration of bucket ${name} is finished.`);
+      const { row, conditions = [], operations = [] } = await change(migration.row, bucket.row);
+      return {
+        conditions: [bucketUnchanged(bucket), rowUnchanged('state', migration.key, migration), ...conditions],
+        operations: [...storeMigration(row), ...operations],
+        // An operator must be able to stop a migration that has filled the disks.
+        freesSpace: true,
+        result: statusOf(row, bucket.row),
+      };
+    });
+    this.#wake();
+    return status;
+  }
+}
+
+/** Returns the migrations that need a remote, as `RemoteUses` does. */
+export async function migrationUses(state: GlobalState, remote: string): Promise<string[]> {
+  return (await readAll(state))
+    .filter((row) => row.remote === remote && (row.phase === 'copy' || row.phase === 'verify'))
+    .map(({ bucket }) => `the migration of bucket ${bucket}`);
+}
+
+async function readAll(state: GlobalState): Promise<MigrationRow[]> {
+  const rows: MigrationRow[] = [];
+  for await (const { items } of scanPages(state, {
+    table: 'state',
+    prefix: KEYS.migration(''),
+    limit: rowsPerPage,
+  }))
+    rows.push(...items.map(({ value }) => decodeMigration(value)));
+  return rows;
+}
+
+function belongsTo(row: MigrationRow, bucket: BucketRow): boolean {
+  return row.phase !== 'cancelled' && bytesEqual(row.bucketId, bucket.id);
+}
+
+function enter(row: MigrationRow, phase: MigrationRow['phase']): MigrationRow {
+  const step = phase === 'verify' ? 'reset' : 'cleanup';
+  return { ...row, phase, step, cursor: '', revision: row.revision + 1, isPaused: false, error: undefined };
+}
+
+function storeBucket(bucket: BucketRow, changes: Parameters<typeof changeSettings>[1]): Batch['operations'] {
+  const { places, operations } = changeSettings(bucket, changes);
+  const value = encodeBucket({ ...bucket, settingPlaces: places });
+  return [...operations, { type: 'put', table: 'buckets', key: bucketKey(bucket.name), value }];
+}
+
+function statusOf(row: MigrationRow, { owner }: BucketRow): MigrationStatus {
+  return { ...row, owner, state: stateOf(row) };
+}
+
+function stateOf({ phase, step, problems }: MigrationRow): MigrationStatus['state'] {
+  if (phase === 'copy') return step === 'done' ? 'copied' : 'copying';
+  if (phase !== 'verify') return 'finished';
+  if (step !== 'done') return 'verifying';
+  return problems === 0 ? 'verified' : 'different';
+}
+
+function refuseState(message: string): never {
+  return refuse('InvalidBucketState', message);
+}
+
+function refuseUnknown(bucket: string): never {
+  return refuse('NoSuchBucket', `Bucket ${bucket} has no migration.`, { BucketName: bucket });
+}

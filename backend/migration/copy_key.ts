@@ -1,0 +1,144 @@
+import type { Operation } from '../../s3db/database.ts';
+import { commit } from '../engine/commit.ts';
+import { refuse } from '../engine/context.ts';
+import { maxKeyBytes } from '../engine/object_keys.ts';
+import { bucketUnchanged, readBucket } from '../engine/read_bucket.ts';
+import { compareVersions } from '../engine/rows/row_keys.ts';
+import type { VersionRow } from '../engine/rows/rows.ts';
+import { headOf, readHead } from '../engine/versions/targets.ts';
+import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import { BackendError } from '../errors.ts';
+import { RemoteError } from '../remotes/remote.ts';
+import { copyVersion } from './copy_version.ts';
+import { replaceByLink } from './links.ts';
+import { deleteRow, KEYS, putRow, type Problem } from './rows.ts';
+import type { History, SourceVersion } from './source.ts';
+import { foreignOf, hasArrived, isOvertaken, isSame, readLocal, type Transfer } from './transfer.ts';
+
+const maxAttempts = 4;
+const retryMs = 100;
+
+export interface KeyOutcome {
+  /** Versions that are here now, or that a client has deleted. */
+  readonly settled: SourceVersion[];
+  /** Those of them that had to be copied. */
+  readonly copied: SourceVersion[];
+  readonly problems: Problem[];
+}
+
+interface Task {
+  readonly history: History;
+  readonly version: SourceVersion;
+  /** Whether clients could use the key before, so that a missing version was written late to the source. */
+  readonly isLate: boolean;
+  /** More operations for the batch that writes the version. */
+  readonly operations: readonly Operation[];
+}
+
+/**
+ * Compares a key with its history at the source, and copies what is missing. The newest version comes first, so that an
+ * older one is never current in between.
+ * @throws if either store has an outage; a failure of one version is returned as a problem
+ */
+export async function copyKey(transfer: Transfer, history: History): Promise<KeyOutcome> {
+  const { key, versions } = history;
+  const outcome: KeyOutcome = { settled: [], copied: [], problems: [] };
+  if (Buffer.byteLength(key) > maxKeyBytes) {
+    const message = `The key is longer than ${maxKeyBytes} bytes.`;
+    return {
+      ...outcome,
+      problems: versions.map(({ versionId }) => ({ key: key.slice(0, maxKeyBytes), versionId, message })),
+    };
+  }
+  const isLate = await hasArrived(transfer, key);
+  for (const version of versions) {
+    transfer.source.signal?.throwIfAborted();
+    const completesKey = !isLate && version === versions.at(-1) && outcome.problems.length === 0;
+    const operations = completesKey ? [putRow(KEYS.arrived(transfer.migration, key))] : [];
+    const result = await settleWithRetries(transfer, { history, version, isLate, operations });
+    if (typeof result === 'object') {
+      outcome.problems.push(result);
+      continue;
+    }
+    outcome.settled.push(version);
+    if (result === 'copied') outcome.copied.push(version);
+    else if (completesKey) await markArrived(transfer, key);
+  }
+  return outcome;
+}
+
+export async function markArrived({ context, migration, request }: Transfer, key: string): Promise<void> {
+  await commit(context, async () => ({
+    conditions: [bucketUnchanged(await readBucket(context, request))],
+    operations: [putRow(KEYS.arrived(migration, key))],
+    result: undefined,
+  }));
+}
+
+async function settleWithRetries(transfer: Transfer, task: Task): Promise<'copied' | 'unchanged' | Problem> {
+  const { bucket, signal } = transfer.source;
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await settle(transfer, task);
+    } catch (error) {
+      signal?.throwIfAborted();
+      const isRemote = error instanceof RemoteError;
+      if (!isRemote && (!(error instanceof BackendError) || error.code === 'ServiceUnavailable')) throw error;
+      const mayPass = isRemote ? error.isTransient : ['BadDigest', 'NoSuchUpload'].includes(error.code);
+      if (attempt < maxAttempts && (mayPass || isOvertaken(error))) {
+        if (mayPass) await transfer.context.sleep(retryMs * attempt ** 2, signal);
+        continue;
+      }
+      if (error.code === 'SlowDown') throw error;
+      // One damaged object must not hold up the others, and an outage must not fill the report. A listing tells which it is.
+      if (isRemote) await bucket.listObjects({ maxKeys: 1, signal });
+      const message =
+        error.code === 'BadDigest'
+          ? 'The bytes that the source sends do not match their ETag.'
+          : error.message;
+      return { key: task.version.key, versionId: task.version.versionId, message };
+    }
+  }
+}
+
+async function settle(transfer: Transfer, task: Task): Promise<'copied' | 'unchanged'> {
+  const { version, operations } = task;
+  const local = await readLocal(transfer, version);
+  if (local === 'deleted') return 'unchanged';
+  if (local === undefined) {
+    if (task.isLate) await checkNothingHidden(transfer, task);
+    await copyVersion(transfer, version, foreignOf(transfer, version, { kind: 'import', operations }));
+    return 'copied';
+  }
+  if (!isSame(local, version)) {
+    if (version.versionId !== NULL_VERSION || version.deleteMarker || version.mtimeMs < local.mtimeMs)
+      refuse('OperationAborted', `The source has ${describe(version)}, but here is ${describe(local)}.`);
+    await checkNothingHidden(transfer, task);
+    await replaceByLink(transfer, version);
+  } else if (local.isAtSource !== true) return 'unchanged';
+  const filled = [...operations, deleteRow(KEYS.link(transfer.migration, version))];
+  await copyVersion(transfer, version, foreignOf(transfer, version, { kind: 'content', operations: filled }));
+  return 'copied';
+}
+
+/** Refuses a late write to the source that would become current above what a client wrote here. */
+async function checkNothingHidden(transfer: Transfer, { history, version }: Task): Promise<void> {
+  const { context, bucket } = transfer;
+  const { key } = history;
+  const head = headOf(await readHead(context, { bucket: bucket.name, key }, Promise.resolve(bucket)))?.row;
+  if (head === undefined || compareVersions(version, head) < 0) return;
+  const isListed = history.versions.some(({ versionId }) => versionId === head.versionId);
+  if (isListed && (await readLocal(transfer, { key, versionId: head.versionId })) !== 'deleted') return;
+  refuse(
+    'OperationAborted',
+    'The key was changed here, and later at the source. Write it here again to keep both versions.',
+  );
+}
+
+function describe(version: VersionRow | SourceVersion): string {
+  const what =
+    version.deleteMarker === true
+      ? 'a delete marker'
+      : `an object of ${version.sizeBytes} bytes with ETag ${version.etag}`;
+  return `${what} from ${new Date(version.mtimeMs).toISOString()}`;
+}

@@ -1,0 +1,244 @@
+import type { Job } from '../../base/job.ts';
+import { mapInLanes } from '../../base/lanes.ts';
+import type { Operation } from '../../s3db/database.ts';
+import { commit } from '../engine/commit.ts';
+import type { EngineContext } from '../engine/context.ts';
+import { readBucket, rowUnchanged } from '../engine/read_bucket.ts';
+import { scanPages } from '../state_rows.ts';
+import { copyKey, type KeyOutcome } from './copy_key.ts';
+import { abortLeftUploads } from './copy_version.ts';
+import { dropLink } from './links.ts';
+import {
+  decodeLink,
+  deleteRow,
+  KEYS,
+  putRow,
+  readMigration,
+  storeMigration,
+  type MigrationRow,
+  type Problem,
+  type VersionName,
+} from './rows.ts';
+import { listHistories, maxPageKeys, readHistory, type History } from './source.ts';
+import { hasArrived, openTransfer, type Transfer } from './transfer.ts';
+
+const keysAtOnce = 32;
+/** Below the number of rows at which PostgreSQL locks the table. */
+const rowsPerBatch = 200;
+const maxMessageLength = 2000;
+
+/** The migration was steered, or advanced by another worker, since this pass read it. */
+export class OvertakenError extends Error {
+  override readonly name = 'OvertakenError';
+}
+
+/** The work of one phase of a migration, from its last checkpoint. Copying and verifying take the same steps. */
+export class Pass {
+  readonly #context: EngineContext;
+  readonly #job: Job;
+  readonly #signal: AbortSignal;
+  #row: MigrationRow;
+
+  constructor(
+    context: EngineContext,
+    row: MigrationRow,
+    { job, signal }: { readonly job: Job; readonly signal: AbortSignal },
+  ) {
+    this.#context = context;
+    this.#row = row;
+    this.#job = job;
+    this.#signal = signal;
+  }
+
+  /** Yields after each checkpoint, where the caller may stop. */
+  async *run(): AsyncGenerator<void> {
+    await abortLeftUploads(this.#context, this.#row);
+    if (this.#row.step === 'cleanup') await this.#cleanUp();
+    if (this.#row.step === 'reset') {
+      await this.#removeRows(KEYS.problem(this.#row.bucket));
+      await this.#save({ step: 'versions' });
+    }
+    if (this.#row.step === 'versions') yield* this.#walkVersions(await this.#open());
+    if (this.#row.step === 'objects') yield* this.#walkObjects(await this.#open());
+    if (this.#row.step === 'links') await this.#fillLinks(await this.#open());
+  }
+
+  /** Shows in the status why the pass has stopped. */
+  async recordError(error: unknown): Promise<void> {
+    const message = (error instanceof Error ? error.message : String(error)).slice(0, maxMessageLength);
+    if (message !== this.#row.error) await this.#save({ error: message });
+  }
+
+  async #open(): Promise<Transfer> {
+    const { row } = await readBucket(this.#context, { bucket: this.#row.bucket, authorize: () => undefined });
+    return openTransfer(this.#context, row, { signal: this.#signal, isUrgent: false });
+  }
+
+  async *#walkVersions(transfer: Transfer): AsyncGenerator<void> {
+    // A verification ends its pages at other keys than the copy, in case the source skips keys between two pages.
+    const maxKeys = this.#row.phase === 'copy' ? 64 : 100;
+    for await (const { histories } of listHistories(transfer.source, {
+      keyMarker: this.#row.cursor,
+      maxKeys,
+    })) {
+      const outcomes = await mapInLanes(histories, keysAtOnce, (history) => this.#copy(transfer, history));
+      await this.#checkpoint(outcomes, histories.at(-1)?.key ?? this.#row.cursor);
+      if (histories.length > 0) yield;
+    }
+    await this.#save({ step: 'objects', cursor: '' });
+  }
+
+  /** Finds keys that the listing of versions has skipped. */
+  async *#walkObjects(transfer: Transfer): AsyncGenerator<void> {
+    const { source } = transfer;
+    for (;;) {
+      const page = await source.bucket.listObjects({
+        keyMarker: this.#row.cursor,
+        maxKeys: maxPageKeys,
+        signal: source.signal,
+      });
+      const outcomes = await mapInLanes(page.versions, keysAtOnce, async (name) => {
+        if ((await hasArrived(transfer, name.key)) || (await this.#isReported(name.key))) return [];
+        const history = await readHistory(source, name.key);
+        // SeaweedFS lists some directories that are no objects.
+        if (history.versions.length > 0 || name.key.endsWith('/'))
+          return [await this.#copy(transfer, history)];
+        return [failure(name, 'The source lists this object, but does not return it.')];
+      });
+      await this.#checkpoint(outcomes.flat(), page.next?.keyMarker ?? this.#row.cursor);
+      if (page.next === undefined) break;
+      yield;
+    }
+    // From here on, a new link might be behind the position of `#fillLinks`. It writes this row again, which stops `finish`.
+    await this.#save({ step: 'links', cursor: '' }, [deleteRow(KEYS.newLinks(this.#row))]);
+  }
+
+  /** Deals with the links that neither listing has led to. */
+  async #fillLinks(transfer: Transfer): Promise<void> {
+    for await (const links of this.#links()) {
+      const outcomes = await mapInLanes(
+        [...Map.groupBy(links, ({ key }) => key)],
+        keysAtOnce,
+        async ([key, names]) => {
+          const history = await readHistory(transfer.source, key);
+          const lost = names
+            .filter((name) => !history.versions.some(({ versionId }) => versionId === name.versionId))
+            .map((name) =>
+              failure(
+                name,
+                'The version was deleted at the source before it was copied. Delete it here too.',
+              ),
+            );
+          const outcome = await this.#copy(transfer, history);
+          // The key's other versions have been counted.
+          return [...lost, { ...outcome, settled: outcome.copied }];
+        },
+      );
+      await this.#checkpoint(outcomes.flat(), '');
+    }
+    await this.#save({ step: 'done' });
+  }
+
+  async #cleanUp(): Promise<void> {
+    for await (const links of this.#links()) {
+      await mapInLanes(links, keysAtOnce, (name) => dropLink(this.#context, this.#row, name));
+    }
+    await this.#removeRows(KEYS.temporary(this.#row));
+    if (this.#row.phase === 'cancelled') await this.#removeRows(KEYS.problem(this.#row.bucket));
+    await this.#save({ step: 'done' });
+  }
+
+  async *#links(): AsyncGenerator<VersionName[]> {
+    for await (const { items } of scanPages(this.#context.state, {
+      table: 'state',
+      prefix: KEYS.link(this.#row),
+      limit: rowsPerBatch,
+    })) {
+      this.#signal.throwIfAborted();
+      yield items.map(({ value }) => decodeLink(value));
+    }
+  }
+
+  async #copy(transfer: Transfer, history: History): Promise<KeyOutcome> {
+    const outcome = await copyKey(transfer, history);
+    this.#job.did(history.versions.length);
+    return outcome;
+  }
+
+  async #isReported(key: string): Promise<boolean> {
+    const prefix = Buffer.concat([KEYS.problem(this.#row.bucket), Buffer.from(`${key}\0`)]);
+    return (await this.#context.state.scan({ table: 'state', prefix, limit: 1 })).items.length > 0;
+  }
+
+  async #checkpoint(outcomes: readonly KeyOutcome[], cursor: string): Promise<void> {
+    const isVerifying = this.#row.phase === 'verify';
+    const problems = outcomes.flatMap((outcome) => outcome.problems);
+    const settled = outcomes.flatMap((outcome) => outcome.settled);
+    const arrived = isVerifying ? outcomes.flatMap((outcome) => outcome.copied) : settled;
+    const message =
+      'The version was missing, and has now been copied. Make sure that nothing writes to the source, and verify again.';
+    await this.#report(problems);
+    if (isVerifying) await this.#report(arrived.map(({ key, versionId }) => ({ key, versionId, message })));
+    await this.#save({
+      cursor,
+      versions: this.#row.versions + arrived.length,
+      bytes: arrived.reduce((sum, { sizeBytes }) => sum + sizeBytes, this.#row.bytes),
+      checked: this.#row.checked + (isVerifying ? settled.length : 0),
+    });
+  }
+
+  async #report(problems: readonly Problem[]): Promise<void> {
+    for (let at = 0; at < problems.length; at += rowsPerBatch) {
+      const operations = problems
+        .slice(at, at + rowsPerBatch)
+        .map((problem) =>
+          putRow(KEYS.problem(this.#row.bucket, problem), {
+            ...problem,
+            message: problem.message.slice(0, maxMessageLength),
+          }),
+        );
+      const known = await mapInLanes(operations, keysAtOnce, ({ key }) =>
+        this.#context.state.exists('state', key),
+      );
+      await this.#save(
+        { problems: this.#row.problems + known.filter((isKnown) => !isKnown).length },
+        operations,
+      );
+    }
+  }
+
+  async #removeRows(prefix: Uint8Array): Promise<void> {
+    for await (const { items } of scanPages(this.#context.state, {
+      table: 'state',
+      prefix,
+      limit: rowsPerBatch,
+    })) {
+      if (items.length > 0)
+        await this.#save(
+          {},
+          items.map(({ key }) => deleteRow(key)),
+        );
+    }
+  }
+
+  async #save(changes: Partial<MigrationRow>, operations: readonly Operation[] = []): Promise<void> {
+    this.#signal.throwIfAborted();
+    const { id, bucket, revision } = this.#row;
+    this.#row = await commit(this.#context, async () => {
+      const stored = await readMigration(this.#context.state, bucket);
+      if (stored?.row.id !== id || stored.row.revision !== revision || stored.row.isPaused)
+        throw new OvertakenError();
+      const row = { ...stored.row, error: undefined, ...changes, revision: revision + 1 };
+      return {
+        conditions: [rowUnchanged('state', stored.key, stored)],
+        operations: [...storeMigration(row), ...operations],
+        freesSpace: operations.every(({ type }) => type === 'delete'),
+        result: row,
+      };
+    });
+  }
+}
+
+function failure({ key, versionId }: VersionName, message: string): KeyOutcome {
+  return { settled: [], copied: [], problems: [{ key, versionId, message }] };
+}

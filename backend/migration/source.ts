@@ -1,0 +1,160 @@
+/** Reads the histories of keys from the source. */
+import { given } from '../../base/given.ts';
+import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import {
+  RemoteError,
+  type RemoteBucket,
+  type RemoteListing,
+  type RemotePage,
+  type RemoteRead,
+  type RemoteVersion,
+} from '../remotes/remote.ts';
+
+export const maxPageKeys = 1000;
+/** The history of a key is in memory as a whole. */
+const maxVersionsOfKey = 1_000_000;
+
+export interface Source {
+  readonly bucket: RemoteBucket;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface SourceVersion extends RemoteVersion {
+  readonly sequence: number;
+}
+
+export interface History {
+  readonly key: string;
+  /** Newest first. */
+  readonly versions: readonly SourceVersion[];
+}
+
+export interface HistoryPage {
+  readonly histories: readonly History[];
+  readonly prefixes: readonly string[];
+  readonly isLast: boolean;
+}
+
+/** Yields whole histories, also of keys whose versions span pages. Pages begin with `maxKeys` entries, and grow. */
+export async function* listHistories(source: Source, listing: RemoteListing): AsyncGenerator<HistoryPage> {
+  let { maxKeys } = listing;
+  let next: RemotePage['next'];
+  let unfinished: RemoteVersion[] = [];
+  do {
+    const page = await source.bucket.listVersions({ ...listing, ...next, maxKeys, signal: source.signal });
+    next = page.next;
+    maxKeys = Math.min(4 * maxKeys, maxPageKeys);
+    const groups = [...Map.groupBy([...unfinished, ...page.versions], ({ key }) => key)];
+    const lastKey = groups.at(-1)?.[0] ?? '';
+    const mayGoOn = next !== undefined && page.prefixes.every((prefix) => compareKeys(prefix, lastKey) < 0);
+    unfinished = mayGoOn ? (groups.pop()?.[1] ?? []) : [];
+    if (unfinished.length > maxVersionsOfKey)
+      throw invalidAnswer(`key ${JSON.stringify(lastKey)} has more than ${maxVersionsOfKey} versions`);
+    const histories: History[] = [];
+    for (const [key, versions] of groups) histories.push(historyOf(await realKey(source, key), versions));
+    yield { histories, prefixes: page.prefixes, isLast: next === undefined };
+  } while (next !== undefined);
+}
+
+/** Returns the history of one key. It is empty only if the source has answered that it lacks the key. */
+export async function readHistory(source: Source, key: string): Promise<History> {
+  try {
+    for await (const { histories, prefixes } of listHistories(source, {
+      prefix: key,
+      delimiter: '/',
+      maxKeys: 16,
+    })) {
+      const found = histories.find((history) => history.key === key);
+      if (found !== undefined) return found;
+      if (histories.length + prefixes.length > 0) break;
+    }
+  } catch (error) {
+    const isImpossible =
+      error instanceof RemoteError &&
+      /^(?:XMinioInvalid(?:Object|Resource)Name|KeyTooLongError)$/.test(error.code);
+    if (!isImpossible) throw error;
+    return { key, versions: [] };
+  }
+  return historyOf(key, await readUnlisted(source, key));
+}
+
+/** Listings of versions can omit a key: `dir/` in SeaweedFS, and `a/b` in MinIO if there is an object `a`. */
+async function readUnlisted({ bucket, signal }: Source, key: string): Promise<RemoteVersion[]> {
+  const head = await bucket.head({ key, signal }).catch((error: unknown) => {
+    // The listing has just shown that the bucket exists and accepts our requests, so these answers are about the key.
+    if (error instanceof RemoteError && (error.status === 404 || error.status === 400)) return undefined;
+    throw error;
+  });
+  if (head === undefined) return [];
+  const { versionId = NULL_VERSION, etag, sizeBytes } = head;
+  const { versions } = await bucket.listObjects({
+    prefix: key,
+    delimiter: '/',
+    maxKeys: maxPageKeys,
+    signal,
+  });
+  const listed = versions.find((version) => version.key === key);
+  if (listed !== undefined) return [{ ...listed, versionId }];
+  // Stores with directories also answer for a directory, and for other spellings of a path.
+  if (sizeBytes === 0 || /\/\.{0,2}\/|\\/.test(`/${key}/`)) return [];
+  const mtimeMs = Date.parse(head.headers['last-modified'] ?? '');
+  return [
+    {
+      key,
+      versionId,
+      etag,
+      sizeBytes,
+      mtimeMs,
+      isLatest: true,
+      deleteMarker: false,
+      storageClass: 'STANDARD',
+    },
+  ];
+}
+
+/** SeaweedFS lists versions with U+FFFD in place of control characters. Its listing of objects has the real key. */
+async function realKey({ bucket, signal }: Source, listed: string): Promise<string> {
+  const at = listed.indexOf('\ufffd');
+  if (at < 0) return listed;
+  const { versions } = await bucket.listObjects({
+    prefix: listed.slice(0, at),
+    maxKeys: maxPageKeys,
+    signal,
+  });
+  const [only, other] = versions.filter(({ key }) => key.replace(/[^\t\n\r -\uffff]/g, '\ufffd') === listed);
+  return only !== undefined && other === undefined ? only.key : listed;
+}
+
+/** Orders versions by time, and equal times as they were listed. */
+function historyOf(key: string, listed: readonly RemoteVersion[]): History {
+  const distinct = [...new Map(listed.map((version) => [version.versionId, version])).values()];
+  distinct.sort((a, b) => Number(b.isLatest) - Number(a.isLatest) || b.mtimeMs - a.mtimeMs);
+  const versions: SourceVersion[] = [];
+  for (const version of distinct.reverse()) {
+    const older = versions.at(-1);
+    // The current version must stay current, even if the source shows an earlier time for it.
+    const mtimeMs = Math.max(version.mtimeMs, older?.mtimeMs ?? 0);
+    versions.push({
+      ...version,
+      key,
+      mtimeMs,
+      sequence: mtimeMs === older?.mtimeMs ? older.sequence + 1 : 0,
+    });
+  }
+  return { key, versions: versions.reverse() };
+}
+
+/** Returns the request that reads exactly this version. */
+export function readOf({ signal }: Source, { key, versionId, etag, isLatest }: RemoteVersion): RemoteRead {
+  // Stores without versions may refuse any version ID.
+  const isUnnamed = versionId === NULL_VERSION && isLatest;
+  return { key, signal, ifMatch: etag, ...given({ versionId: isUnnamed ? undefined : versionId }) };
+}
+
+export function compareKeys(a: string, b: string): number {
+  return Buffer.compare(Buffer.from(a), Buffer.from(b));
+}
+
+export function invalidAnswer(message: string): RemoteError {
+  return new RemoteError(message, { code: 'InvalidAnswer', isTransient: false });
+}

@@ -1,0 +1,18 @@
+import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import type { ChangeRows, ObjectChange } from '../object_changes.ts';
+import { deleteRow, KEYS, migrationOf, putRow } from './rows.ts';
+
+/** Observer that records what clients change in a migrating bucket, so that it wins over the source. */
+export function recordChange(change: ObjectChange): ChangeRows {
+  const migration = migrationOf(change.bucket);
+  if (migration === undefined || change.foreign === 'import' || change.foreign === 'content')
+    return { operations: [] };
+  const { key, versionId = NULL_VERSION, event } = change;
+  // The request has adopted the key, but that leaves no row for a key that the source doesn't have.
+  const operations = [putRow(KEYS.arrived(migration, key))];
+  if (versionId === NULL_VERSION || event === 'ObjectRemoved:Delete') {
+    const name = { key, versionId };
+    operations.push(putRow(KEYS.tombstone(migration, name)), deleteRow(KEYS.link(migration, name)));
+  }
+  return { operations };
+}
