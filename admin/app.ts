@@ -26,6 +26,7 @@ import { objectRoutes } from './buckets/object_routes.ts';
 import { quotaRoutes } from './buckets/quota_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { answerErrors } from './http/errors.ts';
+import { migrationRoutes } from './migration/routes.ts';
 import { remoteRoutes } from './remotes/routes.ts';
 import { replicationRoutes } from './replication/routes.ts';
 import { routePath } from './http/route_path.ts';
@@ -66,6 +67,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', configRoutes(options));
   app.route('/', connectionRoutes(options));
   app.route('/', remoteRoutes(options));
+  app.route('/', migrationRoutes(options));
   app.route('/', replicationRoutes(options));
   app.route('/', diagnosticsRoutes(options));
   app.route('/', adminLockRoutes(options));

@@ -21,6 +21,7 @@ import type { HistorySource } from './history/source.ts';
 import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 import type { ConnectionControl } from './connections/ports.ts';
+import type { MigrationPorts } from './migration/ports.ts';
 import type { RemoteControl } from './remotes/remote_control.ts';
 import type { ConfigControl } from './settings/config_control.ts';
 
@@ -54,6 +55,8 @@ export interface AdminOptions {
   /** Other S3 stores. If absent, there are no routes for them. */
   readonly remotes?: RemoteControl | undefined;
   readonly replication?: ReplicationControl;
+  /** If absent, there are no routes under `/migrations`. */
+  readonly migration?: MigrationPorts;
   /** Sessions and S3 access of the web console. If absent, there are no routes under `/console`. */
   readonly console?: ConsoleOptions | undefined;
   /** Requests and log of this process. If absent, there are no routes under `/diagnostics`. */

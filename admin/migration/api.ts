@@ -107,6 +107,10 @@ export const migrations = {
       lifecycle: oneOf(['start', 'drop'])
         .optional()
         .describe('What becomes of the lifecycle rules of the source. Required if there are any.'),
+      accept_losses: z
+        .boolean()
+        .optional()
+        .describe('Does without the versions that the last verification has reported.'),
     }),
     answer: migration,
   },

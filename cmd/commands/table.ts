@@ -8,6 +8,7 @@ import { diskCommands } from './disks/table.ts';
 import { jobCommands } from './jobs/table.ts';
 import { lockCommands } from './lock/table.ts';
 import { maintenanceCommands } from './maintenance/table.ts';
+import { migrateCommands } from './migrate/table.ts';
 import { nodeCommands } from './nodes/table.ts';
 import { programCommands } from './program/table.ts';
 import { remoteCommands } from './remotes/table.ts';
@@ -31,6 +32,7 @@ export const commands: readonly Command[] = [
   ...accessCommands,
   ...applyCommands,
   ...remoteCommands,
+  ...migrateCommands,
   ...replicationCommands,
   ...tierCommands,
   ...databaseCommands,

@@ -37,6 +37,7 @@ import { openRemotes } from '../gateway/remotes.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
 import { metadataMetrics } from '../metrics/backlogs.ts';
 import { changeObservers } from '../gateway/change_observers.ts';
+import type { GatewayMigration } from '../gateway/migration.ts';
 import type { ReadUsages } from '../gateway/quotas.ts';
 import type { GatewayReplication } from '../gateway/replication.ts';
 import { startRepair } from './repair.ts';
@@ -61,6 +62,7 @@ export interface DistributedParts {
   readonly database: ConnectedDatabase;
   readonly state: DistributedState;
   readonly usages: ReadUsages;
+  readonly migration: GatewayMigration;
   readonly replication: GatewayReplication;
   readonly storedSettings: StoredSettings;
   readonly remotes: RemoteControl;
@@ -121,7 +123,7 @@ export async function openDistributed(
     epochs: epochTimes(config),
     healRate: () => rateOr(settings.current.repair.rate, healBytesPerSecond),
   });
-  const { observing, usages, replication } = changeObservers(settings, {
+  const { observing, usages, migration, replication } = changeObservers(settings, {
     logger,
     registry: metrics,
     holder,
@@ -172,6 +174,7 @@ export async function openDistributed(
     state,
     registry,
     usages,
+    migration,
     replication,
     storedSettings,
     jobs,
@@ -206,6 +209,7 @@ export async function startDistributed(
     database,
     state,
     usages,
+    migration,
     replication,
     storedSettings,
     remotes,
@@ -277,6 +281,7 @@ export async function startDistributed(
     cluster: maintenance,
     jobs,
     usages,
+    migration,
     replication,
     storedSettings,
     join: joinEndpoint(context, members, database.replicas),

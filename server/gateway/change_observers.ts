@@ -1,30 +1,35 @@
 import type { EngineOptions } from '../../backend/engine/engine.ts';
+import { recordChange } from '../../backend/migration/tombstones.ts';
 import type { Settings } from '../config/settings.ts';
+import { GatewayMigration } from './migration.ts';
 import { notificationParts } from './notifications.ts';
 import { quotaParts, type ReadUsages } from './quotas.ts';
 import { GatewayReplication } from './replication.ts';
 
 /**
  * Returns the observers and background workers that react to changes of objects: they send event notifications,
- * count the usage of buckets and replicate them. They are the same for both backends.
+ * count the usage of buckets, and replicate and migrate them. They are the same for both backends.
  */
 export function changeObservers(
   settings: Settings,
   options: Parameters<typeof notificationParts>[1],
 ): {
   readonly observing: Required<Pick<EngineOptions, 'observers' | 'workers'>>;
+  readonly migration: GatewayMigration;
   readonly usages: ReadUsages;
   readonly replication: GatewayReplication;
 } {
   const notifications = notificationParts(settings, options);
   const { usages, ...quotas } = quotaParts(options);
   const replication = new GatewayReplication();
+  const migration = new GatewayMigration();
   return {
     usages,
+    migration,
     replication,
     observing: {
-      observers: [...notifications.observers, ...quotas.observers],
-      workers: [...notifications.workers, ...quotas.workers, replication.open],
+      observers: [...notifications.observers, ...quotas.observers, () => recordChange],
+      workers: [...notifications.workers, ...quotas.workers, replication.open, migration.open],
     },
   };
 }

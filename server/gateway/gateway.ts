@@ -30,6 +30,7 @@ import { DeclaredState } from './declared_state.ts';
 import { recordHistory } from './history.ts';
 import type { JobBoard } from './job_board.ts';
 import { metricsReaders } from './metrics_token.ts';
+import type { GatewayMigration } from './migration.ts';
 import { warnOfUnreadableFiles } from './providers.ts';
 import { openPublicCertificates } from './public_certificates.ts';
 import { openQueryApi } from './query_api.ts';
@@ -58,6 +59,7 @@ export async function startGateway(
     readonly control?: ClusterControl | AuditControl;
     readonly cluster?: ClusterMaintenance;
     readonly join?: JoinEndpoint | undefined;
+    readonly migration: GatewayMigration;
     readonly usages: ReadUsages;
     readonly replication: GatewayReplication;
     readonly remotes: RemoteControl | undefined;
@@ -66,7 +68,7 @@ export async function startGateway(
   },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
-  const { backend, state, registry, control, join, usages, replication, jobs } = served;
+  const { backend, state, registry, control, join, usages, migration, replication, jobs } = served;
   const notice = new StopNotice();
   const declared = new DeclaredState(context);
   const view = {
@@ -74,7 +76,14 @@ export async function startGateway(
     obstacles: () =>
       notice.obstacles(async () => [...(await served.view.obstacles()), ...declared.obstacles()]),
     warnings: async () => [
-      ...(await Promise.all([served.view.warnings?.() ?? [], jobs.delays(), replication.warnings()])).flat(),
+      ...(
+        await Promise.all([
+          served.view.warnings?.() ?? [],
+          jobs.delays(),
+          replication.warnings(),
+          migration.warnings(),
+        ])
+      ).flat(),
       ...expiryWarnings(identity.used(), clock()),
       ...jobs.warnings(),
       ...declared.warnings(),
@@ -142,6 +151,7 @@ export async function startGateway(
     accounts: credentials,
     resetTagIndex: (bucket: string) => resetTagIndex({ state, logger }, bucket),
     usages,
+    migration: migration.ports,
     replication: replication.replicator,
     registry,
     region: config.region,

@@ -153,7 +153,7 @@ export async function protectUpload(
   return { sse, conditions: [condition] };
 }
 
-function sseFor(context: EngineContext, asked: EncryptionRequest | undefined): SseRow | undefined {
+export function sseFor(context: EngineContext, asked: EncryptionRequest | undefined): SseRow | undefined {
   switch (asked?.type) {
     case undefined:
       return undefined;

@@ -1032,16 +1032,18 @@ class Client(Transport):
         bucket: str,
         *,
         lifecycle: Literal["start", "drop"] | None = None,
+        accept_losses: bool | None = None,
     ) -> models.Migration:
         """Stops using the source. It is refused until a verification is clean.
 
         :param lifecycle: What becomes of the lifecycle rules of the source. Required if there are any.
+        :param accept_losses: Does without the versions that the last verification has reported.
         """
         return self._json(
             "POST",
             "/migrations/{bucket}/finish",
             path={"bucket": bucket},
-            fields={"lifecycle": lifecycle},
+            fields={"lifecycle": lifecycle, "accept_losses": accept_losses},
         )
 
     def cancel_migration(self, bucket: str) -> models.Outcome:

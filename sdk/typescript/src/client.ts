@@ -2865,6 +2865,8 @@ export class Client {
       bucket: string;
       /** What becomes of the lifecycle rules of the source. Required if there are any. */
       lifecycle?: 'start' | 'drop' | undefined;
+      /** Does without the versions that the last verification has reported. */
+      accept_losses?: boolean | undefined;
     },
     options?: CallOptions,
   ): Promise<Migration> {
@@ -2872,7 +2874,7 @@ export class Client {
       method: 'POST',
       route: '/migrations/{bucket}/finish',
       path: { bucket: request.bucket },
-      fields: { lifecycle: request.lifecycle },
+      fields: { lifecycle: request.lifecycle, accept_losses: request.accept_losses },
       options,
     });
   }

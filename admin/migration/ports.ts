@@ -1,0 +1,10 @@
+import type { BucketEncryption } from '../../backend/encryption/bucket_encryption.ts';
+import type { MigrationControl } from '../../backend/migration/control.ts';
+import type { Remotes } from '../../backend/remotes/remote.ts';
+
+export interface MigrationPorts {
+  readonly control: MigrationControl;
+  readonly remotes: Remotes;
+  /** Throws a BackendError if this store lacks the key. S3 accepts such a setting, but then no object could be copied. */
+  readonly checkEncryption: (encryption: BucketEncryption) => void;
+}

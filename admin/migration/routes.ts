@@ -1,0 +1,105 @@
+import type { Hono } from 'hono';
+import type { Owner } from '../../backend/backend.ts';
+import { decodeLifecycle } from '../../backend/lifecycle/rules.ts';
+import type { MigrationStatus } from '../../backend/migration/control.ts';
+import { mapInLanes } from '../../base/lanes.ts';
+import { requestClient } from '../../base/request_client.ts';
+import { ControlRefusedError } from '../http/refused_error.ts';
+import { requireGrants } from '../http/key_rights.ts';
+import { Router } from '../http/router.ts';
+import type { AdminEnv, AdminOptions } from '../options.ts';
+import { migrations, type Migration } from './api.ts';
+import { startBucket } from './start.ts';
+
+const bucketsAtOnce = 8;
+
+export function migrationRoutes({ migration: ports, backend, s3, accounts }: AdminOptions): Hono<AdminEnv> {
+  const router = new Router(migrations);
+  if (ports === undefined) return router;
+  const { control, remotes } = ports;
+
+  const findAccount = async (id: string): Promise<Owner> => {
+    const account = await accounts?.byId(id);
+    if (account !== undefined) return { id, displayName: account.displayName };
+    throw new ControlRefusedError(
+      'InvalidArgument',
+      `no user has the account '${id}'; add or import its users first`,
+    );
+  };
+
+  router.serve('POST /migrations', async ({ body }, c) => {
+    const { remote, without = [], dry_run: isDryRun = false } = body;
+    // The import of MinIO's users has the same default, so that their policies apply to these buckets.
+    const owner = body.account_id === undefined ? c.var.owner : await findAccount(body.account_id);
+    const names = [...new Set(body.buckets ?? (await remotes.listBuckets(remote)))];
+    c.set('subject', { remote, buckets: names, accountId: owner.id, without, isDryRun });
+    const caller = { s3, credential: c.var.credential, client: requestClient(c.env.incoming) };
+    const options = { ...ports, caller, remote, owner, without, isDryRun };
+    return {
+      account_id: owner.id,
+      buckets: await mapInLanes(names, bucketsAtOnce, (name) => startBucket(name, options)),
+    };
+  });
+  router.serve('GET /migrations', async () => ({ migrations: (await control.list()).map(describe) }));
+  router.serve('GET /migrations/{bucket}/report', async ({ path, query }) => {
+    const { problems, next } = await control.report(path.bucket, query.marker);
+    return {
+      problems: problems.map(({ key, versionId, message }) => ({
+        key,
+        version_id: versionId === '' ? null : versionId,
+        message,
+      })),
+      next_marker: next ?? null,
+    };
+  });
+  for (const order of ['pause', 'resume', 'verify'] as const)
+    router.serve(`POST /migrations/{bucket}/${order}`, async ({ path }) =>
+      describe(await control[order](path.bucket)),
+    );
+  router.serve(
+    'GET /migrations/{bucket}/lifecycle-preview',
+    async ({ path: { bucket }, query: { marker } }) => {
+      const rules = decodeLifecycle((await control.status(bucket))?.lifecycle ?? '[]');
+      const authorize = (): void => undefined;
+      const { examined, effects, next } = await backend.previewLifecycle({
+        bucket,
+        rules,
+        marker,
+        authorize,
+        authorizeTags: () => authorize,
+      });
+      return { examined, ...effects, next_marker: next ?? null };
+    },
+  );
+  router.serve('POST /migrations/{bucket}/finish', async ({ path: { bucket }, body }, c) => {
+    c.set('subject', body);
+    const startsLifecycle = body.lifecycle === 'start';
+    if ((await control.status(bucket))?.lifecycle !== undefined) {
+      if (body.lifecycle === undefined)
+        throw new ControlRefusedError(
+          'InvalidArgument',
+          "lifecycle: the source has rules, so choose 'start' or 'drop'",
+        );
+      if (startsLifecycle) requireGrants(c, ['s3:PutLifecycleConfiguration']);
+    }
+    return describe(
+      await control.finish(bucket, { startsLifecycle, acceptsProblems: body.accept_losses === true }),
+    );
+  });
+  router.serve('DELETE /migrations/{bucket}', async ({ path }) => {
+    await control.cancel(path.bucket);
+    return { status: 'ok' } as const;
+  });
+  return router;
+}
+
+function describe(status: MigrationStatus): Migration {
+  const { bucket, remote, state, versions, bytes, checked, problems, notes } = status;
+  return {
+    ...{ bucket, remote, state, versions, bytes, checked, problems, notes },
+    paused: status.isPaused,
+    started: new Date(status.startedMs).toISOString(),
+    error: status.error ?? null,
+    has_lifecycle: status.lifecycle !== undefined,
+  };
+}

@@ -1,0 +1,150 @@
+import { hash } from 'node:crypto';
+import { describe, expect, it } from 'vitest';
+import type { BucketSetting } from '../../backend/backend.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { alice, aliceOwner, bob, openHarness, region } from '../../s3/testing/harness.ts';
+import { TestRemotes } from '../../s3/testing/remotes.ts';
+import { reading } from '../apply/s3_calls.ts';
+import { carrySettings } from './settings.ts';
+import { SourceBucket } from './source_bucket.ts';
+
+const bucket = 'photos';
+const objects = 'arn:aws:s3:::photos/*';
+const publicRead = {
+  Effect: 'Allow',
+  Principal: { AWS: ['*'] },
+  Action: ['s3:GetObject'],
+  Resource: [objects],
+};
+const policyOf = (...Statement: object[]): string => JSON.stringify({ Version: '2012-10-17', Statement });
+const encryptionOf = (type: string): string =>
+  `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>${type}</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`;
+
+/** @param answers documents or statuses by subresource, which replace those of the source */
+async function open(answers: Readonly<Record<string, string | number>> = {}, headers = {}) {
+  const [old, here] = [await openHarness(), await openHarness()];
+  await old.send({ method: 'PUT', target: '/photos' });
+  const remotes = new TestRemotes({ old });
+  remotes.intercept = async ({ method, query, key }, apply) => {
+    if (method === 'HEAD') return new Response(null, { status: 404, headers });
+    if (key.endsWith('quota')) return new Response('{"quota":5000,"size":0}');
+    const answer = answers[[...query.keys()].join()];
+    if (answer === undefined) return apply();
+    return typeof answer === 'string' ? new Response(answer) : new Response(null, { status: answer });
+  };
+  const checkEncryption = ({ type }: { type: string }): void => {
+    if (type === 'aws:kms') throw new BackendError('KMS.NotFoundException', 'no such key');
+  };
+  const client = { address: '127.0.0.1', scheme: 'https', tls: undefined } as const;
+  const carry = async (...without: BucketSetting[]) => {
+    const source = await SourceBucket.open(remotes, { remote: 'old', bucket });
+    return reading({ s3: here.app, credential: alice, client }, (call) =>
+      carrySettings(source, { call, without, checkEncryption }),
+    );
+  };
+  return { old, here, carry };
+}
+
+describe('carrySettings', () => {
+  it('gives the settings that the source has stored', async () => {
+    const { old, carry } = await open();
+    const documents = {
+      versioning: '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>',
+      'object-lock':
+        '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>2</Days></DefaultRetention></Rule></ObjectLockConfiguration>',
+      cors: '<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>',
+      tagging: '<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>',
+      website:
+        '<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument></WebsiteConfiguration>',
+      ownershipControls:
+        '<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>',
+      policy: policyOf(publicRead),
+      publicAccessBlock:
+        '<PublicAccessBlockConfiguration><BlockPublicPolicy>true</BlockPublicPolicy></PublicAccessBlockConfiguration>',
+    };
+    for (const [name, body] of Object.entries(documents)) {
+      const headers = { 'content-md5': hash('md5', body, 'base64') };
+      expect((await old.send({ method: 'PUT', target: `/photos?${name}`, body, headers })).ok).toBe(true);
+    }
+    const { settings } = await old.backend.headBucket({ bucket, authorize: () => undefined });
+    expect(await carry()).toEqual({ settings, notes: [], obstacles: [] });
+  });
+
+  it('reports what it leaves out', async () => {
+    const { old, carry } = await open({
+      cors: '<CORSConfiguration><Odd/></CORSConfiguration>',
+      tagging: 403,
+      website: 501,
+      notification: '<NotificationConfiguration><QueueConfiguration/></NotificationConfiguration>',
+      policy: policyOf({ ...publicRead, Principal: { AWS: bob.accountId } }),
+    });
+    await old.send({ method: 'PUT', target: '/photos?acl', headers: { 'x-amz-acl': 'public-read' } });
+    const { settings, notes, obstacles } = await carry();
+    expect([...settings, ...obstacles]).toEqual([]);
+    expect(notes.map((note) => note.split(':')[0])).toEqual([
+      'cors',
+      'tagging',
+      'policy',
+      'acl',
+      'notification',
+    ]);
+  });
+
+  it('keeps the expirations of lifecycle rules, and no transitions', async () => {
+    const rule = (actions: string): string =>
+      `<Rule><Status>Enabled</Status><Filter><Prefix>a b </Prefix></Filter>${actions}<Transition><Days>1</Days><StorageClass>WARM</StorageClass></Transition></Rule>`;
+    const lifecycle = `<LifecycleConfiguration>${rule('')}${rule('<Expiration><Days>9</Days></Expiration>')}</LifecycleConfiguration>`;
+    const { settings, notes } = await (await open({ lifecycle })).carry();
+    expect(notes).toEqual([expect.stringContaining('transitions')]);
+    expect(settings.get('lifecycle')).not.toContain('WARM');
+    expect(JSON.parse(settings.get('lifecycle')!)).toMatchObject([
+      { filter: { prefix: 'a b ' }, expiration: { days: 9 } },
+    ]);
+  });
+
+  const deny = { ...publicRead, Effect: 'Deny' };
+  it.each([
+    ['policy', 403],
+    ['policy', 'no JSON'],
+    ['policy', policyOf({ ...deny, Principal: { AWS: 'arn:aws:iam::9:user/eve' } })],
+    ['policy', policyOf({ ...deny, Condition: { StringNotEquals: { 'aws:SourceVpce': 'vpce-1' } } })],
+    ['encryption', encryptionOf('aws:kms')],
+  ] as const)('does without the %s only on request: %s', async (setting, answer) => {
+    const { carry } = await open({ [setting]: answer });
+    expect((await carry()).obstacles).toEqual([expect.stringContaining(`-without ${setting}`)]);
+    expect(await carry(setting)).toEqual({
+      settings: new Map(),
+      obstacles: [],
+      notes: [`${setting}: left out on request`],
+    });
+  });
+
+  it("doesn't take an outage for a missing setting", async () => {
+    await expect((await open({ cors: 503 })).carry()).rejects.toMatchObject({ isTransient: true });
+  });
+
+  it("keeps MinIO's quota, and its policy for anonymous callers only, also behind a proxy", async () => {
+    const policy = policyOf(
+      { ...publicRead, Action: 's3:*' },
+      { ...deny, Resource: 'arn:aws:s3:::photos/secret*' },
+    );
+    const { here, carry } = await open({ policy }, { server: 'nginx', 'x-minio-error-code': 'NoSuchKey' });
+    const { settings, obstacles } = await carry();
+    expect(obstacles).toEqual([]);
+    expect(settings.get('quota')).toContain('5000');
+    await here.backend.createBucket({ bucket, owner: aliceOwner, region, settings });
+    for (const key of ['open', 'secret'])
+      await here.send({ method: 'PUT', target: `/photos/${key}`, body: 'x' });
+    const statuses = (path: string): Promise<number[]> =>
+      Promise.all(
+        [null, alice, bob].map(
+          async (as) => (await here.send({ method: 'HEAD', target: `/photos/${path}`, as })).status,
+        ),
+      );
+    expect(await statuses('open')).toEqual([200, 200, 403]);
+    expect(await statuses('secret')).toEqual([403, 200, 403]);
+    expect(await statuses('secret?versionId=null')).toEqual([403, 200, 403]);
+    const sharing = { method: 'PUT', target: '/photos/secret?acl', headers: { 'x-amz-acl': 'public-read' } };
+    expect((await here.send({ ...sharing, as: null })).status).toBe(403);
+  });
+});

@@ -1,0 +1,49 @@
+import type { Migration } from '../../../admin/migration/api.ts';
+import { UsageError } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { AdminClient } from '../client/admin_client.ts';
+
+/** The migrations that a command's REMOTE and `-bucket` name. */
+export class Selection {
+  readonly client: AdminClient;
+  readonly #remote: string | undefined;
+  readonly #buckets: readonly string[];
+
+  constructor(
+    client: AdminClient,
+    { remote, buckets }: { remote: string | undefined; buckets: readonly string[] },
+  ) {
+    this.client = client;
+    this.#remote = remote;
+    this.#buckets = buckets;
+  }
+
+  static async of(call: Call): Promise<Selection> {
+    return new Selection(await AdminClient.open(call), {
+      remote: call.args[0],
+      buckets: call.list('bucket'),
+    });
+  }
+
+  /** @throws UsageError if a named remote or bucket has no migration */
+  async read(): Promise<Migration[]> {
+    const { migrations } = await this.client.call('GET /migrations');
+    const found = migrations.filter(({ remote }) => remote === (this.#remote ?? remote));
+    if (this.#remote !== undefined && found.length === 0)
+      throw notFound(`there is no migration from the remote '${this.#remote}'; name a bucket with -bucket`);
+    const missing = this.#buckets.find((name) => !found.some(({ bucket }) => bucket === name));
+    if (missing !== undefined) throw notFound(`the bucket '${missing}' has no such migration`);
+    return found.filter(({ bucket }) => this.#buckets.length === 0 || this.#buckets.includes(bucket));
+  }
+
+  /** @throws UsageError if there is no migration at all, which a script must not take for success */
+  async unfinished(): Promise<Migration[]> {
+    const migrations = await this.read();
+    if (migrations.length === 0) throw notFound('there is no migration');
+    return migrations.filter(({ state }) => state !== 'finished');
+  }
+}
+
+function notFound(message: string): UsageError {
+  return new UsageError(message, { kind: 'not_found' });
+}

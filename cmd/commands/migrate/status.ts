@@ -1,0 +1,76 @@
+import type { Migration } from '../../../admin/migration/api.ts';
+import { readableBytes } from '../../../base/byte_sizes.ts';
+import { counted } from '../../../base/counted.ts';
+import { UsageError } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { columns } from '../../cli/columns.ts';
+import { follow, type WorkState } from '../../cli/follow.ts';
+import { Selection } from './selection.ts';
+
+const again = 's3d admin migrate status -wait';
+const nextSteps = {
+  paused: "'s3d admin migrate resume' continues",
+  copying: `clients can use the bucket here; '${again}' follows the copying`,
+  copied: "compare both sides with 's3d admin migrate verify'",
+  verifying: `'${again}' waits for the result`,
+  different: "read 's3d admin migrate report', remove the causes, and verify again",
+  verified: "'s3d admin migrate finish' ends the use of the source",
+  finished: 'the source is no longer used',
+};
+
+/** `s3d admin migrate status`. */
+export async function status(call: Call): Promise<number | undefined> {
+  const selection = await Selection.of(call);
+  const interrupted = call.has('wait') ? await waitFor(call, selection) : undefined;
+  if (interrupted === undefined) printStatus(call, await selection.read());
+  return interrupted;
+}
+
+/** Waits until no bucket is being copied or verified. Returns the exit code after Ctrl-C. */
+export function waitFor(call: Call, selection: Selection): Promise<number | undefined> {
+  return follow(call.output, { again, read: async () => progressOf(await selection.read()) });
+}
+
+function progressOf(migrations: readonly Migration[]): WorkState {
+  const busy = migrations.filter(({ state }) => state === 'copying' || state === 'verifying');
+  if (busy.length > 0 && busy.every(({ paused }) => paused))
+    throw new UsageError(`the migration is paused; ${nextSteps.paused}`, { kind: 'refused' });
+  const sum = (field: 'versions' | 'bytes' | 'checked'): number =>
+    migrations.reduce((total, one) => total + one[field], 0);
+  const done = busy.some(({ state }) => state === 'copying')
+    ? `${counted(sum('versions'), 'version')} copied (${readableBytes(sum('bytes'))})`
+    : `${counted(sum('checked'), 'version')} compared`;
+  const parts = [`${done}, ${counted(busy.length, 'bucket')} left`, ...errorLines(busy).slice(0, 1)];
+  return { isDone: busy.length === 0, text: parts.join('; ') };
+}
+
+function errorLines(migrations: readonly Migration[]): string[] {
+  return migrations.flatMap(({ bucket, error }) =>
+    error === null ? [] : `${bucket} keeps trying: ${error}`,
+  );
+}
+
+function stateOf({ paused, state }: Migration): keyof typeof nextSteps {
+  return paused && state !== 'finished' ? 'paused' : state;
+}
+
+export function printStatus({ output }: Call, migrations: readonly Migration[]): void {
+  if (migrations.length === 0)
+    return output.result(
+      { migrations },
+      "there is no migration; 's3d admin migrate start REMOTE' begins one",
+    );
+  const rows = migrations.map((one) => [
+    one.bucket,
+    one.remote,
+    stateOf(one),
+    String(one.versions),
+    readableBytes(one.bytes),
+    String(one.problems + one.notes.length),
+  ]);
+  output.listing({ migrations }, [
+    ...columns([['BUCKET', 'REMOTE', 'STATE', 'VERSIONS', 'SIZE', 'IN REPORT'], ...rows]),
+    ...errorLines(migrations),
+    ...[...new Set(migrations.map(stateOf))].map((state) => output.complete(`${state}: ${nextSteps[state]}`)),
+  ]);
+}

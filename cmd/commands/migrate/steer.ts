@@ -1,0 +1,42 @@
+import { exitCodes } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { Selection } from './selection.ts';
+import { printStatus, waitFor } from './status.ts';
+
+/** `s3d admin migrate pause` and `resume`. */
+export async function steer(call: Call): Promise<void> {
+  const selection = await Selection.of(call);
+  await order(selection, call.verb as 'pause' | 'resume');
+  printStatus(call, await selection.read());
+}
+
+/** `s3d admin migrate verify`. It first waits for the copying. */
+export async function verify(call: Call): Promise<number> {
+  const selection = await Selection.of(call);
+  const interrupted =
+    (await waitFor(call, selection)) ??
+    (await order(selection, 'verify').then(() => waitFor(call, selection)));
+  if (interrupted !== undefined) return interrupted;
+  const migrations = await selection.read();
+  printStatus(call, migrations);
+  return migrations.every(({ state }) => state === 'verified' || state === 'finished')
+    ? exitCodes.ok
+    : exitCodes.failure;
+}
+
+/** `s3d admin migrate cancel`. */
+export async function cancel(call: Call): Promise<void> {
+  const selection = await Selection.of(call);
+  for (const { bucket } of await selection.read()) {
+    const answer = await selection.client.call('DELETE /migrations/{bucket}', { path: { bucket } });
+    call.output.result(
+      { bucket, ...answer },
+      `${bucket}: cancelled; what had not arrived is only at the source`,
+    );
+  }
+}
+
+async function order(selection: Selection, verb: 'pause' | 'resume' | 'verify'): Promise<void> {
+  for (const { bucket } of await selection.unfinished())
+    await selection.client.call(`POST /migrations/{bucket}/${verb}`, { path: { bucket } });
+}

@@ -1,0 +1,76 @@
+import type { Command } from '../../cli/command.ts';
+import { accessFlags } from '../shared_flags.ts';
+
+const bucket = { value: 'NAME', multiple: true, help: 'only this bucket' } as const;
+const wait = { help: 'show the progress until the work is done' };
+const selecting = { args: '[REMOTE]', flags: { bucket }, shared: accessFlags };
+const steering = { ...selecting, load: () => import('./steer.ts').then(({ steer }) => steer) };
+
+/** Commands for moving in from another store. */
+export const migrateCommands: readonly Command[] = [
+  {
+    name: 'admin migrate start',
+    args: 'REMOTE',
+    summary: 'move the buckets of a remote here, with versions and settings, while clients use them',
+    details:
+      'Clients must no longer write to the remote. The command can be repeated, and never changes the remote. ' +
+      'The exit code is 1 if a bucket is refused; the others start.',
+    flags: {
+      bucket,
+      account: { value: 'ID', help: 'owner of the buckets; default: the account of your key' },
+      without: {
+        value: 'SETTING',
+        multiple: true,
+        choices: ['policy', 'encryption', 'public-access-block'],
+        help: 'leave out a setting that cannot be carried over',
+      },
+      'dry-run': { help: 'show what would be carried over, but change nothing' },
+      wait,
+    },
+    shared: accessFlags,
+    load: () => import('./start.ts').then(({ start }) => start),
+  },
+  {
+    ...selecting,
+    name: 'admin migrate status',
+    summary: 'show the progress of migrations, and the next step',
+    flags: { bucket, wait },
+    load: () => import('./status.ts').then(({ status }) => status),
+  },
+  { ...steering, name: 'admin migrate pause', summary: 'pause the copying; clients still reach all objects' },
+  { ...steering, name: 'admin migrate resume', summary: 'end the pause of migrations' },
+  {
+    ...selecting,
+    name: 'admin migrate verify',
+    summary: 'compare the buckets with their source, and wait for the result',
+    details: 'The exit code is 1 if they differ.',
+    load: () => import('./steer.ts').then(({ verify }) => verify),
+  },
+  {
+    ...selecting,
+    name: 'admin migrate report',
+    summary: 'list the settings and versions that could not be carried over',
+    load: () => import('./report.ts').then(({ report }) => report),
+  },
+  {
+    ...selecting,
+    name: 'admin migrate finish',
+    summary: 'stop using the source of verified buckets, and start their lifecycle rules',
+    details:
+      'If the rules would delete something at once, it says what, and leaves the bucket unfinished until you give -lifecycle. ' +
+      'The exit code is 1 if a bucket stays unfinished.',
+    flags: {
+      bucket,
+      lifecycle: { value: 'CHOICE', choices: ['start', 'drop'], help: 'what becomes of the lifecycle rules' },
+      'accept-losses': { help: 'do without the versions in the report; needs -bucket' },
+    },
+    load: () => import('./finish.ts').then(({ finish }) => finish),
+  },
+  {
+    ...selecting,
+    name: 'admin migrate cancel',
+    summary: 'give up a migration; the bucket keeps what has arrived and what clients wrote',
+    flags: { bucket: { ...bucket, required: true, help: 'the bucket' } },
+    load: () => import('./steer.ts').then(({ cancel }) => cancel),
+  },
+];
