@@ -17,14 +17,15 @@ MODE ?=
 TRANSPORT ?= auto
 SLOW ?= 0
 ONLY ?=
-OBJECTS ?= 1e5,1e6
+OBJECTS ?=
+SOURCE ?= minio
 SCALE_OPTIONS ?=
 INSTALLED := node_modules/.package-lock.json
 
 .DEFAULT_GOAL := help
 .PHONY: help run cluster test integration check check-wasm check-source clients e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
 .PHONY: sim-driver sim-scale sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
-.PHONY: bench bench-content bench-faults bench-garbage bench-idle bench-keys bench-memory bench-million bench-peers bench-policy
+.PHONY: bench bench-content bench-faults bench-garbage bench-idle bench-keys bench-memory bench-migrate bench-million bench-peers bench-policy
 .PHONY: bench-replication bench-s3db bench-scale bench-soak bench-sources bench-storage bench-strangers
 
 help: ## list the targets
@@ -175,7 +176,10 @@ bench-million: $(WASM) ## background jobs beside a million objects: CPU time whi
 	node tests/bench/million.ts
 
 bench-scale: $(WASM) ## rows read and CPU time of each background job and of a start, at OBJECTS=1e5,1e6; ONLY=rebuild selects
-	node tests/bench/scale.ts --objects $(OBJECTS) --only '$(ONLY)' $(SCALE_OPTIONS)
+	node tests/bench/scale.ts --objects $(if $(OBJECTS),$(OBJECTS),1e5,1e6) --only '$(ONLY)' $(SCALE_OPTIONS)
+
+bench-migrate: $(WASM) ## moving in, beside rclone and with clients and kills: OBJECTS=50000 SOURCE=minio|seaweedfs BACKEND=filesystem|distributed|postgres
+	node tests/bench/migrate.ts --source $(SOURCE) --backend $(BACKEND) $(addprefix --objects ,$(OBJECTS)) $(addprefix --only ,$(ONLY)) $(addprefix --seed ,$(SEED))
 
 bench-idle: $(WASM) ## what each process of a cluster costs that nobody uses: CPU time and memory. TRANSPORT=http2 changes the driver
 	TRANSPORT=$(TRANSPORT) node tests/bench/idle.ts

@@ -2,12 +2,13 @@
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import aws4 from 'aws4';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi, onTestFinished } from 'vitest';
 import { openApiDocument } from '../../admin/openapi/document.ts';
 import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import { joinCredential, joinService } from '../../server/certificates/join_credential.ts';
 import { exportZip } from '../../iam/minio/testing/export_zip.ts';
 import { otherKeys, testKeys, testRegion } from '../harness/test_config.ts';
+import { PlainClient } from '../migration/plain_client.ts';
 import { CheckedClient, violations } from './checked_client.ts';
 import { startAdminStore, type AdminStore } from './store.ts';
 
@@ -232,6 +233,30 @@ describe('the OpenAPI document', () => {
     await ok('POST /replication/originals/retry');
     const compared = await ok('POST /replication/originals/compare', { json: { mend: true } });
     expect(compared.json).toMatchObject({ compared: 0, differences: [] });
+  });
+
+  it('describes migrations', async () => {
+    const old = await startAdminStore('filesystem');
+    onTestFinished(() => old.stop());
+    const endpoint = `https://127.0.0.1:${old.config.port}`;
+    await using source = new PlainClient({ url: endpoint, ca: old.ca, keys: otherKeys });
+    for (const bucket of ['moved', 'given-up']) await source.ok('PUT', { bucket });
+    const key = { access_key_id: otherKeys.accessKeyId, secret_access_key: otherKeys.secretAccessKey };
+    await ok('POST /remotes', { json: { name: 'old', endpoint, ca: old.ca, ...key } });
+    await ok('POST /migrations', { json: { remote: 'old' } });
+    await ok('DELETE /migrations/given-up');
+    for (const order of ['pause', 'resume']) await ok(`POST /migrations/moved/${order}`);
+    const reaches = async (state: string): Promise<void> => {
+      await expect
+        .poll(async () => (await ok('GET /migrations')).json, { timeout: 60_000 })
+        .toMatchObject({ migrations: [{ state }] });
+    };
+    await reaches('copied');
+    await ok('POST /migrations/moved/verify');
+    await reaches('verified');
+    for (const part of ['report', 'lifecycle-preview']) await ok(`GET /migrations/moved/${part}`);
+    await ok('POST /migrations/moved/finish', { json: {} });
+    for (const path of ['remotes/old', 'buckets/moved', 'buckets/given-up']) await ok(`DELETE /${path}`);
   });
 
   it('describes users and keys', async () => {

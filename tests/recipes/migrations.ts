@@ -6,15 +6,15 @@ import type { Terminal } from './terminal.ts';
 
 const page = 'docs/use/migrate.md';
 
-/** Headings of the steps that not every store needs. The names are those in drivers/old_store.py. */
-const extraHeadings = { tags: 'Tags', lifecycle: 'Lifecycle rules', policy: 'Bucket policy', cors: 'CORS' };
+const steps = ['Prepare', 'Switch', 'Finish'];
 
 interface OldStore {
   readonly name: string;
   readonly heading: string;
   readonly conda: NonNullable<Needs['conda']>;
   readonly version: string;
-  readonly extras: readonly (keyof typeof extraHeadings)[];
+  /** What the store has besides objects. The names are those in drivers/old_store.py. */
+  readonly extras: readonly ('tags' | 'lifecycle' | 'policy' | 'cors')[];
   /** Starts a single node that accepts `OLD_KEY`, which may create buckets. */
   start(terminal: Terminal): Promise<void>;
 }
@@ -27,7 +27,7 @@ const minio: OldStore = {
   extras: ['tags', 'lifecycle', 'policy'],
   async start(terminal) {
     await terminal.serve(
-      `MINIO_ROOT_USER=$OLD_KEY MINIO_ROOT_PASSWORD=$OLD_SECRET MINIO_BROWSER=off \\
+      `MINIO_ROOT_USER=$OLD_KEY MINIO_ROOT_PASSWORD=$OLD_SECRET MINIO_BROWSER=off MINIO_UPDATE=off \\
         minio server --address 127.0.0.1:9000 data`,
       'curl -fs $OLD_URL/minio/health/cluster',
     );
@@ -96,18 +96,16 @@ async function drive(terminal: Terminal, ...steps: string[]): Promise<void> {
   await terminal.shell(`python3 "$DRIVERS/old_store.py" ${steps.join(' ')}`);
 }
 
-function withRclone(old: OldStore): Recipe {
-  const extras = old.extras.map((name) => extraHeadings[name]);
+function withSettings(old: OldStore): Recipe {
   return {
     name: `from-${old.name}`,
     page,
-    headings: [old.heading, 'Copy', 'Verify', 'Cut over', ...extras, 'Keys of Garage or SeaweedFS'],
-    needs: { debian: ['rclone'], conda: old.conda },
+    headings: [old.heading, ...steps, 'Keys of Garage or SeaweedFS'],
+    needs: { conda: old.conda },
     version: old.version,
     async run(terminal, store) {
       await start(terminal, old, `from-${old.name}`);
       await drive(terminal, 'create', 'fill', ...old.extras.map((name) => `set_${name}`));
-      await terminal.next();
       await terminal.next();
       await drive(terminal, 'change');
       await terminal.shell('APP_KEY=$OLD_KEY APP_SECRET=$OLD_SECRET');
@@ -122,17 +120,13 @@ function withVersions(old: OldStore): Recipe {
   return {
     name: `versions-from-${old.name}`,
     page,
-    headings: [old.heading, 'With versions'],
+    headings: [old.heading, ...steps],
     needs: { conda: old.conda },
     version: old.version,
     async run(terminal) {
       await start(terminal, old, `versions-from-${old.name}`);
-      await drive(terminal, 'create', 'versioning', 'fill', 'set_tags');
-      const transfer = await terminal.take();
-      await terminal.shell(transfer);
-      await drive(terminal, 'change');
-      await terminal.shell(transfer);
-      await terminal.next();
+      await drive(terminal, 'create', 'versioning', 'fill', 'set_tags', 'change');
+      while (terminal.remaining.length > 0) await terminal.next();
       await drive(terminal, 'check_objects', 'check_versions', 'check_tags');
     },
   };
@@ -171,7 +165,7 @@ const locksFromMinio: Recipe = {
 };
 
 export const migrationRecipes: readonly Recipe[] = [
-  ...[minio, garage, seaweedFs].map(withRclone),
+  ...[minio, garage, seaweedFs].map(withSettings),
   ...[minio, seaweedFs].map(withVersions),
   rightsFromMinio,
   locksFromMinio,

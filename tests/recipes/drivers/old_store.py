@@ -64,7 +64,7 @@ def fill():
 
 
 def change():
-    """Writes after the first copy. The changed object keeps its size."""
+    """Makes the last writes before the switch. The changed object keeps its size."""
     put("changed", final["changed"])
     put("public/added", final["public/added"])
     old.delete_object(Bucket=bucket, Key="deleted")
@@ -76,7 +76,6 @@ def check_objects():
     for key, body in final.items():
         assert read(new, key) == body, key
     note = new.head_object(Bucket=bucket, Key="a b+ü/note.txt")
-    note["Metadata"] = {"colour": note["Metadata"].get("colour")}
     assert {name: note.get(name) for name in headers} == headers, note
     assert new.head_object(Bucket=bucket, Key="packed.txt").get("ContentEncoding") == "gzip"
 

@@ -1,0 +1,112 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { fill } from '../migration/fill.ts';
+import { PlainClient } from '../migration/plain_client.ts';
+import { moveUnderFaults } from '../migration/scenario.ts';
+import { startSource, type Source } from '../migration/sources.ts';
+import { Target } from '../migration/target.ts';
+import { Random } from '../sim/random.ts';
+
+it.each([
+  ['minio', 'distributed', 'gateways = 2'],
+  ['seaweedfs', 'filesystem', ''],
+] as const)('moves from %s to the %s backend, with clients and kills', async (from, to, config) => {
+  await using source = await startSource(from);
+  await using old = new PlainClient(source);
+  await using target = await Target.start(to, config);
+  const random = new Random(1);
+  const original = await fill(old, { objects: 450, random });
+  expect(await moveUnderFaults({ source, original, target, random })).toMatchObject({ kills: 3 });
+});
+
+describe('s3d admin migrate', () => {
+  const stack = new AsyncDisposableStack();
+  let source: Source;
+  let old: PlainClient;
+  let target: Target;
+  beforeAll(async () => {
+    source = stack.use(await startSource('minio'));
+    old = stack.use(new PlainClient(source));
+    target = stack.use(await Target.start('filesystem', '[lifecycle]\ndebug_day = "100ms"'));
+    await target.addRemote(source.url);
+  });
+  afterAll(() => stack.disposeAsync());
+
+  async function makeBucket(bucket: string) {
+    await old.ok('PUT', { bucket });
+    for (const key of ['kept', 'tmp/old']) await old.ok('PUT', { bucket, key, body: key });
+    return {
+      migrate: (...args: string[]) => target.admin('migrate', ...args, '-bucket', bucket),
+      status: async (key: string, query = {}) =>
+        (await target.read((client) => client.send('GET', { bucket, key, query }))).status,
+    };
+  }
+
+  it('carries the settings, and starts lifecycle rules last and on request', async () => {
+    const bucket = 'photos';
+    const { migrate, status } = await makeBucket(bucket);
+    const deny = { Effect: 'Deny', Principal: '*', Action: 's3:*', Resource: 'arn:aws:s3:::photos/*' };
+    const settings = {
+      policy: JSON.stringify({ Version: '2012-10-17', Statement: [deny] }),
+      tagging: '<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>',
+      lifecycle:
+        '<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>',
+    };
+    for (const [name, body] of Object.entries(settings))
+      await old.ok('PUT', { bucket, query: { [name]: '' }, body });
+    const body = '{"quota":1000000,"quotatype":"hard"}';
+    await old.ok('PUT', { bucket: 'minio', key: 'admin/v3/set-bucket-quota', query: { bucket }, body });
+
+    expect(await migrate('start', 'old', '-dry-run')).toMatch(
+      /can move, with tagging, lifecycle .*, policy, quota/,
+    );
+    expect(await status('')).toBe(404);
+    expect(await migrate('start', 'old', '-wait')).toMatch(/photos +old +copied +2 /);
+    expect(await migrate('start', 'old')).toContain('was started before');
+    await expect(migrate('finish')).rejects.toThrow('until a verification is clean');
+    await expect(target.admin('remote', 'remove', 'old')).rejects.toThrow('the migration of bucket photos');
+    expect(await migrate('verify')).toContain('verified');
+    await expect(migrate('finish')).rejects.toThrow(/deleted permanently: 1 .* tmp\/old/);
+    expect([await status('tmp/old'), await status('', { lifecycle: '' })]).toEqual([200, 404]);
+    expect(await migrate('finish', '-lifecycle', 'start')).toContain('finished');
+    await expect.poll(() => status('tmp/old')).toBe(404);
+    expect(await status('kept')).toBe(200);
+  });
+
+  it('reports an object that was written to the source too late', async () => {
+    const { migrate, status } = await makeBucket('late');
+    await migrate('start', 'old', '-wait');
+    await old.ok('PUT', { bucket: 'late', key: 'straggler', body: 'x' });
+    await expect(migrate('verify')).rejects.toThrow('different');
+    expect(await migrate('report')).toContain('late/straggler');
+    await expect(migrate('finish')).rejects.toThrow('until a verification is clean');
+    await migrate('finish', '-accept-losses');
+    expect(await status('straggler')).toBe(200);
+  });
+
+  it('refuses wrong names', async () => {
+    await expect(target.admin('migrate', 'start', 'other')).rejects.toThrow("no remote 'other'");
+    await expect(target.admin('migrate', 'start', 'old', '-bucket', 'absent')).rejects.toThrow(
+      'absent: refused',
+    );
+    await expect(target.admin('migrate', 'start', 'old', '-account', '9')).rejects.toThrow("account '9'");
+    await expect(target.admin('migrate', 'finish', '-bucket', 'absent')).rejects.toThrow('no such migration');
+  });
+
+  it('answers 503 and warns when the source is gone, until it is cancelled', async () => {
+    const { migrate, status } = await makeBucket('lost');
+    await target.admin('jobs', 'pause', 'migration');
+    await migrate('start', 'old');
+    expect(await migrate('pause')).toContain('paused');
+    await expect(migrate('status', '-wait')).rejects.toThrow('is paused');
+    await source[Symbol.asyncDispose]();
+    await target.admin('jobs', 'resume', 'migration');
+    await migrate('resume');
+    expect(await status('kept')).toBe(503);
+    await expect.poll(() => migrate('status')).toContain('lost keeps trying');
+    await expect
+      .poll(() => target.admin('health').catch(String))
+      .toContain('the migration of 1 bucket does not advance');
+    await migrate('cancel');
+    expect(await status('kept')).toBe(404);
+  });
+});
