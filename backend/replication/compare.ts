@@ -5,7 +5,7 @@ import { refuse, type EngineContext } from '../engine/context.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
 import { headOf, readTarget } from '../engine/versions/targets.ts';
-import type { RemotePage, RemoteVersion } from '../remotes/remote.ts';
+import type { RemoteName, RemotePage, RemoteVersion } from '../remotes/remote.ts';
 import {
   routesOf,
   ruleFor,
@@ -109,7 +109,8 @@ async function differenceOf(
   if (status === 'PENDING') return 'pending';
   if (status === 'FAILED') return 'failed';
   const name = { key, versionId: copyIdOf(comparison, version), signal };
-  const head = await lookAt(remote, name);
+  let head = await lookAt(remote, name);
+  if (row.deleteMarker === true && !isS3d) head ??= await listedMarker(comparison, name);
   if (head === undefined) return 'missing';
   // Another store computes its own ETags.
   const isSame =
@@ -122,6 +123,25 @@ async function differenceOf(
   return (await differingAttributes(context, { remote, name, head, row })).length > 0
     ? 'attributes'
     : undefined;
+}
+
+/** Looks for a marker in the key's listing, because SeaweedFS answers HEAD for it as for a missing version. */
+async function listedMarker(
+  { remote, signal }: Comparison,
+  { key, versionId }: RemoteName,
+): Promise<'marker' | undefined> {
+  let markers: RemotePage['next'];
+  do {
+    const { versions, next } = await remote.listVersions({
+      ...markers,
+      prefix: key,
+      maxKeys: pageRows,
+      signal,
+    });
+    if (versions.some((version) => version.key === key && version.versionId === versionId)) return 'marker';
+    markers = versions.at(-1)?.key === key ? next : undefined;
+  } while (markers !== undefined);
+  return undefined;
 }
 
 async function isHidden(comparison: Comparison, version: KeyVersion): Promise<boolean> {

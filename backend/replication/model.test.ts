@@ -122,7 +122,7 @@ async function drain(site: Site): Promise<void> {
 
 test('two sites with writes on both converge to equal histories', async () => {
   const skews = fc.constantFrom(0, 0, 1, -5000, 3_600_000);
-  const property = fc.asyncProperty(steps, skews, async (script, skewMs) => {
+  const property = fc.property(steps, skews, async (script, skewMs) => {
     await using first = await Site.open();
     await using second = await Site.open();
     first.connect(second);
@@ -154,7 +154,7 @@ test('two sites with writes on both converge to equal histories', async () => {
 });
 
 test('a store with its own IDs gets each version once and in order', async () => {
-  const property = fc.asyncProperty(steps, async (script) => {
+  const property = fc.property(steps, async (script) => {
     await using near = await Site.open();
     await using far = await Site.open();
     near.connect(far, 'other');

@@ -451,6 +451,14 @@ test('mending puts a hidden current version on top again', async () => {
   expect(await far.contents()).toEqual(['k=ours', 'k=(marker)', 'k=ours']);
 });
 
+test('a comparison finds markers for which HEAD answers 404', async () => {
+  const [near] = await openPair('other');
+  await near.engine.deleteObject({ ...inBucket, key: 'k' });
+  await near.send();
+  near.network = async ({ method }, apply) => (method === 'HEAD' ? refusal(404) : apply());
+  expect(await near.compare()).toEqual([]);
+});
+
 test('the status counts a short queue, and estimates a long one', async () => {
   const [near] = await openPair();
   const route = { bucket: 'photos', remote: 'far', destination: 'photos' };
