@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { request } from 'node:https';
 import { Agent } from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
 import { testKeys, testRegion } from '../harness/test_config.ts';
 
@@ -20,6 +21,9 @@ export interface Load {
   /** The load ends after this time or after `maxRequests`, whichever comes first. */
   readonly durationMs: number;
   readonly maxRequests: number;
+  /** Rate at which requests start. Default: as fast as they are answered. */
+  readonly perSecond?: number;
+  readonly onLatency?: (ms: number) => void;
 }
 
 export interface Result {
@@ -31,7 +35,7 @@ export interface Result {
   readonly p99Ms: number;
 }
 
-/** Sends signed requests over persistent TLS connections, always `inFlight` at a time. */
+/** Sends signed requests over persistent TLS connections, up to `inFlight` at a time. */
 export async function drive(target: Target, load: Load): Promise<Result> {
   const agent = new Agent({ ca: target.ca, keepAlive: true, maxSockets: load.inFlight });
   const body = load.bodyBytes === undefined ? undefined : randomBytes(load.bodyBytes);
@@ -43,10 +47,13 @@ export async function drive(target: Target, load: Load): Promise<Result> {
   const worker = async (): Promise<void> => {
     while (next < load.maxRequests && performance.now() - started < load.durationMs) {
       const i = next++;
+      const earlyMs = started + (1000 * i) / (load.perSecond ?? Infinity) - performance.now();
+      if (earlyMs > 0) await sleep(earlyMs);
       const url = new URL(load.path(i), target.urls[i % target.urls.length]);
       const at = performance.now();
       const answer = await send({ agent, url, method: load.method, body, keys: target.keys ?? testKeys });
       latencies.push(performance.now() - at);
+      load.onLatency?.(latencies.at(-1)!);
       if (answer.status >= 300) failed++;
       bytes += answer.bytes + (body?.length ?? 0);
     }

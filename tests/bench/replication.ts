@@ -2,30 +2,40 @@
  * `make bench-replication`: compares the p99 of small PUTs without replication with that while the target is up, down or
  * stalled. The cases take turns on one store, and each queue is emptied before the next turn, so that no case pays for
  * another. The target shares this machine's cores and disk, which makes the case `up` look worse than between two sites.
+ *
+ * At full speed the sender steps back, so the ratio leaves out work that is done later. At the fixed rate it must keep up.
  */
+import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import type { ReplicationRoute } from '../../admin/replication/api.ts';
 import { Link } from '../replication/link.ts';
 import { createVersioned, Site } from '../replication/site.ts';
-import { drive, type Result } from './load.ts';
+import { drive, type Load } from './load.ts';
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: 'string', default: '5' },
-    requests: { type: 'string', default: '1000' },
+    rounds: { type: 'string', default: '4' },
+    seconds: { type: 'string', default: '4' },
+    rate: { type: 'string', default: '40' },
     clients: { type: 'string', default: '4' },
   },
 });
 const maxRatio = 1.2;
+/** Age of the queue up to which the sender counts as keeping up. It looks for work once a second. */
+const maxLagSeconds = 1;
 const cases = ['without', 'up', 'down', 'stalled'] as const;
 type Case = (typeof cases)[number];
 
-interface Turn extends Result {
+interface Turn {
   readonly name: Case;
-  /** Versions that waited when the load ended. A sender that does nothing would have the best p99. */
-  readonly backlog: number;
+  readonly latenciesMs: readonly number[];
+  /** The queue at the end of the load. */
+  readonly queue: ReplicationRoute;
 }
+
+type Pace = Pick<Load, 'perSecond' | 'durationMs'>;
 
 await using source = await Site.open({ nodes: 5, databases: 1 });
 await using target = await Site.open({ nodes: 0, databases: 0 });
@@ -36,57 +46,59 @@ await source.remote('add', { ...target.endpoint, name: 'far', url: link.url });
 await source.replicate('copied', 'far');
 const gateway = { urls: [source.endpoint.url], ca: await readFile(source.endpoint.caFile) };
 
-async function takeTurn(name: Case, round: number): Promise<Turn> {
+async function takeTurn(name: Case, pace: Pace): Promise<Turn> {
   const isFault = name === 'down' || name === 'stalled';
   if (isFault) link.set(name);
+  const folder = randomUUID();
+  const latenciesMs: number[] = [];
   const result = await drive(gateway, {
     method: 'PUT',
-    path: (i) => `/${name === 'without' ? 'plain' : 'copied'}/${round}/${name}/${i}`,
+    path: (i) => `/${name === 'without' ? 'plain' : 'copied'}/${folder}/${i}`,
     bodyBytes: 4096,
     inFlight: Number(values.clients),
-    durationMs: Infinity,
-    maxRequests: Number(values.requests),
+    maxRequests: Infinity,
+    onLatency: (ms) => latenciesMs.push(ms),
+    ...pace,
   });
   if (result.failed > 0) throw new Error(`${result.failed} PUTs failed in the case '${name}'`);
-  const { backlog } = await source.route('copied');
+  const queue = await source.route('copied');
   if (isFault) {
     link.set('up');
     await source.admin('replication', 'retry', 'copied');
   }
   const signal = AbortSignal.timeout(600_000);
   while ((await source.route('copied')).backlog > 0) await sleep(200, undefined, { signal });
-  return { ...result, name, backlog };
+  return { name, latenciesMs, queue };
 }
 
-// These two only warm the processes up.
-await takeTurn('up', -1);
-await takeTurn('without', -1);
-const turns: Turn[] = [];
-for (let round = 0; round < Number(values.rounds); round++) {
-  for (const at of cases.keys()) turns.push(await takeTurn(cases[(at + round) % cases.length]!, round));
+function quantileMs(turns: readonly Turn[], share: number): number {
+  const all = turns.flatMap(({ latenciesMs }) => latenciesMs).sort((a, b) => a - b);
+  return all[Math.floor(all.length * share)]!;
 }
 
-function sorted(name: Case, field: 'p50Ms' | 'p99Ms' | 'backlog'): number[] {
-  return turns
-    .filter((turn) => turn.name === name)
-    .map((turn) => turn[field])
-    .sort((a, b) => a - b);
+async function measure(title: string, pace: Pace): Promise<void> {
+  const turns: Turn[] = [];
+  for (let round = 0; round < Number(values.rounds); round++) {
+    for (const at of cases.keys()) turns.push(await takeTurn(cases[(at + round) % cases.length]!, pace));
+  }
+  process.stdout.write(`PUTs of 4 KiB by ${values.clients} clients, ${title}; target: ratio ${maxRatio}\n`);
+  const byCase = Map.groupBy(turns, ({ name }) => name);
+  for (const [name, own] of byCase) {
+    const ratio = quantileMs(own, 0.99) / quantileMs(byCase.get('without')!, 0.99);
+    const queues = own.map(
+      ({ queue, latenciesMs }) => `${queue.backlog}/${latenciesMs.length} (${queue.oldest_age_seconds}s)`,
+    );
+    const isBehind = name === 'up' && own.some(({ queue }) => queue.oldest_age_seconds > maxLagSeconds);
+    process.stdout.write(
+      `  ${name.padEnd(8)} p50 ${quantileMs(own, 0.5).toFixed(1)} ms, p99 ${quantileMs(own, 0.99).toFixed(1)} ms, ratio ${ratio.toFixed(2)}; ` +
+        `unsent after each round: ${queues.join(', ')}${isBehind ? '; the sender fell behind' : ''}\n`,
+    );
+    if (ratio > maxRatio || (isBehind && pace.perSecond !== undefined)) process.exitCode = 1;
+  }
 }
 
-function median(...of: Parameters<typeof sorted>): number {
-  const all = sorted(...of);
-  return all[Math.floor(all.length / 2)]!;
-}
-
-process.stdout.write(
-  `${values.requests} PUTs of 4 KiB by ${values.clients} clients, median of ${values.rounds} rounds; target: ratio ${maxRatio}\n`,
-);
-for (const name of cases) {
-  const ratio = median(name, 'p99Ms') / median('without', 'p99Ms');
-  const all = sorted(name, 'p99Ms').map((ms) => ms.toFixed(1));
-  process.stdout.write(
-    `${name.padEnd(8)} p50 ${median(name, 'p50Ms').toFixed(1)} ms, p99 ${median(name, 'p99Ms').toFixed(1)} ms (${all[0]} to ${all.at(-1)}), ` +
-      `ratio ${ratio.toFixed(2)}, ${median(name, 'backlog')} left in the queue\n`,
-  );
-  if (ratio > maxRatio) process.exitCode = 1;
-}
+const durationMs = 1000 * Number(values.seconds);
+// This turn only warms the processes up.
+await takeTurn('up', { durationMs });
+await measure(`${values.rate} a second`, { durationMs, perSecond: Number(values.rate) });
+await measure('at full speed', { durationMs: durationMs / 4 });
