@@ -1,7 +1,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { mapInLanes } from '../../base/lanes.ts';
-import type { Retention } from '../backend.ts';
+import type { Retention, UpdateObjectRequest } from '../backend.ts';
 import type { EngineOptions } from '../engine/engine.ts';
 import { once, ring } from '../engine/testing/encrypted_objects.ts';
 import { enqueue } from '../engine/versions/replication_queue.ts';
@@ -412,6 +412,36 @@ test.each(['COMPLIANCE', 'GOVERNANCE'] as const)('no claimed time lets a replica
   await expect(site.engine.updateObject({ ...inBucket, key: 'k', foreign, ...bypass })).rejects.toMatchObject(
     { code: 'AccessDenied' },
   );
+});
+
+test.each([0, 1])('concurrent changes converge when site %i sends first', async (first) => {
+  const sites = await openPair();
+  const [early, late] = sites;
+  for (const site of sites) await site.setRules({ replicaModifications: true });
+  for (const key of ['k', 'tie']) await early.put(key, 'v');
+  for (const site of sites) await site.send();
+  const change = (site: Site, fields: Partial<UpdateObjectRequest>): Promise<unknown> =>
+    site.engine.updateObject({ ...inBucket, key: 'k', ...fields });
+  const retention: Retention = { mode: 'COMPLIANCE', untilMs: early.nowMs + dayMs };
+  await change(early, { key: 'tie', legalHold: true });
+  await change(late, { key: 'tie', legalHold: false });
+  await change(early, { tags: new Map([['z', 'z']]), retention, legalHold: true });
+  late.nowMs += 1;
+  await change(late, { tags, retention: { mode: 'GOVERNANCE', untilMs: late.nowMs + 9 * dayMs } });
+  for (const at of [first, 1 - first]) await sites[at]!.send();
+  for (const site of sites) {
+    expect(await site.backlog()).toBe(0);
+    expect(await site.history()).toMatchObject([
+      { tags, lock: { retention, legalHold: true } },
+      { lock: { legalHold: true } },
+    ]);
+  }
+
+  // A change wins against the value that it replaces, also by a clock that is behind.
+  early.nowMs -= 3_600_000;
+  await change(early, { tags: new Map() });
+  await early.send();
+  expect((await late.history())[0]?.tags).toBeUndefined();
 });
 
 test('changes to replicas go back only if the rule says so', async () => {
