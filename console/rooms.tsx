@@ -38,6 +38,13 @@ export const rooms: readonly [Room, ...Room[]] = [
     View: lazy(() => import('./cluster/room.tsx').then(({ ClusterRoom }) => ClusterRoom)),
   },
   {
+    id: 'remotes',
+    title: 'Remotes',
+    icon: 'globe',
+    needsAdmin: true,
+    View: lazy(() => import('./remotes/room.tsx').then(({ RemotesRoom }) => RemotesRoom)),
+  },
+  {
     id: 'activity',
     title: 'Activity',
     icon: 'activity',

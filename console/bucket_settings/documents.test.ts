@@ -1,7 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checksumHeaders } from '../api/checksum.ts';
-import { conditionsOf, describeRule, withConditions } from './lifecycle_rule.ts';
+import { describeRule } from './lifecycle_rule.ts';
+import { conditionsOf, withConditions } from './rules.ts';
 import { formatPolicy, parsePolicy, rulesOf, withRules } from './public_rules.ts';
 import { element, formatXml, parseXml, withAt } from '../api/xml.ts';
 

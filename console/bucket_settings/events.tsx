@@ -25,6 +25,8 @@ const kinds: Options = [
   ['s3:ObjectRemoved:DeleteMarkerCreated', 'A client adds a delete marker'],
   ['s3:LifecycleExpiration:Delete', 'A lifecycle rule deletes for good'],
   ['s3:LifecycleExpiration:DeleteMarkerCreated', 'A lifecycle rule adds a delete marker'],
+  ['s3:Replication:OperationCompletedReplication', 'A version is replicated'],
+  ['s3:Replication:OperationFailedReplication', 'The replication of a version fails'],
 ];
 
 export const events = xmlSetting({

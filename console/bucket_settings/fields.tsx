@@ -19,7 +19,7 @@ export function inside({ value, onInput }: At, path: string): At {
   };
 }
 
-function leaf(path: string, text: string): Xml {
+export function leaf(path: string, text: string): Xml {
   return element(path.slice(path.lastIndexOf('/') + 1), text);
 }
 

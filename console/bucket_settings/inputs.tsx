@@ -73,7 +73,7 @@ export function Input(
 }
 
 /** Writes a number of bytes with the largest unit that needs no rounding. */
-function exactSize(text: string): string {
+export function exactSize(text: string): string {
   const bytes = Number(text);
   const unit = ['TiB', 'TB', 'GiB', 'GB', 'MiB', 'MB', 'KiB'].find(
     (name) => bytes % (parseBytes(`1${name}`) ?? 1) === 0,

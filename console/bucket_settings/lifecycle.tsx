@@ -1,19 +1,22 @@
 import type { VNode } from 'preact';
 import { counted } from '../ui/format.ts';
+import { useJson, type Loaded } from '../ui/hooks.ts';
 import { Name } from '../ui/parts.tsx';
 import { Coverage } from './coverage.tsx';
 import { Choice, Each, Either, Flag, inside, Tags, Text, type At } from './fields.tsx';
 import { More } from './inputs.tsx';
 import { LifecycleReview, RulePreview } from './lifecycle_preview.tsx';
-import { conditionsOf, describeRule, withConditions } from './lifecycle_rule.ts';
-import { xmlSetting, type Target } from './setting.tsx';
+import { describeRule } from './lifecycle_rule.ts';
+import { conditionsOf, freshId, ruleStates, withConditions } from './rules.ts';
+import { xmlSetting, type FormProps, type Target } from './setting.tsx';
+import { Transitions, type StorageClasses } from './transitions.tsx';
 import { element, find, formatXml, parseXml, textAt, withAt, type Xml } from '../api/xml.ts';
 
 const root = 'LifecycleConfiguration';
 
 export const lifecycle = xmlSetting({
   title: 'Lifecycle rules',
-  hint: 'Delete objects by their age. Rules apply to existing objects too. They run within a minute after you save them, and then after each midnight UTC.',
+  hint: 'Delete objects by their age, or move them to another storage class. Rules apply to existing objects too. They run within a minute after you save them, and then after each midnight UTC.',
   rights: ['s3:GetLifecycleConfiguration', 's3:PutLifecycleConfiguration'],
   subresource: 'lifecycle',
   root,
@@ -26,23 +29,30 @@ export const lifecycle = xmlSetting({
       ? describeRule(first)
       : `${counted(children.length, 'rule')}. ${describeRule(first)}; …`;
   },
-  Fields: (at) => (
-    <Each at={at} noun="rule" fresh={freshRule(at.value)}>
-      {(rule) => <RuleFields at={rule} target={at.target} />}
-    </Each>
-  ),
+  Fields: LifecycleFields,
   review: (change) =>
     parseXml(change.after).children.length === 0 ? undefined : <LifecycleReview {...change} />,
 });
 
-function freshRule({ children }: Xml): Xml {
-  const ids = new Set(children.map((rule) => textAt(rule, 'ID')));
-  let number = ids.size + 1;
-  while (ids.has(`rule-${number}`)) number += 1;
-  return element('Rule', [element('ID', `rule-${number}`), element('Filter'), element('Status', 'Enabled')]);
+function LifecycleFields(at: FormProps<Xml>): VNode {
+  const classes = useJson<StorageClasses>(at.target.session, '/account/storage-classes');
+  return (
+    <Each at={at} noun="rule" fresh={freshRule(at.value)}>
+      {(rule) => <RuleFields at={rule} target={at.target} classes={classes} />}
+    </Each>
+  );
 }
 
-function RuleFields({ at, target }: { readonly at: At; readonly target: Target }): VNode {
+function freshRule({ children }: Xml): Xml {
+  return element('Rule', [freshId(children), element('Filter'), element('Status', 'Enabled')]);
+}
+
+function RuleFields(props: {
+  readonly at: At;
+  readonly target: Target;
+  readonly classes: Loaded<StorageClasses>;
+}): VNode {
+  const { at, target } = props;
   const rule = at.value;
   const conditions: At = {
     value: conditionsOf(rule),
@@ -56,15 +66,7 @@ function RuleFields({ at, target }: { readonly at: At; readonly target: Target }
     <>
       <div class="pair">
         <Text at={at} path="ID" label="Name" />
-        <Choice
-          at={at}
-          path="Status"
-          label="State"
-          options={[
-            ['Enabled', 'On'],
-            ['Disabled', 'Off'],
-          ]}
-        />
+        <Choice at={at} path="Status" label="State" options={ruleStates} />
       </div>
       <Text
         at={conditions}
@@ -141,6 +143,7 @@ function RuleFields({ at, target }: { readonly at: At; readonly target: Target }
         kind="days"
         placeholder="Never"
       />
+      <Transitions at={at} classes={props.classes} />
       <p>
         <Name text={describeRule(rule)} />.
       </p>

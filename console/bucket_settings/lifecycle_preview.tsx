@@ -3,7 +3,7 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 import type { LifecyclePreview } from '../../admin/account/lifecycle_api.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { ApiError, messageOf } from '../api/http.ts';
-import { DestroyForm, Dialog } from '../ui/dialog.tsx';
+import { DestroyForm, Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
 import { Alert, Name } from '../ui/parts.tsx';
 import type { Change, Target } from './setting.tsx';
@@ -15,9 +15,10 @@ const effects = [
   ['uploads', 'unfinished upload', 'aborted'],
   ['markers', 'delete marker', 'removed'],
   ['locked', 'object version', 'due, but kept by object lock'],
+  ['moved', 'object version', 'moved to another storage class'],
 ] as const;
 
-type Sum = Omit<LifecyclePreview, 'next_marker'>;
+type Sum = Record<(typeof effects)[number][0], LifecyclePreview['deleted']> & { readonly examined: number };
 
 interface Count {
   readonly sum: Sum;
@@ -29,38 +30,52 @@ interface Count {
 const none = { count: 0, bytes: 0, examples: [] };
 const start: Count = {
   state: 'running',
-  sum: { examined: 0, deleted: none, hidden: none, uploads: none, markers: none, locked: none },
+  sum: { examined: 0, deleted: none, hidden: none, uploads: none, markers: none, locked: none, moved: none },
 };
 
-function add(sum: Sum, step: Sum): Sum {
+function add(sum: Sum, step: LifecyclePreview): Sum {
   const next = { ...sum, examined: sum.examined + step.examined };
   for (const [name] of effects) {
-    const [a, b] = [sum[name], step[name]];
+    const [a, b] = [sum[name], step[name] ?? none];
     const examples = [...new Set([...a.examples, ...b.examples])].slice(0, maxExamples);
     next[name] = { count: a.count + b.count, bytes: a.bytes + b.bytes, examples };
   }
   return next;
 }
 
+/** One count. `next` asks the gateway for a step. */
+export interface Run {
+  readonly next: (marker: string | undefined, signal: AbortSignal) => Promise<LifecyclePreview>;
+  readonly stop: AbortController;
+}
+
+function runOf({ session, bucket }: Target, configuration: string): Run {
+  const url = `/account/buckets/${encodeURIComponent(bucket)}/lifecycle-preview`;
+  return {
+    next: (marker, signal) => session.post(url, { configuration, marker }, signal),
+    stop: new AbortController(),
+  };
+}
+
+export function deletesNothing({ state, sum }: Count): boolean {
+  return (
+    state === 'complete' &&
+    effects.every(([name]) => name === 'locked' || name === 'moved' || sum[name].count === 0)
+  );
+}
+
 /** Follows the steps of a preview until its end, until the signal aborts, or until the component goes away. */
-function useCount(
-  { session, bucket }: Target,
-  run: { readonly configuration: string; readonly stop: AbortController } | undefined,
-): Count {
+export function useCount(run: Run | undefined): Count {
   const [count, setCount] = useState(start);
   useLayoutEffect(() => {
     if (run === undefined) return undefined;
-    const { configuration, stop } = run;
+    const { next, stop } = run;
     let { sum } = start;
     let isShown = true;
     const follow = async (): Promise<void> => {
       for (let marker: string | null | undefined; marker !== null;) {
         setCount({ sum, state: 'running' });
-        const body = JSON.stringify({ configuration, marker });
-        const step: LifecyclePreview = await session.json(
-          `/account/buckets/${encodeURIComponent(bucket)}/lifecycle-preview`,
-          { method: 'POST', body, signal: stop.signal },
-        );
+        const step: LifecyclePreview = await next(marker, stop.signal);
         sum = add(sum, step);
         marker = step.next_marker;
       }
@@ -85,7 +100,7 @@ function useCount(
   return count;
 }
 
-function Result({ sum, state, error }: Count): VNode {
+export function CountResult({ sum, state, error }: Count): VNode {
   if (state === 'refused') return <Alert message={error} />;
   const found = effects.filter(([name]) => sum[name].count > 0);
   return (
@@ -110,7 +125,7 @@ function Result({ sum, state, error }: Count): VNode {
             </ul>
           </div>
         ))}
-        {state === 'complete' && found.length === 0 && (
+        {state === 'complete' && found.every(([name]) => name === 'moved') && (
           <p class="notice good">Nothing would be deleted today.</p>
         )}
         <small>
@@ -123,7 +138,7 @@ function Result({ sum, state, error }: Count): VNode {
   );
 }
 
-/** Button that counts what the rules would delete today. A change of the rules ends the count and hides it. */
+/** Button that counts what the rules would do today. A change of the rules ends the count and hides it. */
 export function RulePreview({
   target,
   configuration,
@@ -131,10 +146,10 @@ export function RulePreview({
   readonly target: Target;
   readonly configuration: string;
 }): VNode {
-  const [asked, setAsked] = useState<{ readonly configuration: string; readonly stop: AbortController }>();
+  const [asked, setAsked] = useState<Run & { readonly configuration: string }>();
   const run = asked?.configuration === configuration ? asked : undefined;
   useLayoutEffect(() => setAsked(undefined), [configuration]);
-  const count = useCount(target, run);
+  const count = useCount(run);
   const isRunning = run !== undefined && count.state === 'running';
   return (
     <>
@@ -142,34 +157,34 @@ export function RulePreview({
         <button
           type="button"
           onClick={() =>
-            isRunning ? run.stop.abort() : setAsked({ configuration, stop: new AbortController() })
+            isRunning ? run.stop.abort() : setAsked({ configuration, ...runOf(target, configuration) })
           }
         >
-          {isRunning ? 'Stop counting' : 'What would it delete today?'}
+          {isRunning ? 'Stop counting' : 'What would it do today?'}
         </button>
       </div>
-      {run !== undefined && <Result {...count} />}
+      {run !== undefined && <CountResult {...count} />}
     </>
   );
 }
 
 /** Counts before rules are saved. Unless it is certain that they delete nothing today, it asks for the bucket's name. */
 export function LifecycleReview({ target, after, onConfirmed, onClose }: Change): VNode {
-  const [run] = useState(() => ({ configuration: after, stop: new AbortController() }));
-  const count = useCount(target, run);
-  const isHarmless =
-    count.state === 'complete' && effects.every(([name]) => name === 'locked' || count.sum[name].count === 0);
+  const [run] = useState(() => runOf(target, after));
+  const count = useCount(run);
+  const isHarmless = deletesNothing(count) && count.sum.moved.count === 0;
   useLayoutEffect(() => {
     if (isHarmless) onConfirmed();
   }, [isHarmless]);
   const mustConfirm = !isHarmless && (count.state === 'complete' || count.state === 'incomplete');
-  const focusField = (box: HTMLElement | null): void => box?.querySelector('input')?.focus();
+  const focusField = (box: HTMLElement | null): void =>
+    box?.querySelector<HTMLElement>('input, button')?.focus();
   return (
     <Dialog
-      title={count.state === 'refused' ? "These rules can't be saved" : 'What these rules delete today'}
+      title={count.state === 'refused' ? "These rules can't be saved" : 'What these rules do today'}
       onClose={onClose}
     >
-      <Result {...count} />
+      <CountResult {...count} />
       {count.state === 'running' && (
         <button type="button" onClick={() => run.stop.abort()}>
           Stop counting
@@ -177,9 +192,15 @@ export function LifecycleReview({ target, after, onConfirmed, onClose }: Change)
       )}
       {mustConfirm && (
         <div ref={focusField}>
-          <DestroyForm verb="Save and delete" name={target.bucket} onConfirmed={onConfirmed}>
-            <p>The rules begin to delete about a minute after you save.</p>
-          </DestroyForm>
+          {deletesNothing(count) ? (
+            <Form verb="Save and move" onSubmit={onConfirmed}>
+              <p>Objects stay readable while they move, and afterwards.</p>
+            </Form>
+          ) : (
+            <DestroyForm verb="Save and delete" name={target.bucket} onConfirmed={onConfirmed}>
+              <p>The rules begin to delete about a minute after you save.</p>
+            </DestroyForm>
+          )}
         </div>
       )}
     </Dialog>

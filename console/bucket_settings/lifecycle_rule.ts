@@ -1,20 +1,7 @@
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted } from '../ui/format.ts';
-import { childrenOf, element, find, textAt, withChildren, type Xml } from '../api/xml.ts';
-
-/** Returns all conditions of a rule in one element. S3 has three places for them: the rule, its `Filter`, and an `And`. */
-export function conditionsOf(rule: Xml): Xml {
-  const inFilter = childrenOf(rule, 'Filter').flatMap(({ children }) => children);
-  return element('And', [
-    ...childrenOf(rule, 'Prefix'),
-    ...inFilter.flatMap((child) => (child.name === 'And' ? child.children : child)),
-  ]);
-}
-
-export function withConditions(rule: Xml, conditions: Xml): Xml {
-  const filter = element('Filter', conditions.children.length > 1 ? [conditions] : conditions.children);
-  return withChildren(rule, ['Prefix', 'Filter'], [filter]);
-}
+import { childrenOf, find, textAt, type Xml } from '../api/xml.ts';
+import { conditionsOf } from './rules.ts';
 
 /** Says in plain words what a rule does. */
 export function describeRule(rule: Xml): string {
@@ -36,7 +23,19 @@ export function describeRule(rule: Xml): string {
       ObjectSizeLessThan: (text) => `smaller than ${readableBytes(Number(text))}`,
     }),
   ];
-  const actions = phrases(rule, {
+  const moves = childrenOf(rule, 'Transition', 'NoncurrentVersionTransition').map((move) =>
+    [
+      move.name === 'Transition' ? 'moves objects' : 'moves old versions',
+      ...phrases(move, {
+        StorageClass: (text) => `to ${text}`,
+        Days: (text) => `after ${days(text)}`,
+        Date: (text) => `from ${text.slice(0, 10)} on`,
+        NoncurrentDays: (text) => `after ${days(text)}`,
+        NewerNoncurrentVersions: (text) => `except the newest ${text}`,
+      }),
+    ].join(' '),
+  );
+  const deletions = phrases(rule, {
     'Expiration/Days': (text) => `deletes objects after ${days(text)}`,
     'Expiration/Date': (text) => `deletes objects of any age from ${text.slice(0, 10)} on`,
     'Expiration/ExpiredObjectDeleteMarker': (text) =>
@@ -47,5 +46,5 @@ export function describeRule(rule: Xml): string {
       `aborts unfinished uploads after ${days(text)}`,
   });
   const isOff = textAt(rule, 'Status').trim() !== 'Enabled';
-  return `${scope.join(', ')}: ${actions.join(', ') || 'does nothing yet'}${isOff ? ' (turned off)' : ''}`;
+  return `${scope.join(', ')}: ${[...moves, ...deletions].join(', ') || 'does nothing yet'}${isOff ? ' (turned off)' : ''}`;
 }

@@ -15,6 +15,7 @@ import { events } from './events.tsx';
 import { lifecycle } from './lifecycle.tsx';
 import { logging } from './logging.tsx';
 import { policy, publicRules } from './policy.tsx';
+import { replication } from './replication.tsx';
 import type { Setting, Target } from './setting.tsx';
 import { encryption, quota, tags } from './storage.tsx';
 import { objectLock, versioning } from './versions.tsx';
@@ -60,6 +61,7 @@ const sections: readonly Section[] = [
   { id: 'versioning', icon: 'history', ...sectionOf(versioning) },
   { id: 'lifecycle', icon: 'trash', ...sectionOf(lifecycle) },
   { id: 'lock', icon: 'lock', ...sectionOf(objectLock) },
+  { id: 'replication', icon: 'copy', ...sectionOf(replication) },
   {
     id: 'public',
     icon: 'globe',

@@ -24,7 +24,8 @@ const purposes: Readonly<Record<string, readonly [string, string]>> = {
   gc: ['Garbage collection', 'Frees the space of deleted and replaced objects.'],
   'heal-scan': ['Search for missing shards', 'Checks that the nodes have all the shards of each object.'],
   'key-rotation': ['Key rotation', 'Moves encrypted objects to a new master key.'],
-  lifecycle: ['Lifecycle rules', 'Deletes what the lifecycle rules of buckets say has expired.'],
+  lifecycle: ['Lifecycle rules', 'Deletes and moves objects as the lifecycle rules of buckets say.'],
+  migration: ['Moving in', 'Copies buckets from another store, and verifies them.'],
   'moved-shards': ['Old copies', 'Deletes the old copies of shards that were moved.'],
   notifications: ['Events', 'Delivers the events of buckets to their targets.'],
   'orphan-audit': [
@@ -34,8 +35,10 @@ const purposes: Readonly<Record<string, readonly [string, string]>> = {
   rebalance: ['Rebalancing', 'Moves shards after nodes were added, drained or weighed anew.'],
   repair: ['Repair', 'Rebuilds missing and damaged shards.'],
   'repair-cleanup': ['Cleanup of repairs', 'Cancels the repair of objects that were deleted meanwhile.'],
+  replication: ['Replication', 'Sends new versions to the destinations of replication rules.'],
   scrub: ['Scrubbing', 'Reads all stored data from time to time, to find damage early.'],
   spread: ['Spreading', 'Moves shards out of a host, rack or zone that has too many of one object.'],
+  tiers: ['Tiers', 'Recalls tiers, and deletes garbage in them.'],
   usage: ['Bucket sizes', 'Adds up how much each bucket stores.'],
 };
 

@@ -70,7 +70,7 @@ export function ConnectionDialog(props: {
   );
 }
 
-function Inputs(props: {
+export function Inputs(props: {
   readonly fields: readonly Field[];
   readonly table: Table;
   readonly prefix: string;

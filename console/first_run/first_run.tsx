@@ -91,6 +91,9 @@ export function FirstRun(props: {
           <button class="primary" onClick={next.run}>
             {next.verb}
           </button>
+          <a class="button" href={hrefOf('remotes/move')}>
+            Move in from MinIO or another S3
+          </a>
         </div>
       )}
     </section>,

@@ -40,6 +40,8 @@ export async function copyObject(session: Session, request: CopyRequest): Promis
   const version = from.versionId === undefined ? '' : `?versionId=${encodeURIComponent(from.versionId)}`;
   const headers = {
     ...only(source, repeatedHeader),
+    // Only lifecycle rules put content into a tier.
+    ...('x-s3d-tier' in source && { 'x-amz-storage-class': 'STANDARD' }),
     'x-amz-copy-source': `/${from.bucket}/${encodeURIComponent(from.key)}${version}`,
     [sourceCondition]: source['etag'] ?? '',
     ...request.headers,

@@ -26,6 +26,13 @@ import { VersionList } from './version_list.tsx';
 export type CopyMode = 'copy' | 'move' | 'rename';
 export const copyVerbs = { rename: 'Rename', copy: 'Copy to…', move: 'Move to…' } as const;
 
+const replicationStates: Readonly<Record<string, string>> = {
+  PENDING: 'Pending: it waits to be sent',
+  COMPLETED: 'Completed: every destination has it',
+  FAILED: 'Failed: it was refused, and is tried again later',
+  REPLICA: 'Replica: it came from another store',
+};
+
 /** Drawer with everything about an object. It shows one version at a time, at first the one that `object` names. */
 export function Details(props: {
   readonly session: Session;
@@ -181,13 +188,16 @@ function Content({
 }: Pick<DrawerProps, 'session' | 'object'> & { readonly head: Head }): VNode {
   const header = (name: string): string => head[name] ?? '';
   const sizeBytes = Number(header('content-length'));
+  const storageClass = header('x-amz-storage-class') || 'STANDARD';
+  const replication = header('x-amz-replication-status');
   const rows = [
     ['Key', object.key],
     ['Size', readableBytes(sizeBytes)],
     ['Type', header('content-type')],
     ['Modified', readableTime(header('last-modified'))],
     ['Expires by a rule', readableTime(/expiry-date="([^"]*)"/.exec(header('x-amz-expiration'))?.[1] ?? '')],
-    ['Storage class', header('x-amz-storage-class') || 'STANDARD'],
+    ['Storage class', 'x-s3d-tier' in head ? `${storageClass} (a tier in another store)` : storageClass],
+    ['Replication', replicationStates[replication] ?? replication],
     ['Encryption', header('x-amz-server-side-encryption')],
     ['ETag', header('etag')],
     ['Version ID', header('x-amz-version-id')],

@@ -8,12 +8,13 @@ import { Dialog } from '../../ui/dialog.tsx';
 import { counted } from '../../ui/format.ts';
 import { useLoaded } from '../../ui/hooks.ts';
 import { When } from '../../ui/loaded.tsx';
-import { Badge, Name, Table, type Tone } from '../../ui/parts.tsx';
+import { Badge, Facts, Name, Table, type Tone } from '../../ui/parts.tsx';
 
 const places: Readonly<Record<PartLayout['storage'], string>> = {
   shards: 'in shards',
   inline: 'in the metadata database',
   file: 'in a file',
+  remote: 'in a remote',
 };
 
 /** Shows administrators where the parts of an object are stored. It reads them only on request. */
@@ -58,7 +59,7 @@ export function InspectDialog(props: {
 }
 
 function Part({ part, count }: { readonly part: PartLayout; readonly count: number }): VNode {
-  const { shards, may_lose } = part;
+  const { shards, may_lose, remote } = part;
   const marks = [part.encrypted && 'encrypted', part.compressed && 'compressed'].filter(
     (mark) => mark !== false,
   );
@@ -74,6 +75,15 @@ function Part({ part, count }: { readonly part: PartLayout; readonly count: numb
         </p>
         <State state={part.state} />
       </div>
+      {remote !== undefined && (
+        <Facts
+          rows={[
+            ['Remote', remote.name],
+            ['Bucket', remote.bucket],
+            ['Key', remote.key],
+          ]}
+        />
+      )}
       {shards !== undefined && (
         <Table
           title={`Shards of part ${part.number}`}

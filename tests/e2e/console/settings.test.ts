@@ -142,7 +142,7 @@ onEachBackend((visit) => {
     await rule.getByLabel('(prefix)').fill('wrong/');
     await field('Current objects', rule).selectOption('Delete from a date on');
     await field('Date (UTC)', rule).fill('2020-01-01');
-    await button(rule, 'What would it delete today?').click();
+    await button(rule, 'What would it do today?').click();
     await rule.getByText('Nothing would be deleted today.').waitFor();
     const xml = page.getByLabel('The same as XML');
     const text = (await xml.inputValue()).replace('wrong/', 'tmp/');
@@ -150,7 +150,7 @@ onEachBackend((visit) => {
     await page.getByText("The form can't show this XML").waitFor();
     await xml.fill(text);
     expect(await rule.getByLabel('(prefix)').inputValue()).toBe('tmp/');
-    await button(rule, 'What would it delete today?').click();
+    await button(rule, 'What would it do today?').click();
     await rule.getByText('2 object versions (10 B) would be deleted for good').waitFor();
     await rule.getByText(`tmp/${markup}`).scrollIntoViewIfNeeded();
     await inspect(visit, 'settings-lifecycle');

@@ -1,0 +1,165 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Migration } from '../../admin/migration/api.ts';
+import { readableBytes } from '../../base/byte_sizes.ts';
+import type { Session } from '../api/session.ts';
+import { counted, readableTime } from '../ui/format.ts';
+import { useAction, useJson } from '../ui/hooks.ts';
+import { usePaged } from '../ui/lists.tsx';
+import { When } from '../ui/loaded.tsx';
+import { Alert, Badge, Card, Sentence, type Tone } from '../ui/parts.tsx';
+import { CancelDialog, FinishDialog } from './end_dialogs.tsx';
+import { Notes } from './notes.tsx';
+import { ReportDialog } from './report_dialog.tsx';
+import { stepHref, Steps, type DialogProps, type StepName } from './steps.tsx';
+
+export interface Migrations {
+  readonly migrations: readonly Migration[];
+}
+
+const states: Readonly<Record<Migration['state'], { title: string; tone: Tone; step?: StepName }>> = {
+  copying: { title: 'Copying', tone: 'warn', step: 'Copy' },
+  copied: { title: 'Ready to verify', tone: 'warn', step: 'Verify' },
+  verifying: { title: 'Verifying', tone: 'warn', step: 'Verify' },
+  different: { title: 'Differs from the source', tone: 'bad', step: 'Verify' },
+  verified: { title: 'Ready to finish', tone: 'good', step: 'Finish' },
+  finished: { title: 'Finished', tone: 'good' },
+};
+
+/** Orders that need no confirmation, each with the migrations that it is offered for. */
+const orders: readonly { verb: string; path: string; isFor: (migration: Migration) => boolean }[] = [
+  { verb: 'Pause', path: 'pause', isFor: isRunning },
+  { verb: 'Resume', path: 'resume', isFor: ({ paused }) => paused },
+  {
+    verb: 'Verify',
+    path: 'verify',
+    isFor: ({ state }) => ['copied', 'different', 'verified'].includes(state),
+  },
+];
+
+function isRunning({ state, paused }: Migration): boolean {
+  return !paused && (state === 'copying' || state === 'verifying');
+}
+
+/** The steps after the start. Each bucket goes through them by itself, and the slowest is shown as the current step. */
+export function MigrationProgress({ session }: { readonly session: Session }): VNode {
+  const loaded = useJson<Migrations>(session, '/migrations', 2000);
+  const [dialog, show] = useState<VNode>();
+  const all = loaded.value?.migrations ?? [];
+  const open = all.filter(({ state }) => state !== 'finished');
+  const [shown, pager] = usePaged([...open, ...all.filter(({ state }) => state === 'finished')], {
+    size: 20,
+  });
+  const close = (): void => {
+    show(undefined);
+    loaded.reload();
+  };
+  const card = (migration: Migration): VNode => {
+    const { bucket, state, problems, error } = migration;
+    const { title, tone } = states[state];
+    const opens = (View: (props: DialogProps) => VNode) => () =>
+      show(<View session={session} migration={migration} onClose={close} />);
+    return (
+      <Card
+        key={bucket}
+        title={bucket}
+        hint={`From ${migration.remote}, started ${readableTime(migration.started)}`}
+        actions={
+          <span role="status">
+            <Badge tone={tone}>{migration.paused ? 'Paused' : title}</Badge>
+          </span>
+        }
+      >
+        {isRunning(migration) && error === null && <progress aria-label={title} />}
+        <p>
+          {counted(migration.versions, 'version')} ({readableBytes(migration.bytes)}) arrived
+          {migration.checked > 0 && `, ${migration.checked.toLocaleString('en')} compared with the source`}.
+        </p>
+        {error !== null && (
+          <Sentence class="notice bad" text={`It keeps trying after this error: ${error}`} />
+        )}
+        <Notes tone="warn" title="Not as at the source" lines={migration.notes} />
+        <div class="bar">
+          {state === 'verified' && (
+            <button class="primary" onClick={opens(FinishDialog)}>
+              Finish
+            </button>
+          )}
+          <Orders session={session} migrations={[migration]} onChanged={loaded.reload} />
+          {problems > 0 && <button onClick={opens(ReportDialog)}>Show {counted(problems, 'problem')}</button>}
+          {state === 'different' && <button onClick={opens(FinishDialog)}>Finish anyway</button>}
+          {state !== 'finished' && (
+            <button class="plain" onClick={opens(CancelDialog)}>
+              Give up
+            </button>
+          )}
+        </div>
+      </Card>
+    );
+  };
+  const slowest = Object.values(states).find((one) => all.some(({ state }) => states[state] === one));
+  return (
+    <>
+      <When loaded={loaded}>
+        {() => (
+          <>
+            <Steps current={slowest === undefined ? 'Source' : slowest.step} />
+            {open.length > 0 && (
+              <p class="notice warn">
+                <strong>Switch your clients to this store now.</strong> They see every object here, also those
+                that haven't arrived. Nobody may write to these buckets at the source any more, but it must
+                keep running until you finish.
+              </p>
+            )}
+            {slowest === states.finished && (
+              <p class="notice good">The move is finished. These buckets no longer need their source.</p>
+            )}
+            <div class="bar">
+              {open.length > 1 && (
+                <Orders
+                  session={session}
+                  migrations={open.filter(({ state }) => state !== 'verified')}
+                  suffix=" all"
+                  onChanged={loaded.reload}
+                />
+              )}
+              <a class="button" href={stepHref('source')}>
+                Move more buckets
+              </a>
+            </div>
+            <div class="cards">{shown.map(card)}</div>
+            {pager}
+          </>
+        )}
+      </When>
+      {dialog}
+    </>
+  );
+}
+
+function Orders(props: {
+  readonly session: Session;
+  readonly migrations: readonly Migration[];
+  readonly suffix?: string;
+  readonly onChanged: () => void;
+}): VNode {
+  const { session, migrations } = props;
+  const action = useAction();
+  const give = async ({ path, isFor }: (typeof orders)[number]): Promise<void> => {
+    for (const { bucket } of migrations.filter(isFor)) await session.post(`/migrations/${bucket}/${path}`);
+    props.onChanged();
+  };
+  return (
+    <>
+      {orders
+        .filter(({ isFor }) => migrations.some(isFor))
+        .map((order) => (
+          <button aria-disabled={action.isBusy} onClick={() => action.run(() => give(order))}>
+            {order.verb}
+            {props.suffix}
+          </button>
+        ))}
+      <Alert message={action.error} />
+    </>
+  );
+}
