@@ -56,7 +56,11 @@ export async function moveUnderFaults({
         if (isCopying) await sleep(Math.max(10, 50_000 / keyCount));
       }
     });
-    await Promise.all(running);
+    await Promise.all(running).catch(async (cause: unknown) => {
+      throw new Error(`a client got a wrong answer; the log ends with:\n${await target.complaints()}`, {
+        cause,
+      });
+    });
   };
 
   await target.addRemote(path.url);

@@ -44,7 +44,7 @@ const programs: Record<SourceKind, (data: string, port: number) => Promise<Progr
         `-${part}.port.grpc=${port + 10 + i}`,
       ]),
       ...['s3', 'filer'].map((part) => `-${part}.localSocket=${join(data, `${part}.sock`)}`),
-      ...['-s3.port.iceberg=0', '-master.telemetry=false', '-master.electionTimeout=1s'],
+      ...['-s3.port.iceberg=0', '-master.telemetry=false', '-master.peers=none'],
       ...['-master.volumeSizeLimitMB=1000', '-volume.max=100', '-volume.minFreeSpace=0'],
     ],
     env: { AWS_ACCESS_KEY_ID: sourceKeys.accessKeyId, AWS_SECRET_ACCESS_KEY: sourceKeys.secretAccessKey },

@@ -81,6 +81,15 @@ export class Target implements AsyncDisposable {
     return (await this.attempt(work)) ?? this.read(work);
   }
 
+  /** Returns the last warnings and errors of the log, which say why a request got 503. */
+  async complaints(): Promise<string> {
+    const lines = (await readFile(join(this.#config.directory, 'server.log'), 'utf8')).split('\n');
+    return lines
+      .filter((line) => /"level":(?:[456]0|"warn|"error|"fatal)/.test(line))
+      .slice(-5)
+      .join('\n');
+  }
+
   /** Kills the process with SIGKILL, and starts it again. Further calls wait for that. */
   kill(): void {
     this.#life = this.#end().then(() => this.#launch());
