@@ -1,8 +1,16 @@
 /** Ways around the listings of stores that differ from S3. */
-import { RemoteError, type RemoteHeaders, type RemotePage } from '../../backend/remotes/remote.ts';
+import {
+  RemoteError,
+  type RemoteBucket,
+  type RemoteHeaders,
+  type RemoteListing,
+  type RemotePage,
+} from '../../backend/remotes/remote.ts';
 import { given } from '../../base/given.ts';
+import { mapInLanes } from '../../base/lanes.ts';
 
 export const fullPageKeys = 1000;
+const headsAtOnce = 8;
 
 /** Returns whether MinIO has refused a prefix that none of its keys can have. */
 export function isImpossiblePrefix(prefix: string, error: unknown): boolean {
@@ -10,15 +18,47 @@ export function isImpossiblePrefix(prefix: string, error: unknown): boolean {
   return isRefused && (/[/\\]\.{1,2}[/\\]|\/\//.test(`/${prefix}`) || prefix.includes('\0'));
 }
 
-/**
- * Returns whether a truncated page of versions may lack keys near its end. SeaweedFS fills a page in the order of its
- * directories, where `a-` comes before `a`, and sorts it afterwards. The next page then skips what was left out.
- */
-export function hasUnreliableEnd(headers: RemoteHeaders): boolean {
+export function isSeaweedFs(headers: RemoteHeaders): boolean {
   return headers['server']?.startsWith('SeaweedFS') === true;
 }
 
-/** Cuts a full page of such a store to `maxKeys` entries, and to its first half if it is truncated. */
+/**
+ * Corrects the `null` versions in a page of SeaweedFS. It lists them with an ETag computed from its own chunks, which
+ * differs from the real one for large and multipart objects.
+ */
+export async function withRealEtags(
+  page: RemotePage,
+  { bucket, request }: { readonly bucket: RemoteBucket; readonly request: RemoteListing },
+): Promise<RemotePage> {
+  const doubtful = new Set(
+    page.versions.filter(({ versionId, sizeBytes }) => versionId === 'null' && sizeBytes > 0),
+  );
+  if (doubtful.size === 0) return page;
+  const objects = new Map((await bucket.listObjects(request)).versions.map(({ key, etag }) => [key, etag]));
+  const versions = await mapInLanes(page.versions, headsAtOnce, async (version) => {
+    const { key, isLatest } = version;
+    if (!doubtful.has(version) || objects.get(key) === version.etag) return version;
+    try {
+      const { etag } = await bucket.head({
+        key,
+        versionId: isLatest ? undefined : 'null',
+        signal: request.signal,
+      });
+      return { ...version, etag };
+    } catch (error) {
+      // A version that can't be read must not hide the others. Whoever reads it gets the refusal.
+      if (error instanceof RemoteError && !error.isTransient) return version;
+      throw error;
+    }
+  });
+  return { ...page, versions };
+}
+
+/**
+ * Cuts a full page of SeaweedFS to `maxKeys` entries, and to its first half if it is truncated, because it may lack keys
+ * near its end. SeaweedFS fills a page in the order of its directories, where `a-` comes before `a`, and sorts it
+ * afterwards. The next page then skips what was left out.
+ */
 export function reliableStart(page: RemotePage, maxKeys: number): RemotePage {
   const count = page.next === undefined ? maxKeys : Math.min(maxKeys, fullPageKeys / 2);
   const entries = [...page.versions, ...page.prefixes.map((key) => ({ key, versionId: undefined }))];

@@ -14,11 +14,12 @@ export function plainHeaders(headers: IncomingHttpHeaders): RemoteHeaders {
   return others as RemoteHeaders;
 }
 
-export function headersOfRead({ range, ifMatch, headers }: RemoteRead): RemoteHeaders {
+export function headersOfRead({ range, ifMatch, versionId, headers }: RemoteRead): RemoteHeaders {
   return {
     ...given({
       range: range === undefined ? undefined : `bytes=${rangeText(range)}`,
-      'if-match': ifMatch === undefined ? undefined : `"${ifMatch}"`,
+      // SeaweedFS would compare it with the current version. `readHead` checks the ETag in any case.
+      'if-match': ifMatch === undefined || versionId !== undefined ? undefined : `"${ifMatch}"`,
     }),
     ...headers,
   };

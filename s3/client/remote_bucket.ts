@@ -25,7 +25,13 @@ import { contentMd5, type BucketCall, type BucketClient } from './bucket_client.
 import { RequestError } from './errors.ts';
 import type { HttpAnswer } from './http_sender.ts';
 import { readListing, unquoted } from './listing.ts';
-import { fullPageKeys, hasUnreliableEnd, isImpossiblePrefix, reliableStart } from './listing_quirks.ts';
+import {
+  fullPageKeys,
+  isImpossiblePrefix,
+  isSeaweedFs,
+  reliableStart,
+  withRealEtags,
+} from './listing_quirks.ts';
 import { headersOfRead, headersOfWrite, plainHeaders, readHead } from './object_headers.ts';
 
 interface RemoteBucketOptions {
@@ -66,10 +72,10 @@ export class S3RemoteBucket implements RemoteBucket {
       const markers = { 'key-marker': keyMarker, 'version-id-marker': versionIdMarker };
       const parameters = { query: { versions: '' }, markers };
       const first = await this.#list(request, parameters);
-      if (first.page.next === undefined || !hasUnreliableEnd(first.headers)) return first.page;
-      const full =
-        maxKeys >= fullPageKeys ? first : await this.#list({ ...request, maxKeys: fullPageKeys }, parameters);
-      return reliableStart(full.page, maxKeys);
+      if (!isSeaweedFs(first.headers)) return first.page;
+      const isFull = first.page.next === undefined || maxKeys >= fullPageKeys;
+      const full = isFull ? first : await this.#list({ ...request, maxKeys: fullPageKeys }, parameters);
+      return await withRealEtags(reliableStart(full.page, maxKeys), { bucket: this, request });
     } catch (error) {
       const hasNoVersions = error instanceof RemoteError && error.code === 'NotImplemented';
       if (!hasNoVersions || (versionIdMarker ?? 'null') !== 'null') throw error;
