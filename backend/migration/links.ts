@@ -123,9 +123,10 @@ async function readAttributes(
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;
     // An archived version, or one with SSE-C, can't be read. It gets a link too, so that clients can still use its key.
+    // Without a count of tags, assume that there are some.
     if (error.code === 'InvalidObjectState') return { tagCount: 1, ...(await source.bucket.head(read)) };
-    if (error.code === 'InvalidRequest')
-      return { tagCount: 1, metadata: { system: {}, user: {} }, headers: {} };
+    if (error.code === 'InvalidRequest' && /encrypt/i.test(error.message))
+      return { metadata: { system: {}, user: {} }, headers: {} };
     throw error;
   }
 }

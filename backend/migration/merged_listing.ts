@@ -93,7 +93,11 @@ async function readPending(transfer: Transfer, listing: Listing): Promise<Pendin
     await mapInLanes(histories, readsAtOnce, async (history) => {
       if (history.versions.length === 0 || (await hasArrived(transfer, history.key))) return;
       pending.keys.add(history.key);
-      pending.entries.push(...entriesOf(transfer, history, scan));
+      const entries = entriesOf(transfer, history, scan);
+      const common = commonPrefixOf(history.key, listing);
+      if (common === undefined) pending.entries.push(...entries);
+      else if (entries.length > 0 && isInRange(common))
+        pending.entries.push({ key: prefixKey(bucket.name, common) });
     });
     const prefixes = page.prefixes.filter(isInRange);
     const known = new Set(local.prefixes.map((key) => byteString(key)));
@@ -113,6 +117,12 @@ async function readPending(transfer: Transfer, listing: Listing): Promise<Pendin
     if (found.length > scan.limit || pages >= maxSourcePages) return { ...pending, end };
   }
   return pending;
+}
+
+/** Groups the keys of a source that ignores the delimiter, as SeaweedFS does unless it is a slash. */
+function commonPrefixOf(key: string, { prefix, delimiter = '' }: Listing): string | undefined {
+  const at = delimiter === '' ? -1 : key.indexOf(delimiter, prefix.length);
+  return at < 0 ? undefined : key.slice(0, at + delimiter.length);
 }
 
 function entriesOf(

@@ -189,14 +189,12 @@ export class Pass {
 
   async #report(problems: readonly Problem[]): Promise<void> {
     for (let at = 0; at < problems.length; at += rowsPerBatch) {
-      const operations = problems
-        .slice(at, at + rowsPerBatch)
-        .map((problem) =>
-          putRow(KEYS.problem(this.#row.bucket, problem), {
-            ...problem,
-            message: problem.message.slice(0, maxMessageLength),
-          }),
-        );
+      const operations = problems.slice(at, at + rowsPerBatch).map((problem) =>
+        putRow(KEYS.problem(this.#row.bucket, problem), {
+          ...problem,
+          message: problem.message.slice(0, maxMessageLength),
+        }),
+      );
       const known = await mapInLanes(operations, keysAtOnce, ({ key }) =>
         this.#context.state.exists('state', key),
       );

@@ -80,6 +80,8 @@ export async function readHistory(source: Source, key: string): Promise<History>
 
 /** Listings of versions can omit a key: `dir/` in SeaweedFS, and `a/b` in MinIO if there is an object `a`. */
 async function readUnlisted({ bucket, signal }: Source, key: string): Promise<RemoteVersion[]> {
+  // SeaweedFS would answer for another spelling of the path.
+  if (/\/\.{0,2}\/|\\/.test(`/${key}`)) return [];
   const head = await bucket.head({ key, signal }).catch((error: unknown) => {
     // The listing has just shown that the bucket exists and accepts our requests, so these answers are about the key.
     if (error instanceof RemoteError && (error.status === 404 || error.status === 400)) return undefined;
@@ -95,8 +97,8 @@ async function readUnlisted({ bucket, signal }: Source, key: string): Promise<Re
   });
   const listed = versions.find((version) => version.key === key);
   if (listed !== undefined) return [{ ...listed, versionId }];
-  // Stores with directories also answer for a directory, and for other spellings of a path.
-  if (sizeBytes === 0 || /\/\.{0,2}\/|\\/.test(`/${key}/`)) return [];
+  // Some stores answer for a directory as for an empty object.
+  if (sizeBytes === 0 || key.endsWith('/')) return [];
   const mtimeMs = Date.parse(head.headers['last-modified'] ?? '');
   return [
     {

@@ -1,8 +1,10 @@
 import { setMaxListeners } from 'node:events';
 import { Job } from '../../base/job.ts';
-import type { EngineContext } from '../engine/context.ts';
+import type { ScanPage } from '../../s3db/database.ts';
+import type { LoadedBucket } from '../engine/bucket_settings.ts';
+import { refuse, type EngineContext } from '../engine/context.ts';
 import type { EngineWorker } from '../engine/engine.ts';
-import type { MigrationSource } from '../engine/migration_source.ts';
+import type { Listing, MigrationSource } from '../engine/migration_source.ts';
 import type { LeasedRun } from '../lease.ts';
 import { LeasedLoop, leasedRound } from '../leased_loop.ts';
 import { Adoptions } from './adoption.ts';
@@ -18,6 +20,8 @@ const leaseMs = 10_000;
 const watchMs = 500;
 /** After this time, the next checkpoint gives the other buckets their turn. */
 const turnMs = 30_000;
+/** Listings that wait for a source. The limit also ends the recursion if a remote's address leads to this store. */
+const maxListings = 128;
 
 /** The migrations of one engine. Every engine needs it to serve migrating buckets; one at a time copies. */
 export class MigrationWorker implements EngineWorker {
@@ -27,6 +31,7 @@ export class MigrationWorker implements EngineWorker {
   readonly #context: EngineContext;
   readonly #adoptions: Adoptions;
   readonly #loop: LeasedLoop;
+  #listings = 0;
 
   constructor(context: EngineContext) {
     const { state, holder, logger, randomBytes } = context;
@@ -50,8 +55,7 @@ export class MigrationWorker implements EngineWorker {
     this.control = new MigrationControl(context, () => this.#loop.wake());
     this.migrationSource = {
       admit: this.#adoptions.admit,
-      scan: async (bucket, listing) =>
-        scanMerged(await openTransfer(context, bucket, { signal: listing.signal, isUrgent: true }), listing),
+      scan: (bucket, listing) => this.#scan(bucket, listing),
     };
   }
 
@@ -66,6 +70,20 @@ export class MigrationWorker implements EngineWorker {
 
   async close(): Promise<void> {
     await Promise.all([this.#loop.close(), this.#adoptions.close()]);
+  }
+
+  async #scan(bucket: LoadedBucket, listing: Listing): Promise<ScanPage> {
+    if (this.#listings >= maxListings)
+      refuse('SlowDown', 'Too many listings wait for the source of a migration.');
+    this.#listings += 1;
+    try {
+      return await scanMerged(
+        await openTransfer(this.#context, bucket, { signal: listing.signal, isUrgent: true }),
+        listing,
+      );
+    } finally {
+      this.#listings -= 1;
+    }
   }
 
   async #round(run: LeasedRun): Promise<boolean> {
