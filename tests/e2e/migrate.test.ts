@@ -6,7 +6,8 @@ import { startSource, type Source } from '../migration/sources.ts';
 import { Target } from '../migration/target.ts';
 import { Random } from '../sim/random.ts';
 
-it.each([
+// Both wait for much of their time: for the volumes of SeaweedFS, and for the lease after each kill.
+it.concurrent.each([
   ['minio', 'distributed', 'gateways = 2'],
   ['seaweedfs', 'filesystem', ''],
 ] as const)('moves from %s to the %s backend, with clients and kills', async (from, to, config) => {

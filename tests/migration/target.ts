@@ -85,7 +85,7 @@ export class Target implements AsyncDisposable {
   async complaints(): Promise<string> {
     const lines = (await readFile(join(this.#config.directory, 'server.log'), 'utf8')).split('\n');
     return lines
-      .filter((line) => /"level":(?:[456]0|"warn|"error|"fatal)/.test(line))
+      .filter((line) => /"level":(?:[456]0|"warn|"error|"fatal)|"status":5/.test(line))
       .slice(-5)
       .join('\n');
   }
