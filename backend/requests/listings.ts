@@ -24,6 +24,8 @@ export interface ObjectSummary {
   readonly sizeBytes: number;
   readonly etag: string;
   readonly lastModifiedMs: number;
+  /** Whether a migration brought the version. */
+  readonly isImported?: true;
   readonly owner: Owner;
   readonly storageClass: string;
   readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly type: ChecksumType };

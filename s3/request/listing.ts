@@ -47,11 +47,19 @@ export function commonPrefixes(prefixes: readonly string[], encoding: NameEncodi
   return prefixes.map((prefix) => parent('CommonPrefixes', encoding.name('Prefix', prefix))).join('');
 }
 
+/** Imported versions show the time that their source listed, which in MinIO has milliseconds. */
+export function lastModifiedElement({ lastModifiedMs, isImported }: ObjectSummary): string {
+  return element(
+    'LastModified',
+    isImported ? new Date(lastModifiedMs).toISOString() : isoTime(lastModifiedMs),
+  );
+}
+
 /** Returns the elements that `<Contents>` and `<Version>` share. */
 export function summaryElements(summary: ObjectSummary): string {
   const { checksum } = summary;
   return (
-    element('LastModified', isoTime(summary.lastModifiedMs)) +
+    lastModifiedElement(summary) +
     // With its quotes, every ETag would take the slow path of `escapeXml`.
     `<ETag>&quot;${escapeXml(summary.etag)}&quot;</ETag>` +
     (checksum === undefined

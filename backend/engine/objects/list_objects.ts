@@ -76,6 +76,6 @@ export function summaryOf(key: string, row: VersionRow): ObjectSummary {
     lastModifiedMs: row.mtimeMs,
     owner: row.owner,
     storageClass: row.storageClass,
-    ...given({ checksum: row.checksum }),
+    ...given({ checksum: row.checksum, isImported: row.isImported }),
   };
 }

@@ -94,6 +94,8 @@ export interface VersionRow {
   readonly isExpiry?: true;
   /** Whether the bytes are still at the source of a migration. */
   readonly isAtSource?: true;
+  /** Whether a migration brought the version. */
+  readonly isImported?: true;
 }
 
 /** State of a version at one destination of replication. It has an entry in the queue unless it is `COMPLETED`. */
@@ -298,6 +300,7 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
       copies: fields.optionalArray('copies')?.map(copyOf),
       changedMs: changeTimesOf(fields.optionalMap('changedMs')),
     }),
+    ...(fields.has('isImported') ? { isImported: true } : {}),
     ...(fields.has('isExpiry') ? { isExpiry: true } : {}),
     ...marksOf(fields),
     ...(fields.version === EXTENDED ? extensionsOf(fields) : {}),

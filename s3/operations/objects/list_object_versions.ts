@@ -5,6 +5,7 @@ import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import {
   commonPrefixes,
+  lastModifiedElement,
   type NameEncoding,
   nameEncoding,
   ownerElement,
@@ -12,7 +13,7 @@ import {
 } from '../../request/listing.ts';
 import { invalidArgument, optional, pageSize } from '../../request/parameters.ts';
 import { refuseTagFilter } from '../../request/tag_filter.ts';
-import { element, isoTime, parent, root } from '../../xml/write.ts';
+import { element, parent, root } from '../../xml/write.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectVersions.html */
 export const listObjectVersions: Operation = {
@@ -73,6 +74,6 @@ function versionElement(version: VersionSummary, encoding: NameEncoding): string
     element('IsLatest', version.isLatest);
   const owner = ownerElement('Owner', version.owner);
   return version.deleteMarker
-    ? parent('DeleteMarker', identity, element('LastModified', isoTime(version.lastModifiedMs)), owner)
+    ? parent('DeleteMarker', identity, lastModifiedElement(version), owner)
     : parent('Version', identity, summaryElements(version), owner);
 }
