@@ -87,6 +87,12 @@ export function button(parent: Page | Locator, name: string): Locator {
   return parent.getByRole('button', { name, exact: true });
 }
 
+/** Types into the fields with exactly these labels. */
+export async function fill(parent: Page | Locator, fields: Record<string, string>): Promise<void> {
+  for (const [label, value] of Object.entries(fields))
+    await parent.getByLabel(label, { exact: true }).fill(value);
+}
+
 /** Creates a bucket in the console and opens it. */
 export async function newBucket({ page, url }: ConsoleFixture, name: string): Promise<void> {
   await page.goto(url);

@@ -11,15 +11,10 @@ import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { OidcProvider } from '../../harness/oidc_provider.ts';
 import { otherKeys, testKeys } from '../../harness/test_config.ts';
-import { button } from './browser.ts';
+import { button, fill } from './browser.ts';
 import { inspect, onEachBackend } from './visit.ts';
 
 const markup = '<img src=x onerror=alert(1)>';
-
-async function fill(page: Page, fields: Record<string, string>): Promise<void> {
-  for (const [label, value] of Object.entries(fields))
-    await page.getByLabel(label, { exact: true }).fill(value);
-}
 
 async function save(page: Page): Promise<void> {
   await page.keyboard.press('Enter');
