@@ -114,6 +114,7 @@ export class BucketView {
         ? {
             versioning: versioning === 'Enabled' || versioning === 'Suspended' ? versioning : 'Off',
             object_lock: settings.has('object-lock'),
+            ...(settings.has('replication') && { replicated: true }),
             public: isPublic,
           }
         : { versioning: null, object_lock: null, public: null }),

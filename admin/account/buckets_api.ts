@@ -28,6 +28,7 @@ const bucket = named('AccountBucket', {
   public_prefixes: z
     .array(text)
     .describe('Prefixes below which anybody may read objects. More than these may be public.'),
+  replicated: z.boolean().optional().describe('Present if the bucket has replication rules.'),
   serves_directory: z.boolean(),
   usage: named('AccountBucketUsage', {
     bytes: z.int(),

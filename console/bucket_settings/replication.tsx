@@ -17,7 +17,10 @@ const bucketArn = 'arn:aws:s3:::';
 export const replication = xmlSetting({
   title: 'Replication',
   hint: 'Copies each new version to a bucket in another store. Both buckets need versioning. Deleting a version here never deletes it there.',
-  rights: ['s3:GetReplicationConfiguration', 's3:PutReplicationConfiguration'],
+  rights: [
+    's3:GetReplicationConfiguration',
+    's3:PutReplicationConfiguration, and iam:PassRole for the remote',
+  ],
   subresource: 'replication',
   root: 'ReplicationConfiguration',
   absent: 'ReplicationConfigurationNotFoundError',

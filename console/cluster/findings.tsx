@@ -24,6 +24,9 @@ const shownAtFirst = 6;
 /** The pages that do what a finding's command does. The first that it names wins. */
 const pages: readonly (readonly [command: string, title: string, href: string])[] = [
   ['admin audit', 'Review orphans', hrefOf('cluster/disks', { show: 'orphans' })],
+  ['admin migrate', 'Show the move', hrefOf('remotes/move')],
+  ['admin replication', 'Show replication', hrefOf('remotes/replication')],
+  ['admin remote', 'Show remotes', hrefOf('remotes')],
   ['admin jobs', 'Open jobs', hrefOf('cluster/jobs')],
   ['admin heal', 'Watch the repair', hrefOf('cluster/disks', { show: 'repair' })],
   ['admin node', 'Show disks', hrefOf('cluster/disks')],

@@ -135,6 +135,12 @@ function BucketForm({ session, remote, listed }: StepProps & { readonly listed: 
           </a>
         </p>
       )}
+      {!isDryRun && (
+        <p class="notice warn">
+          Stop all writes to these buckets at the source before you start. Locks in compliance mode move
+          along, so nobody can delete those versions here, even after a trial.
+        </p>
+      )}
     </Form>
   );
 }

@@ -77,8 +77,9 @@ export function CancelDialog({ session, migration: { bucket }, onClose }: Dialog
     <Dialog title={`Give up the move of ${bucket}?`} onClose={onClose}>
       <DestroyForm verb="Give up" name={bucket} onConfirmed={cancel}>
         <p>
-          The bucket keeps what has arrived and what clients wrote. All other objects disappear from it, and
-          stay at the source. To start again, you must empty the bucket.
+          The bucket keeps what clients wrote and what has arrived, which may be an older version of an
+          object. All other objects disappear from it, and stay at the source. To start again, you must empty
+          the bucket.
         </p>
       </DestroyForm>
     </Dialog>

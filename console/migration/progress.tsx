@@ -107,13 +107,19 @@ export function MigrationProgress({ session }: { readonly session: Session }): V
             {open.length > 0 && (
               <p class="notice warn">
                 <strong>Switch your clients to this store now.</strong> They see every object here, also those
-                that haven't arrived. Nobody may write to these buckets at the source any more, but it must
-                keep running until you finish.
+                that haven't arrived. Nothing may change these buckets at the source any more, so turn off
+                their lifecycle rules there. The source must keep running until you finish.
               </p>
             )}
-            {slowest === states.finished && (
-              <p class="notice good">The move is finished. These buckets no longer need their source.</p>
-            )}
+            {slowest === states.finished &&
+              (all.some(({ problems }) => problems > 0) ? (
+                <p class="notice warn">
+                  The move is finished, but some versions were left behind. Read the reports before you delete
+                  the source.
+                </p>
+              ) : (
+                <p class="notice good">The move is finished. These buckets no longer need their source.</p>
+              ))}
             <div class="bar">
               {open.length > 1 && (
                 <Orders

@@ -38,7 +38,7 @@ export function SourceStep({ session }: Pick<StepProps, 'session'>): VNode {
       </When>
       <Card
         title="From a new store"
-        hint="The key must be able to list and read the buckets, their versions and their settings."
+        hint="The key must be able to read versions, tags, locks and settings. The address must lead to the source until you finish, so don't use a name that you will point at this store."
       >
         <RemoteForm session={session} onSaved={onSaved} />
       </Card>

@@ -92,7 +92,9 @@ function Outcome(result: Import): VNode {
   return (
     <>
       <p class={result.dry_run ? undefined : 'notice good'} role="status">
-        {result.dry_run ? 'Nothing has changed yet. The import would do this:' : 'The users are imported.'}
+        {result.dry_run
+          ? 'Nothing has changed yet. The import would do this:'
+          : 'The users are imported. Delete the zip, because it has all their secrets.'}
       </p>
       <Facts
         rows={[

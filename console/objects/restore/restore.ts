@@ -3,6 +3,7 @@ import { ifUnchanged } from '../../api/object.ts';
 import { inParallel } from '../../api/parallel.ts';
 import { s3, type Entry } from '../../api/s3.ts';
 import type { Session } from '../../api/session.ts';
+import { readBucket } from '../../buckets/summary.ts';
 import { copyObject } from '../../transfer/copy.ts';
 import type { Progress } from '../../ui/progress.ts';
 import {
@@ -77,8 +78,14 @@ export async function restore(
   const { bucket, entries, goal, progress } = request;
   const { signal } = progress;
   const versioning = await readVersioning(session, { bucket, signal });
+  const summary = await readBucket(session, bucket).catch((error: unknown) => {
+    if (isDenial(error)) return undefined;
+    throw error;
+  });
   const restoreOne = async (found: Restoration & { readonly wanted: Version }): Promise<void> => {
-    const { latest, wanted, markers, hasNullVersion } = found;
+    const { latest, wanted, hasNullVersion } = found;
+    // The removal of a marker isn't replicated, so the file would stay deleted at the destination.
+    const markers = summary?.replicated === true ? undefined : found.markers;
     const { key } = wanted;
     try {
       // An upload may have taken the place of a marker with the ID `null`.

@@ -59,6 +59,8 @@ AccountBucket = TypedDict("AccountBucket", {
     "public": bool | None,
     # Prefixes below which anybody may read objects. More than these may be public.
     "public_prefixes": list[str],
+    # Present if the bucket has replication rules.
+    "replicated": NotRequired[bool],
     "serves_directory": bool,
     # Null unless the caller may list the whole bucket, and for a served directory.
     "usage": "AccountBucketUsage | None",

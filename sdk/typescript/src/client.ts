@@ -60,6 +60,8 @@ export interface AccountBucket {
   public: boolean | null;
   /** Prefixes below which anybody may read objects. More than these may be public. */
   public_prefixes: string[];
+  /** Present if the bucket has replication rules. */
+  replicated?: boolean | undefined;
   serves_directory: boolean;
   /** Null unless the caller may list the whole bucket, and for a served directory. */
   usage: AccountBucketUsage | null;

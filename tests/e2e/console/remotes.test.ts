@@ -170,7 +170,7 @@ onEachBackend((visit) => {
     await page.getByLabel('to confirm').fill(Bucket);
     await inspect(visit, 'move-finish');
     await confirm('Finish and delete');
-    await page.getByText('The move is finished.').waitFor();
+    await page.getByText('The move is finished, but some versions were left behind.').waitFor();
     expect(await versionIds(s3, Bucket)).toEqual(await versionIds(far, Bucket));
     expect(await s3.send(new aws.GetBucketLifecycleConfigurationCommand({ Bucket }))).toMatchObject({
       Rules,
@@ -242,6 +242,17 @@ onEachBackend((visit) => {
     await visit.open(`buckets?bucket=${Bucket}`);
     await page.getByText(markup).click();
     await dialog().getByText('Completed: every destination has it').waitFor();
+
+    // Restoring a deleted file must reach the destination too.
+    const keysThere = async (): Promise<unknown> =>
+      (await far.send(new aws.ListObjectsV2Command({ Bucket }))).KeyCount;
+    await confirm('Close');
+    await s3.send(new aws.DeleteObjectCommand({ Bucket, Key: markup }));
+    await expect.poll(keysThere).toBe(0);
+    await page.getByText(markup).click();
+    await button(page.getByRole('group', { name: 'Actions' }), 'Restore').click();
+    await button(page.getByRole('dialog', { name: 'Restore 1 item?' }), 'Restore').click();
+    await expect.poll(keysThere).toBe(1);
   });
 
   test("the replication form keeps a rule's older form and the elements that it has no field for", async () => {
