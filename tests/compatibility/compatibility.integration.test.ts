@@ -7,6 +7,7 @@ import { unpack } from './archive.ts';
 import { nameOf, noise, text, unfinishedParts, Writer } from './contents.ts';
 import { quotaPath, type CleanStore, type Digest, type ExpectedStore, type KilledStore } from './expected.ts';
 import { contentsOf, observe } from './observe.ts';
+import { ownRemote, pendingObject } from './remotes.ts';
 import { RunningStore } from './store.ts';
 
 /** One folder for each format version, with the stores that it left. */
@@ -60,8 +61,12 @@ class OpenedStore<T extends ExpectedStore> {
 describe.each(await readdir(archives))('a store of format version %s', (version) => {
   describe.each(['filesystem', 'distributed'])('with the %s backend', (name) => {
     let store: OpenedStore<CleanStore>;
+    const hasRemote = Number(version) >= 3;
+    const connectRemote = async () =>
+      hasRemote && store.running.admin('PATCH', '/remotes/self', ownRemote(store.running));
     beforeAll(async () => {
       store = await OpenedStore.open(join(version, `${name}.tar.zst`));
+      await connectRemote();
       return () => store.close();
     });
 
@@ -117,7 +122,23 @@ describe.each(await readdir(archives))('a store of format version %s', (version)
       const seen = await observe(store.running);
       expect(contentsOf(seen)).toEqual(contents);
       await store.restart();
+      await connectRemote();
       expect(await observe(store.running)).toEqual(seen);
+    });
+
+    if (!hasRemote) return;
+    it('replicates what was queued, and recalls its tier', async () => {
+      const { running } = store;
+      await running.admin('POST', '/jobs/replication/resume');
+      await running.admin('POST', '/tiers/COLD/recall');
+      await expect
+        .poll(() => running.call({ method: 'GET', ...pendingObject, bucket: 'replicas' }))
+        .toMatchObject({ status: 200 });
+      await expect
+        .poll(() => running.admin('GET', '/tiers'))
+        .toMatchObject({ tiers: [{ state: 'recalled' }] });
+      const { body } = await running.send({ method: 'GET', bucket: 'tiered', key: 'cold' });
+      expect(body).toEqual(text('cold', 5000));
     });
   });
 

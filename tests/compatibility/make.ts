@@ -7,13 +7,14 @@ import { given } from '../../base/given.ts';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { homedir, hostname, tmpdir } from 'node:os';
+import { homedir, hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { pack } from './archive.ts';
 import { fillPlain, fillSealed, nameOf, noise, otherAlgorithms, sha256, Writer } from './contents.ts';
 import { quotaPath, type CleanStore, type Digest, type ExpectedStore, type KilledStore } from './expected.ts';
 import { contentsOf, observe, type Fields, type Seen } from './observe.ts';
+import { fillRemotes } from './remotes.ts';
 import { owner, region, RunningStore, type Backend, type KeyPair } from './store.ts';
 
 const servedBucket = 'served';
@@ -41,7 +42,8 @@ const program = resolve(values.program);
 const { stdout } = await promisify(execFile)(program, ['version']);
 const madeBy = stdout.trim();
 await mkdir(target, { recursive: true });
-const work = await mkdtemp(join(tmpdir(), 's3d-compatibility-'));
+// A cluster records the paths of its disks, so this one must tell nothing about the machine or its user.
+const work = await mkdtemp('/tmp/s3d-compatibility-');
 try {
   await make('filesystem', (directory) => fillStore(directory, 'filesystem'));
   await make('distributed', (directory) => fillStore(directory, 'distributed'));
@@ -77,6 +79,7 @@ async function fillStore(directory: string, backend: Backend): Promise<CleanStor
   return whileRunning({ directory, backend }, async (store) => {
     const writer = new Writer(store, contents);
     await fillSealed(writer);
+    await fillRemotes(store, contents);
     if (backend === 'filesystem') {
       await writer.put({ bucket: servedBucket, key: 'folder/through S3' }, 'a file');
       // `file` is a file, so there can't be a file below it.
@@ -234,7 +237,7 @@ async function refuseTraces(directory: string): Promise<void> {
     if (!entry.isFile()) continue;
     const path = join(entry.parentPath, entry.name);
     const content = await readFile(path);
-    const found = [work, process.cwd(), homedir(), hostname()].filter((trace) => {
+    const found = [process.cwd(), homedir(), hostname()].filter((trace) => {
       // Random data contains any short name by chance.
       return trace.length >= 6 && content.includes(trace);
     });

@@ -34,13 +34,15 @@ export interface S3Request {
 
 /** Client for the S3 listener and the admin listener of a gateway on the loopback address. */
 export class StoreClient {
+  readonly endpoint: string;
+  readonly ca: string;
   readonly #port: number;
-  readonly #ca: string;
   readonly #callers = new Map<string, S3Caller>();
 
   constructor(port: number, ca: string) {
     this.#port = port;
-    this.#ca = ca;
+    this.endpoint = `https://127.0.0.1:${port}`;
+    this.ca = ca;
   }
 
   /** Sends a signed S3 request. */
@@ -77,7 +79,7 @@ export class StoreClient {
    * Sends a request to the admin API, which must succeed.
    * @returns the parsed answer
    */
-  async admin(method: 'GET' | 'PUT' | 'POST', path: string, body?: object): Promise<unknown> {
+  async admin(method: 'GET' | 'PUT' | 'POST' | 'PATCH', path: string, body?: object): Promise<unknown> {
     const json = body === undefined ? {} : { body: Buffer.from(JSON.stringify(body)) };
     const headers = { 'content-type': 'application/json' };
     const answer = await this.#caller(this.#port + 1000, owner).call({ method, path, headers, ...json });
@@ -90,7 +92,7 @@ export class StoreClient {
     const name = `${port} ${keys.accessKeyId}`;
     let caller = this.#callers.get(name);
     if (caller === undefined) {
-      caller = new S3Caller({ host: '127.0.0.1', port, ca: this.#ca, region, ...keys });
+      caller = new S3Caller({ host: '127.0.0.1', port, ca: this.ca, region, ...keys });
       this.#callers.set(name, caller);
     }
     return caller;

@@ -12,7 +12,7 @@ export interface S3Answer {
 }
 
 interface S3Call {
-  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   /** Path with query. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
