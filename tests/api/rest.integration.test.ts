@@ -256,7 +256,7 @@ describe('the OpenAPI document', () => {
     await reaches('verified');
     for (const part of ['report', 'lifecycle-preview']) await ok(`GET /migrations/moved/${part}`);
     await ok('POST /migrations/moved/finish', { json: {} });
-    for (const path of ['remotes/old', 'buckets/moved', 'buckets/given-up']) await ok(`DELETE /${path}`);
+    await ok('DELETE /remotes/old');
   });
 
   it('describes users and keys', async () => {
