@@ -140,6 +140,7 @@ function entriesOf(
       bucketId: bucket.id,
       contentId: new Uint8Array(),
       owner: bucket.owner,
+      isImported: true,
       storageClass: storageClassFor(context, version),
       versionId,
       mtimeMs,

@@ -29,7 +29,7 @@ export interface History {
   readonly versions: readonly SourceVersion[];
 }
 
-export interface HistoryPage {
+interface HistoryPage {
   readonly histories: readonly History[];
   readonly prefixes: readonly string[];
   readonly isLast: boolean;
@@ -157,6 +157,6 @@ export function compareKeys(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 
-export function invalidAnswer(message: string): RemoteError {
+function invalidAnswer(message: string): RemoteError {
   return new RemoteError(message, { code: 'InvalidAnswer', isTransient: false });
 }

@@ -118,7 +118,7 @@ export function storageClassFor(context: EngineContext, { storageClass }: Source
   return localClasses(context).has(storageClass) ? storageClass : STANDARD;
 }
 
-export type VersionWrite = Omit<PutObjectRequest, 'body'> & {
+type VersionWrite = Omit<PutObjectRequest, 'body'> & {
   readonly foreign: ForeignVersion;
   readonly storageClass: string;
 };

@@ -119,7 +119,7 @@ export async function listVersions(
   return {
     versions: pages
       .flatMap(({ versions }) => versions)
-      .map(({ checksum: _, ...version }) => ({
+      .map(({ checksum: _, isImported: _isImported, ...version }) => ({
         ...version,
         lastModifiedMs: Math.floor(version.lastModifiedMs / 1000) * 1000,
       })),
