@@ -160,7 +160,7 @@ async function campaign(on: TestNetwork): Promise<object> {
     });
     plans.push(nemesis.plan);
     await makeBucket(fleet);
-    // The faults of the other layouts count shards while nothing may be written.
+    // What may fail in the other layouts is worked out for one code.
     const hasTransitions = layout === undefined;
     if (hasTransitions) await workload.addTransitions();
     const startMs = performance.now();

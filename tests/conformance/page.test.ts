@@ -33,6 +33,8 @@ These are the cases of \`test_s3.py\` and \`test_headers.py\` in [ceph/s3-tests]
 processes and three databases, and \`postgres\` is the same with its metadata in PostgreSQL. Failed cases are run once more, one at a time,
 because some have time limits.
 
+The six cases of transitions have rows of their own, because they need three storage classes. One of them has 24 variants.
+
 A row whose name ends in \`-iam\` is \`test_iam.py\`, with users that \`s3d admin user add\` has made. A plugin gives a region to the suite's S3 clients
 that have none, and takes users out of their groups before the clean-up deletes them.
 

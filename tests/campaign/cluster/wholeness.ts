@@ -24,7 +24,7 @@ export interface Findings {
   readonly misplaced: readonly string[];
   /** Number of the missing shards whose node answered with an error or not at all. */
   readonly unanswered: number;
-  /** For each content that isn't deleted, the node of each shard that is really there. */
+  /** For each content with the usual code that isn't deleted, the node of each shard that is really there. */
   readonly holders: readonly (readonly number[])[];
 }
 
@@ -76,6 +76,10 @@ export class Wholeness {
     const missing: string[] = [];
     const suspects: { contentId: Uint8Array; locator: Uint8Array; lacks: string[]; nodes: number[] }[] = [];
     const holders: number[][] = [];
+    // Transitions write a stronger code, also while the workload is paused, so their content is left out.
+    const hold = (locator: Uint8Array, nodes: number[]): void => {
+      if (decodeLocator(locator).data === this.#fleet.code.data) holders.push(nodes);
+    };
     let contents = 0;
     const misplaced: string[] = [];
     let unanswered = 0;
@@ -113,7 +117,7 @@ export class Wholeness {
             node !== null && found[i] === true ? [node] : [],
           );
           if (lacks.length > 0) suspects.push({ contentId, locator, lacks, nodes });
-          else holders.push(nodes);
+          else hold(locator, nodes);
         },
       );
       startAfter = page.next;
@@ -123,7 +127,7 @@ export class Wholeness {
       const now = await index.find(contentId);
       if (now === undefined || Buffer.compare(now, locator) !== 0) continue;
       missing.push(...lacks);
-      holders.push(nodes);
+      hold(locator, nodes);
     }
     const { orphans, shards } = await this.#orphans(members, named);
     return { contents, shards, missing, orphans, misplaced, unanswered, holders };
