@@ -125,6 +125,7 @@ function rowOf(
     ...(storedMs === undefined ? {} : { storedMs: Math.max(0, storedMs - (nowMs - mtimeMs)) }),
     ...(isPlain ? {} : { sequence }),
     ...(kind === 'replica' ? { replication: 'REPLICA' } : {}),
+    ...(kind === 'import' ? { isImported: true } : {}),
   };
 }
 
