@@ -28,6 +28,7 @@ export function encodeReplica(version: Omit<ForeignVersion, 'kind' | 'rows'>): R
     time: version.mtimeMs,
     sequence: version.sequence,
     etag: version.etag,
+    imported: version.isImported,
     mode: lock?.retention?.mode,
     until: lock?.retention?.untilMs,
     hold: lock?.legalHold,
@@ -55,6 +56,7 @@ export function decodeReplica(text: string): ForeignVersion {
     kind: 'replica',
     versionId: fields.get('id') ?? refuseField('id'),
     mtimeMs: numberOf(fields, 'time') ?? refuseField('time'),
+    ...(fields.get('imported') === 'true' ? { isImported: true } : {}),
     ...given({
       sequence: numberOf(fields, 'sequence'),
       etag: fields.get('etag') ?? undefined,

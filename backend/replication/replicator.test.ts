@@ -43,6 +43,14 @@ async function rowsOf(site: Site): Promise<string[]> {
   return keys.map((key) => Buffer.from(key).toString()).filter((key) => key !== 'replication:lease');
 }
 
+test('a replica of an imported version is listed with the same exact time', async () => {
+  const [near, far] = await openPair();
+  await near.put('k', 'v', { foreign: { kind: 'import', versionId: 'id-1', mtimeMs: 1005 } });
+  await near.send();
+  const { versions } = await far.engine.listObjectVersions({ ...inBucket, prefix: '', maxKeys: 1 });
+  expect(versions).toMatchObject([{ lastModifiedMs: 1005, isImported: true }]);
+});
+
 describe('failures that users of other stores report', () => {
   test('writes made during an outage arrive without a scan or a restart', async () => {
     const [near, far] = await openPair();

@@ -24,6 +24,8 @@ export interface ForeignVersion extends VersionIdentity {
    * changes, and the request fails with NoSuchVersion if it was deleted meanwhile.
    */
   readonly kind: 'replica' | 'import' | 'content';
+  /** Whether the sender of a replica got it by a migration. Both then list its time alike. */
+  readonly isImported?: true;
   /** Default: the ETag that the content gets here. */
   readonly etag?: string;
   /** Lock in the other store, in place of the request's. Its retention may have ended. */

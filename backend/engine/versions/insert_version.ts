@@ -125,7 +125,7 @@ function rowOf(
     ...(storedMs === undefined ? {} : { storedMs: Math.max(0, storedMs - (nowMs - mtimeMs)) }),
     ...(isPlain ? {} : { sequence }),
     ...(kind === 'replica' ? { replication: 'REPLICA' } : {}),
-    ...(kind === 'import' ? { isImported: true } : {}),
+    ...(kind === 'import' || foreign.isImported === true ? { isImported: true } : {}),
   };
 }
 
