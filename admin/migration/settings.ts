@@ -147,12 +147,18 @@ export async function carrySettings(
     carry: (note: (text: string) => void) => Promise<void>,
   ): Promise<void> => {
     const note = (text: string): void => void notes.push(`${setting}: ${text}`);
-    if (without.includes(setting)) return note('left out on request');
+    if (without.includes(setting)) {
+      note('left out on request');
+      return;
+    }
     try {
       await carry(note);
     } catch (error) {
       if (!isRefusal(error)) throw error;
-      if (!protects) return note(`not carried over (${error.message})`);
+      if (!protects) {
+        note(`not carried over (${error.message})`);
+        return;
+      }
       const remedy = optionalSettings.some((one) => one === setting)
         ? `; start with -without ${setting}, and set it by hand`
         : '';
@@ -161,7 +167,7 @@ export async function carrySettings(
   };
 
   for (const carrier of carriers) {
-    const { setting, subresource, operation, adapt = (text) => text } = carrier;
+    const { setting, subresource, operation, adapt = (text: string): string => text } = carrier;
     await attempt(carrier, async (note) => {
       const theirs = await source.document(subresource);
       const body = theirs === undefined ? undefined : adapt(theirs, note, source);

@@ -73,8 +73,10 @@ async function warmUp(client: PlainClient, bucket: string): Promise<void> {
   const name = { bucket, key: 'first' };
   for (let attempt = 1; ; attempt++) {
     const answer = await client.send('PUT', { ...name, body: 'content' });
-    if (answer.status === 200)
-      return void (await client.ok('DELETE', { ...name, query: { versionId: idOf(answer) } }));
+    if (answer.status === 200) {
+      await client.ok('DELETE', { ...name, query: { versionId: idOf(answer) } });
+      return;
+    }
     assert.ok(attempt < 100, answer.body.toString());
     await sleep(200);
   }

@@ -67,7 +67,9 @@ export async function startSource(kind: SourceKind): Promise<Source> {
     cwd: directory,
     logFile: join(directory, 'log'),
   });
-  stack.defer(async () => void (await server.kill('SIGKILL')));
+  stack.defer(async () => {
+    await server.kill('SIGKILL');
+  });
 
   const url = `http://127.0.0.1:${port}`;
   const signal = AbortSignal.timeout(120_000);

@@ -31,18 +31,20 @@ type Subject = Migration & { readonly client: AdminClient };
 async function finishBucket(call: Call, subject: Subject): Promise<void> {
   const { client, bucket, state } = subject;
   const acceptsLosses = state === 'different' && call.has('accept-losses');
-  if (state !== 'verified' && !acceptsLosses)
-    return call.output.warn(`${bucket} stays unfinished until a verification is clean`);
+  if (state !== 'verified' && !acceptsLosses) {
+    call.output.warn(`${bucket} stays unfinished until a verification is clean`);
+    return;
+  }
   const choice = call.text('lifecycle') as 'start' | 'drop' | undefined;
   if (
     subject.has_lifecycle &&
     choice !== 'drop' &&
     (await showLifecycle(call, subject)) &&
     choice === undefined
-  )
-    return call.output.warn(
-      `${bucket} stays unfinished; repeat this with -lifecycle start or -lifecycle drop`,
-    );
+  ) {
+    call.output.warn(`${bucket} stays unfinished; repeat this with -lifecycle start or -lifecycle drop`);
+    return;
+  }
   await client.call('POST /migrations/{bucket}/finish', {
     path: { bucket },
     body: { lifecycle: choice ?? 'start', accept_losses: acceptsLosses },

@@ -55,11 +55,10 @@ function stateOf({ paused, state }: Migration): keyof typeof nextSteps {
 }
 
 export function printStatus({ output }: Call, migrations: readonly Migration[]): void {
-  if (migrations.length === 0)
-    return output.result(
-      { migrations },
-      "there is no migration; 's3d admin migrate start REMOTE' begins one",
-    );
+  if (migrations.length === 0) {
+    output.result({ migrations }, "there is no migration; 's3d admin migrate start REMOTE' begins one");
+    return;
+  }
   const rows = migrations.map((one) => [
     one.bucket,
     one.remote,

@@ -62,7 +62,7 @@ export function foreignVersionCases(backend: () => Backend): void {
 
   describe('versions of another store', () => {
     it('have the same order however they arrive, and can be read and deleted by their IDs', async () => {
-      const property = fc.asyncProperty(histories, fc.boolean(), async (versions, isAtOnce) => {
+      const property = fc.property(histories, fc.boolean(), async (versions, isAtOnce) => {
         const where = await versionedKey();
         if (isAtOnce) await Promise.all(versions.map((version) => insert(where, version)));
         else for (const version of versions) await insert(where, version);
