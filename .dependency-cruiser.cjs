@@ -8,9 +8,18 @@ const floors = {
   backend: [
     'cache',
     ...['requests', 'remotes', 'checksums', 'compression', 'encryption', 'frames', 'lifecycle', 'engine'],
-    ...['distributed', 'filesystem', 'notifications', 'quotas', 'migration', 'replication'],
+    ...['distributed', 'filesystem', 'notifications', 'quotas', 'replication', 'migration'],
   ],
-  'backend/engine': ['rows', 'versions', 'content', 'objects', 'uploads', 'buckets', 'transitions', 'background'],
+  'backend/engine': [
+    'rows',
+    'versions',
+    'content',
+    'objects',
+    'uploads',
+    'buckets',
+    'transitions',
+    'background',
+  ],
   'backend/distributed': ['erasure', 'members', 'read', 'write', 'repair', 'heal'],
   s3db: [
     'tables',

@@ -14,7 +14,7 @@ const adviceTable: readonly (readonly [RegExp, string])[] = [
     /certificate (?:has expired|is not yet valid)/,
     "renew the remote's certificate, or correct this host's clock",
   ],
-  [/certificate/, "give the CA that issued the remote's certificate"],
+  [/certificate/, "give the CA that issued the remote's certificate (in a command: -ca FILE)"],
   [/EPROTO|wrong version number/, "the remote doesn't speak TLS on this port; try http://"],
   [/ENOTFOUND|EAI_AGAIN/, "the gateway can't resolve the endpoint's host name"],
   [/ECONNREFUSED/, 'nothing listens at the endpoint; check its port, and that the remote runs'],

@@ -24,6 +24,7 @@ import {
   type MigrationRow,
   type Problem,
 } from './rows.ts';
+import { isSameBucket } from './source.ts';
 
 const rowsPerPage = 1000;
 
@@ -220,7 +221,7 @@ export class MigrationControl {
     const { bucket: name } = request;
     checkBucketName(name);
     await context.requireFormat();
-    await context.remotes.bucket(request);
+    const source = await context.remotes.bucket(request, { isUrgent: true });
     if (context.protection.plainBuckets.has(name))
       refuseState(`Bucket ${name} serves a directory, so nothing can be migrated into it.`);
     const migration = await readMigration(context.state, name);
@@ -244,6 +245,8 @@ export class MigrationControl {
       limit: 1,
     });
     if (items.length > 0) refuseState(`Bucket ${name} exists here and is not empty.`);
+    if (await isSameBucket(source, bucket.row))
+      refuseState(`Remote ${request.remote} leads to this store, so bucket ${name} would be its own source.`);
     return given({ migration, bucket });
   }
 

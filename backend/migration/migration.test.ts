@@ -20,6 +20,14 @@ import {
 
 const versioned = { versioning: 'Enabled' };
 
+test('refuses to migrate a bucket from itself', async () => {
+  const { here, remotes, start } = await openStores();
+  await here.createBucket({ ...write, region });
+  remotes.stores.set('self', createHarness({ backend: here }));
+  await expect(start({ remote: 'self' })).rejects.toThrow('leads to this store');
+  await expect(start()).resolves.toMatchObject({ state: 'copying' });
+});
+
 async function refused(request: Promise<unknown>, code: string): Promise<void> {
   await expect(request).rejects.toMatchObject({ code });
 }

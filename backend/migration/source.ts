@@ -9,6 +9,8 @@ import {
   type RemoteRead,
   type RemoteVersion,
 } from '../remotes/remote.ts';
+import { PROBE_HEADER, probeAnswer } from '../replication/protocol.ts';
+import type { Bucket } from '../requests/buckets.ts';
 
 export const maxPageKeys = 1000;
 /** The history of a key is in memory as a whole. */
@@ -144,6 +146,22 @@ function historyOf(key: string, listed: readonly RemoteVersion[]): History {
     });
   }
   return { key, versions: versions.reverse() };
+}
+
+/** Returns whether a remote's bucket is this very bucket of ours. */
+export async function isSameBucket(theirs: RemoteBucket, ours: Bucket): Promise<boolean> {
+  try {
+    const { headers } = await theirs.send({
+      method: 'GET',
+      query: { versioning: '' },
+      headers: { [PROBE_HEADER]: '1' },
+    });
+    return headers[PROBE_HEADER] === probeAnswer(ours);
+  } catch (error) {
+    // A store without versions may lack this call, which s3d has.
+    if (error instanceof RemoteError && [404, 405, 501].includes(error.status ?? 0)) return false;
+    throw error;
+  }
 }
 
 /** Returns the request that reads exactly this version. */

@@ -128,7 +128,7 @@ export class Tiers {
       }
     }
     if (remoteObjects === 0) return undefined;
-    return 'still has old copies at its remote; they are deleted after [gc] delay and, if you make backups of the metadata, after the next one';
+    return 'still has old copies at its remote; they are deleted after [gc] delay (an hour by default) and, if you make backups of the metadata, after the next one';
   }
 
   /** Finds missing rights before any content depends on them. */

@@ -340,6 +340,20 @@ describe('a tier', () => {
     await collect();
   });
 
+  it('takes no object of a tier, so that a bucket which leads back to itself does not grow', async () => {
+    const [object] = (await far.listVersions({ maxKeys: 1 })).versions;
+    const stored = await far.get(object!);
+    await engine.putObject({
+      ...named,
+      key: 'of a tier',
+      owner,
+      metadata: stored.metadata,
+      body: { stream: stored.body },
+    });
+    await nextPass();
+    expect(await classes()).toEqual(['COLD', 'STANDARD']);
+  });
+
   it('sees no plain text, and can not make a read return a wrong byte', async () => {
     const [object] = (await far.listVersions({ maxKeys: 1 })).versions;
     expect((await buffer((await far.get(object!)).body)).includes(content.subarray(0, 16))).toBe(false);

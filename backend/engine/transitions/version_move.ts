@@ -18,6 +18,7 @@ import { readVersionTarget, unchanged, type VersionTarget } from '../versions/ta
 import { PieceCopy, putContent, readContent, type Destination, type Piece } from './piece_copy.ts';
 import { Staging } from './staging.ts';
 import { enterTier, leaveTier } from './tier_ledger.ts';
+import { TIER_MARK } from './tier_objects.ts';
 
 export interface MoveRequest extends Destination {
   readonly bucket: string;
@@ -48,10 +49,11 @@ export class VersionMove {
   /** Resolves with false if the move is no longer wanted. */
   async run(options: { readonly pace: Pace; readonly signal: AbortSignal }): Promise<boolean> {
     const context = this.#context;
-    const { contentId } = this.#request;
+    const { contentId, tier } = this.#request;
     try {
       await Promise.all([this.#readVersion(), this.#tierIsOpen()]);
       const { row } = await readContent(context, contentId);
+      if (tier !== undefined && row.metadata?.user[TIER_MARK] !== undefined) return false;
       if (await this.#isStoredAlike(row))
         await commit(context, async () => ({ ...(await this.#rewrite(contentId)), result: undefined }));
       else await this.#copy(row, options);
