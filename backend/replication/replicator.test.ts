@@ -180,7 +180,7 @@ describe.each<Kind>(['s3d', 'other'])('to a destination of the kind %s', (kind) 
     await near.putParts('parts', ['x'.repeat(5 * 1024 ** 2), ''], { tags, lock, metadata });
     await near.put('import', 'v', { metadata, foreign: { kind: 'import', versionId: 'id-1', mtimeMs: 5 } });
     await near.send();
-    const own = kind === 'other' ? { versionId: '', lastModifiedMs: 0 } : {};
+    const own = kind === 'other' ? { versionId: '', lastModifiedMs: 0, isImported: undefined } : {};
     const seen = async (site: Site): Promise<unknown[]> =>
       (await site.history()).map((one) => ({ ...one, ...own }));
     expect(await near.replicator.status()).toMatchObject([{ backlog: 0, failures: [] }]);

@@ -95,12 +95,16 @@ async function get(subresource: string) {
 }
 
 describe('the configuration of a bucket', () => {
-  it.each(documentSettings)('comes back as it was sent: $subresource', async ({ subresource }) => {
-    for (const document of documents[subresource]!) {
-      expect(await (await put(subresource, document)).text()).toBe('');
-      expect(await get(subresource)).toBe(document);
-    }
-  });
+  // Rules of replication need a remote, so bucket_replication.test.ts has their round trip.
+  it.each(documentSettings.filter(({ subresource }) => subresource !== 'replication'))(
+    'comes back as it was sent: $subresource',
+    async ({ subresource }) => {
+      for (const document of documents[subresource]!) {
+        expect(await (await put(subresource, document)).text()).toBe('');
+        expect(await get(subresource)).toBe(document);
+      }
+    },
+  );
 
   it.each([
     ['NONE', 200],
