@@ -40,6 +40,10 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
     json: { name: 'far', endpoint: 'http://h', access_key_id: 'k', secret_access_key: 's' },
   },
   'PATCH /remotes/{name}': { json: {} },
+  'POST /migrations': { json: { remote: 'far', buckets: ['mine'] } },
+  'POST /migrations/{bucket}/finish': { json: {} },
+  'POST /replication/{bucket}/compare': { json: {} },
+  'POST /tiers': { json: { name: 'COLD', remote: 'far', bucket: 'mine' } },
   'POST /disks/replace': { json: { role: 'node', id: 1 } },
   'POST /account/buckets/{bucket}/lifecycle-preview': {
     json: {
@@ -112,6 +116,9 @@ beforeAll(async () => {
     config: failing(),
     connections: failing(),
     remotes: failing(),
+    migration: failing(),
+    replication: failing(),
+    tiers: failing(),
     jobs: failing(),
     history: Object.create(failing(), { nowMs: { value: Date.now } }) as never,
     users,
