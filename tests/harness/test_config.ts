@@ -15,6 +15,8 @@ export interface TestConfigOptions {
   /** TOML with top-level keys. */
   readonly top?: string;
   readonly region?: string;
+  /** Folder in which the store's own is made. Default: the system's folder for temporary files. */
+  readonly parent?: string;
 }
 
 export interface TestConfig {
@@ -38,7 +40,7 @@ export const testRegion = 'eu-central-1';
 
 /** Writes a config with two accounts into a temporary directory. Its ports are free loopback ports. */
 export async function writeTestConfig(options: TestConfigOptions): Promise<TestConfig> {
-  const directory = await mkdtemp(join(tmpdir(), 's3d-e2e-'));
+  const directory = await mkdtemp(join(options.parent ?? tmpdir(), 's3d-e2e-'));
   const basePath = join(directory, 'data');
   const base = await freePortBlock();
   const rs = options.rs ?? { data: 3, parity: 2 };
