@@ -8,6 +8,8 @@ import {
   HeadBucketCommand,
   PutBucketLoggingCommand,
   PutBucketPolicyCommand,
+  PutBucketReplicationCommand,
+  PutBucketVersioningCommand,
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
@@ -16,6 +18,7 @@ import { dayMs, issueCertificate } from '../../../server/certificates/authority.
 import { seriesOf } from '../../../server/metrics/testing/series.ts';
 import { otherKeys, testKeys } from '../../harness/test_config.ts';
 import { awsSdk } from '../../harness/aws_sdk.ts';
+import { s3dOutput } from '../../harness/run_s3d.ts';
 import { putRandom, sha256OfObject } from '../clients/objects.ts';
 import { installPrometheus, Prometheus, shipped } from './prometheus.ts';
 import { startCluster, startFiles, startThreads, token, type WatchedStore } from './stores.ts';
@@ -86,7 +89,7 @@ async function firing(): Promise<string[]> {
 /** Writes twice, reads once and is refused in five ways, with an access log. */
 async function useStore(store: WatchedStore): Promise<void> {
   const s3 = client(store);
-  for (const Bucket of [bucket, 'logs']) {
+  for (const Bucket of [bucket, 'logs', 'copied']) {
     await succeed(() =>
       s3.send(new CreateBucketCommand({ Bucket })).catch(() => s3.send(new HeadBucketCommand({ Bucket }))),
     );
@@ -117,6 +120,36 @@ async function useStore(store: WatchedStore): Promise<void> {
   }
 }
 
+/** The gauges of replication have series only for a bucket with a rule. */
+async function replicate(from: WatchedStore, to: WatchedStore): Promise<void> {
+  const Bucket = 'copied';
+  for (const s3 of [client(from), client(to)])
+    await succeed(() =>
+      s3.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } })),
+    );
+  const secretFile = join(from.config.directory, 'secret');
+  await writeFile(secretFile, testKeys.secretAccessKey, { mode: 0o600 });
+  const access = ['-ca', to.caFile, '-access-key', testKeys.accessKeyId, '-secret-file', secretFile];
+  await s3dOutput([
+    'admin',
+    'remote',
+    'add',
+    'far',
+    '-endpoint',
+    to.url,
+    ...access,
+    '-config',
+    from.config.file,
+  ]);
+  const Rules = [
+    { Status: 'Enabled' as const, Prefix: '', Destination: { Bucket: `arn:aws:s3:::${Bucket}` } },
+  ];
+  const ReplicationConfiguration = { Role: 'arn:s3d:remote:::far', Rules };
+  await succeed(() =>
+    client(from).send(new PutBucketReplicationCommand({ Bucket, ReplicationConfiguration })),
+  );
+}
+
 beforeAll(async () => {
   await installPrometheus();
   main = await startCluster(defer);
@@ -124,6 +157,7 @@ beforeAll(async () => {
   files = await startFiles(defer);
   stores = [main, threads, files];
   for (const store of stores) await useStore(store);
+  await replicate(main, threads);
   const directory = join(main.config.directory, 'prometheus');
   prometheus = await Prometheus.start({ directory, port: await freePortBlock(), jobs: stores });
   defer(() => prometheus.stop());
