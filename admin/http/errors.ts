@@ -56,7 +56,7 @@ const table: readonly (readonly [
   [TierRefusedError, 409, { NoSuchTier: 404 }],
   [AuthError, 400, { NotImplemented: 501 }],
   [S3Error, 400, { NotImplemented: 501 }],
-  [RemoteError, 503, { NoSuchRemote: 404 }],
+  [RemoteError, 409, { NoSuchRemote: 404 }],
   [OwnAccessDeniedError, 403, {}],
   [ProviderError, 403, { NoSuchProvider: 404, Unavailable: 503 }],
   [
@@ -88,6 +88,7 @@ function answerOf(
   { isForAnybody }: { readonly isForAnybody: boolean },
 ): Pick<HttpError, 'status' | 'code' | 'message'> {
   const { message } = error;
+  if (error instanceof RemoteError && error.isTransient) return { status: 503, code: error.code, message };
   for (const [type, usual, others] of table) {
     if (error instanceof type) return { status: others[error.code] ?? usual, code: error.code, message };
   }

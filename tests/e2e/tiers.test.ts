@@ -57,6 +57,7 @@ test(
     const access = ['-access-key', testKeys.accessKeyId, '-secret-file', secretFile, '-ca', far.caFile];
     // The limit leaves time for a kill between the first part and the end of the move.
     await admin('remote', 'add', 'far', '-endpoint', far.url, ...access, '-bandwidth', '2MiB/s');
+    await expect(admin('tier', 'add', 'COLD', '-remote', 'far', '-bucket', 'typo')).rejects.toThrow('(409)');
     await admin('tier', 'add', 'COLD', '-remote', 'far', '-bucket', Bucket, '-prefix', 'near');
 
     const parts = [randomBytes(5 * 1024 ** 2), randomBytes(1024 ** 2)];
