@@ -1,27 +1,31 @@
 import type { EngineContext } from '../engine/context.ts';
 
-/** Time between two transfers while clients need the thread. */
-const gapMs = 50;
+/** How much of the thread clients need. */
+export type Demand = 'none' | 'low' | 'high';
+
+/** Time between two transfers. Low demand has a gap too, because a request that meets a burst waits for all of it. */
+const gapsMs: Readonly<Record<Demand, number>> = { none: 0, low: 15, high: 100 };
 /** The gap shrinks as a version waits. At this age it is gone, so that no load can stop replication. */
 const urgentMs = 60_000;
 /** Share of the time in which the event loop works, below which there is room for both. */
-const busyShare = 0.3;
+const busyShare = 0.75;
 const sampleMs = 250;
 
-/** Slows replication down while clients keep the thread busy. */
+/** Spreads transfers out while clients use the thread. */
 export class ClientPriority {
   readonly #context: Pick<EngineContext, 'monotonicMs' | 'sleep'>;
-  readonly #isContended: () => boolean;
+  readonly #demand: () => Demand;
   #nextMs = 0;
 
-  constructor(context: Pick<EngineContext, 'monotonicMs' | 'sleep'>, isContended: () => boolean) {
+  constructor(context: Pick<EngineContext, 'monotonicMs' | 'sleep'>, demand: () => Demand) {
     this.#context = context;
-    this.#isContended = isContended;
+    this.#demand = demand;
   }
 
   /** Waits for the turn of a version of this age. Returns the gap that applied to it, in milliseconds. */
   async makeWay(ageMs: number, signal: AbortSignal): Promise<number> {
-    if (ageMs >= urgentMs || !this.#isContended()) return 0;
+    const gapMs = gapsMs[this.#demand()];
+    if (ageMs >= urgentMs || gapMs === 0) return 0;
     const nowMs = this.#context.monotonicMs();
     const ownMs = gapMs * (1 - Math.max(0, ageMs) / urgentMs);
     const startMs = Math.max(nowMs, this.#nextMs);

@@ -49,7 +49,10 @@ export class Replicator implements ReplicationControl {
     const { state, holder, logger, randomBytes } = context;
     const isLoaded = watchLoad();
     this.#context = context;
-    this.#priority = new ClientPriority(context, () => isLoaded() && isBusy());
+    this.#priority = new ClientPriority(context, () => {
+      if (!isBusy()) return 'none';
+      return isLoaded() ? 'high' : 'low';
+    });
     this.#loop = new LeasedLoop({
       name: 'replication',
       key: Buffer.from('replication:lease'),

@@ -64,6 +64,8 @@ export class RouteSender {
   #epoch = '';
   #probe: { readonly atMs: number; readonly answer: Promise<Destination | RemoteError> } | undefined;
   #outages = 0;
+  /** The gap that the last transfer left to clients. */
+  #gapMs = 0;
   #pausedUntilMs = -Infinity;
   #loggedMs = -Infinity;
   #unreported: Partial<RouteProgress> | undefined;
@@ -154,6 +156,7 @@ export class RouteSender {
       const due = this.#isDue(entry);
       if (due || entry.failure?.blocksKey === true) seen.add(entry.key);
       if (!due) continue;
+      await this.#makeWay(entry);
       while (!this.#hasRoom() && !this.#isHalted()) await lanes.freed.wait(1000);
       if (this.#isHalted()) return;
       this.#start(entry.key);
@@ -162,6 +165,10 @@ export class RouteSender {
     }
     this.#after = next;
     if (!hasStarted && next !== undefined) await this.#context.sleep(idlePageMs, this.#stop.signal);
+  }
+
+  async #makeWay({ queuedMs }: QueueEntry): Promise<void> {
+    this.#gapMs = await this.#options.priority.makeWay(this.#context.clock() - queuedMs, this.#stop.signal);
   }
 
   #isDue(entry: QueueEntry): boolean {
@@ -195,6 +202,7 @@ export class RouteSender {
     const { route } = this.#options;
     await backfillKeyNow(this.#context, route, key);
     const prefix = entriesOfKey(route, key);
+    let isFirst = true;
     // The entries are read again after an older version, because sending it can queue the newest one.
     for (let hasSent = true; hasSent;) {
       hasSent = false;
@@ -204,7 +212,8 @@ export class RouteSender {
         limit: pageRows,
       })) {
         for (const stored of items) {
-          const outcome = await this.#sendEntry(stored);
+          const outcome = await this.#sendEntry(stored, isFirst);
+          isFirst = false;
           if (outcome === 'blocked') return;
           hasSent = outcome === 'sent below newest';
         }
@@ -212,14 +221,15 @@ export class RouteSender {
     }
   }
 
-  async #sendEntry(stored: Row): Promise<'passed' | 'blocked' | 'sent below newest'> {
+  /** The sweep has already waited for the turn of a key's first entry. */
+  async #sendEntry(stored: Row, isFirst: boolean): Promise<'passed' | 'blocked' | 'sent below newest'> {
     const context = this.#context;
-    const { route, priority } = this.#options;
+    const { route } = this.#options;
     const { signal } = this.#stop;
     signal.throwIfAborted();
     const entry = decodeEntry(stored.value);
     if (!this.#isDue(entry)) return entry.failure?.blocksKey === true ? 'blocked' : 'passed';
-    const gapMs = await priority.makeWay(context.clock() - entry.queuedMs, signal);
+    if (!isFirst) await this.#makeWay(entry);
     const epoch = this.#epoch;
     const local = await versionOfEntry(context, route, stored);
     if (local === undefined || !isWanted(route, local)) {
@@ -236,7 +246,7 @@ export class RouteSender {
     const isNewest = headOf(local)?.row.versionId === entry.versionId;
     this.#count(entry, failure);
     // A key's next version waits for this commit, so only the newest one waits for a fuller batch.
-    await this.#results.commit(result, isNewest ? lingerMs + gapMs * resultsPerBatch : 0);
+    await this.#results.commit(result, isNewest ? lingerMs + this.#gapMs * resultsPerBatch : 0);
     if (failure !== undefined) return failure.blocksKey ? 'blocked' : 'passed';
     return isNewest ? 'passed' : 'sent below newest';
   }
