@@ -47,6 +47,10 @@ export class Site implements AsyncDisposable {
     return (this.#s3 ??= awsSdk(this.endpoint));
   }
 
+  get pid(): number {
+    return this.#server!.pid;
+  }
+
   async start(): Promise<void> {
     const { file, directory } = this.config;
     this.#server = await ServerProcess.start({
