@@ -24,14 +24,14 @@ export function isSeaweedFs(headers: RemoteHeaders): boolean {
 
 /**
  * Corrects the `null` versions in a page of SeaweedFS. It lists them with an ETag computed from its own chunks, which
- * differs from the real one for large and multipart objects.
+ * differs from the real one for empty, large and multipart objects.
  */
 export async function withRealEtags(
   page: RemotePage,
   { bucket, request }: { readonly bucket: RemoteBucket; readonly request: RemoteListing },
 ): Promise<RemotePage> {
   const doubtful = new Set(
-    page.versions.filter(({ versionId, sizeBytes }) => versionId === 'null' && sizeBytes > 0),
+    page.versions.filter(({ versionId, deleteMarker }) => versionId === 'null' && !deleteMarker),
   );
   if (doubtful.size === 0) return page;
   const objects = new Map((await bucket.listObjects(request)).versions.map(({ key, etag }) => [key, etag]));

@@ -82,6 +82,12 @@ async function warmUp(client: PlainClient, bucket: string): Promise<void> {
   }
 }
 
+function smallSize(random: Random): number {
+  // Stores treat empty objects specially, so even a small run must have some.
+  if (random.chance(0.05)) return 0;
+  return random.below(random.chance(0.02) ? 200_000 : 8000);
+}
+
 function idOf({ headers }: S3Answer): string {
   return String(headers['x-amz-version-id'] ?? 'null');
 }
@@ -103,9 +109,7 @@ async function writeHistory(
       continue;
     }
     const isMultipart = hasParts && i === 0;
-    const body = randomBytes(
-      isMultipart ? partBytes + 1000 : random.below(random.chance(0.02) ? 200_000 : 8000),
-    );
+    const body = randomBytes(isMultipart ? partBytes + 1000 : smallSize(random));
     const headers = {
       'content-type': 'image/png',
       'x-amz-meta-step': String(i),

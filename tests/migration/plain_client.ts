@@ -91,14 +91,18 @@ export class PlainClient implements AsyncDisposable {
     };
     const entryPattern = /<(Version|DeleteMarker|Contents)>.*?<\/\1>/gs;
     for (let markers = {}; ;) {
-      const text = (await this.ok('GET', { bucket, query: { ...query, ...markers } })).body.toString();
+      const { headers, body } = await this.ok('GET', { bucket, query: { ...query, ...markers } });
+      const text = body.toString();
+      const isSeaweedFs = String(headers['server']).startsWith('SeaweedFS');
       for (const [xml, name] of text.matchAll(entryPattern)) {
         const entry = readXml(Buffer.from(xml), name!);
+        const etag = entry.text('ETag') ?? '';
         entries.push({
           key: entry.requiredText('Key'),
           id: entry.text('VersionId') ?? '',
           timeMs: Date.parse(entry.requiredText('LastModified')),
-          etag: entry.text('ETag') ?? '',
+          // SeaweedFS lists an empty `null` version without the ETag that it has in a GET.
+          etag: isSeaweedFs && etag === '""' ? `"${hash('md5', '')}"` : etag,
           sizeBytes: Number(entry.text('Size') ?? 0),
         });
       }

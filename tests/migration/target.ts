@@ -52,9 +52,11 @@ export class Target implements AsyncDisposable {
   /** Runs `s3d admin`, which must succeed, and returns what it prints. */
   async admin(...args: string[]): Promise<string> {
     await this.#life;
-    const { code, stdout, output } = await runInProcess(['admin', ...args, '-config', this.#config.file]);
-    assert.equal(code, 0, `s3d admin ${args.join(' ')}: ${output}`);
-    return stdout;
+    const config = ['-config', this.#config.file];
+    const { code, stdout, output } = await runInProcess(['admin', ...args, ...config]);
+    if (code === 0) return stdout;
+    const report = args.includes('verify') ? await this.admin('migrate', 'report') : '';
+    assert.fail(`s3d admin ${args.join(' ')} exited with ${code}: ${output}\n${report}`);
   }
 
   /** Adds a source as the remote `old`. */
