@@ -116,7 +116,7 @@ beforeAll(async () => {
     config: failing(),
     connections: failing(),
     remotes: failing(),
-    migration: failing(),
+    migration: { control: failing(), remotes: failing(), checkEncryption: ignore },
     replication: failing(),
     tiers: failing(),
     jobs: failing(),
