@@ -447,3 +447,37 @@ describe('control', () => {
     ]).toEqual([[], [], []]);
   });
 });
+
+describe('a request that the finish overtakes', () => {
+  async function withDeletedKey(): Promise<Stores & { finish: () => Promise<unknown> }> {
+    const stores = await openStores();
+    for (const key of ['deleted', 'kept']) await put(stores.source, key);
+    await stores.start();
+    await stores.here.deleteObject({ ...inBucket, key: 'deleted' });
+    const finish = async (): Promise<unknown> => {
+      stores.remotes.intercept = (_, apply) => apply();
+      await stores.run();
+      await stores.verify();
+      await stores.worker.control.finish(bucket);
+      // This run cleans up.
+      return stores.run();
+    };
+    return { ...stores, finish };
+  }
+
+  test.each(['answers', 'is gone'])('lists no deleted key if the source %s', async (source) => {
+    const { here, remotes, finish } = await withDeletedKey();
+    remotes.intercept = async (_, apply) => {
+      await finish();
+      return source === 'answers' ? apply() : errorAnswer(403, 'AccessDenied');
+    };
+    const page = await here.listObjects({ ...inBucket, prefix: '', maxKeys: 10, controlsAccess: () => true });
+    expect(page.objects.map(({ key }) => key)).toEqual(['kept']);
+  });
+
+  test('reads its object', async () => {
+    const { here, remotes, finish } = await withDeletedKey();
+    remotes.intercept = (_, apply) => finish().then(() => apply());
+    expect(await read(here, 'kept')).toBe('kept');
+  });
+});

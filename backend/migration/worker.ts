@@ -5,6 +5,7 @@ import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import type { EngineWorker } from '../engine/engine.ts';
 import type { Listing, MigrationSource } from '../engine/migration_source.ts';
+import { findBucket } from '../engine/read_bucket.ts';
 import type { LeasedRun } from '../lease.ts';
 import { LeasedLoop, leasedRound } from '../leased_loop.ts';
 import { Adoptions } from './adoption.ts';
@@ -54,7 +55,10 @@ export class MigrationWorker implements EngineWorker {
     });
     this.control = new MigrationControl(context, () => this.#loop.wake());
     this.migrationSource = {
-      admit: this.#adoptions.admit,
+      admit: (bucket, request) =>
+        this.#adoptions.admit(bucket, request).catch(async (error: unknown) => {
+          if (!(await this.#hasEnded(bucket))) throw error;
+        }),
       scan: (bucket, listing) => this.#scan(bucket, listing),
     };
   }
@@ -77,13 +81,26 @@ export class MigrationWorker implements EngineWorker {
       refuse('SlowDown', 'Too many listings wait for the source of a migration.');
     this.#listings += 1;
     try {
-      return await scanMerged(
+      const page = await scanMerged(
         await openTransfer(this.#context, bucket, { signal: listing.signal, isUrgent: true }),
         listing,
       );
+      if (!(await this.#hasEnded(bucket))) return page;
+    } catch (error) {
+      if (!(await this.#hasEnded(bucket))) throw error;
     } finally {
       this.#listings -= 1;
     }
+    return this.#context.state.scan(listing.scan);
+  }
+
+  /**
+   * Returns whether the migration has ended since a request read its bucket. Then only our rows count: the cleanup
+   * forgets which keys have arrived, so the source's old histories would hide what clients have changed.
+   */
+  async #hasEnded({ name, settings }: LoadedBucket): Promise<boolean> {
+    const now = await findBucket(this.#context, name);
+    return now?.row.settings.get('migration') !== settings.get('migration');
   }
 
   async #round(run: LeasedRun): Promise<boolean> {
