@@ -57,6 +57,7 @@ export class MigrationWorker implements EngineWorker {
     this.migrationSource = {
       admit: (bucket, request) =>
         this.#adoptions.admit(bucket, request).catch(async (error: unknown) => {
+          // After the end, the key needs nothing from the source, and the caller reads its rows again.
           if (!(await this.#hasEnded(bucket))) throw error;
         }),
       scan: (bucket, listing) => this.#scan(bucket, listing),
