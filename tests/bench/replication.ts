@@ -17,6 +17,7 @@ import type { ReplicationRoute } from '../../admin/replication/api.ts';
 import { Link } from '../replication/link.ts';
 import { createVersioned, Site } from '../replication/site.ts';
 import { drive, type Load } from './load.ts';
+import { spreadOf } from './spread.ts';
 
 const { values } = parseArgs({
   options: {
@@ -87,10 +88,7 @@ function quantile(numbers: readonly number[], share: number): number {
 
 /** Returns the median of the turns' quantiles. Over all requests together, one stall of the machine would decide the p99. */
 function quantileMs(turns: readonly Turn[], share: number): number {
-  return quantile(
-    turns.map(({ latenciesMs }) => quantile(latenciesMs, share)),
-    0.5,
-  );
+  return spreadOf(turns.map(({ latenciesMs }) => quantile(latenciesMs, share))).median;
 }
 
 async function measure(title: string, pace: Pace): Promise<void> {
