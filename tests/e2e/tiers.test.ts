@@ -1,12 +1,12 @@
 import * as s3 from '@aws-sdk/client-s3';
 import { randomBytes } from 'node:crypto';
-import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
+import { remoteFlags } from '../harness/remote_flags.ts';
 import { s3dOutput } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
-import { testKeys, writeTestConfig } from '../harness/test_config.ts';
+import { writeTestConfig } from '../harness/test_config.ts';
 
 const Bucket = 'data';
 const named = { Bucket, Key: 'large' };
@@ -52,11 +52,8 @@ test(
     await far.client.send(
       new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }),
     );
-    const secretFile = join(config.directory, 'secret');
-    await writeFile(secretFile, testKeys.secretAccessKey, { mode: 0o600 });
-    const access = ['-access-key', testKeys.accessKeyId, '-secret-file', secretFile, '-ca', far.caFile];
     // The limit leaves time for a kill between the first part and the end of the move.
-    await admin('remote', 'add', 'far', '-endpoint', far.url, ...access, '-bandwidth', '2MiB/s');
+    await admin('remote', 'add', 'far', ...(await remoteFlags(config, far)), '-bandwidth', '2MiB/s');
     await expect(admin('tier', 'add', 'COLD', '-remote', 'far', '-bucket', 'typo')).rejects.toThrow('(409)');
     await admin('tier', 'add', 'COLD', '-remote', 'far', '-bucket', Bucket, '-prefix', 'near');
 

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import type { Endpoint } from '../harness/endpoint.ts';
+import { remoteFlags } from '../harness/remote_flags.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { PlainClient } from './plain_client.ts';
@@ -61,10 +62,8 @@ export class Target implements AsyncDisposable {
 
   /** Adds a source as the remote `old`. */
   async addRemote(url: string): Promise<void> {
-    const file = join(this.#config.directory, 'secret');
-    await writeFile(file, sourceKeys.secretAccessKey, { mode: 0o600 });
-    const key = ['-access-key', sourceKeys.accessKeyId, '-secret-file', file];
-    await this.admin('remote', 'add', 'old', '-endpoint', url, '-region', testRegion, ...key);
+    const flags = await remoteFlags(this.#config, { url, keys: sourceKeys });
+    await this.admin('remote', 'add', 'old', '-region', testRegion, ...flags);
   }
 
   /** Returns the result of the work, or undefined if a kill cut it off. */

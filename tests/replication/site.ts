@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CreateBucketCommand,
@@ -11,11 +11,12 @@ import type { ReplicationRoute } from '../../admin/replication/api.ts';
 import { awsSdk } from '../harness/aws_sdk.ts';
 import { askAdmin } from '../harness/cluster_status.ts';
 import type { Endpoint } from '../harness/endpoint.ts';
+import { remoteFlags } from '../harness/remote_flags.ts';
 import { s3dOutput } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import {
-  testKeys,
   writeTestConfig,
+  type testKeys,
   type TestConfig,
   type TestConfigOptions,
 } from '../harness/test_config.ts';
@@ -74,21 +75,11 @@ export class Site implements AsyncDisposable {
     verb: 'add' | 'set',
     to: Partial<Endpoint> & { readonly name: string; readonly url: string },
   ): Promise<void> {
-    const { name, url, caFile = 'system', keys = testKeys } = to;
-    const file = join(this.config.directory, `${name}.secret`);
-    await writeFile(file, keys.secretAccessKey);
     await this.admin(
       'remote',
       verb,
-      name,
-      '-endpoint',
-      url,
-      '-ca',
-      caFile,
-      '-access-key',
-      keys.accessKeyId,
-      '-secret-file',
-      file,
+      to.name,
+      ...(await remoteFlags(this.config, { caFile: 'system', ...to })),
     );
   }
 

@@ -18,6 +18,7 @@ import { dayMs, issueCertificate } from '../../../server/certificates/authority.
 import { seriesOf } from '../../../server/metrics/testing/series.ts';
 import { otherKeys, testKeys } from '../../harness/test_config.ts';
 import { awsSdk } from '../../harness/aws_sdk.ts';
+import { remoteFlags } from '../../harness/remote_flags.ts';
 import { s3dOutput } from '../../harness/run_s3d.ts';
 import { putRandom, sha256OfObject } from '../clients/objects.ts';
 import { installPrometheus, Prometheus, shipped } from './prometheus.ts';
@@ -127,20 +128,8 @@ async function replicate(from: WatchedStore, to: WatchedStore): Promise<void> {
     await succeed(() =>
       s3.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } })),
     );
-  const secretFile = join(from.config.directory, 'secret');
-  await writeFile(secretFile, testKeys.secretAccessKey, { mode: 0o600 });
-  const access = ['-ca', to.caFile, '-access-key', testKeys.accessKeyId, '-secret-file', secretFile];
-  await s3dOutput([
-    'admin',
-    'remote',
-    'add',
-    'far',
-    '-endpoint',
-    to.url,
-    ...access,
-    '-config',
-    from.config.file,
-  ]);
+  const flags = await remoteFlags(from.config, to);
+  await s3dOutput(['admin', 'remote', 'add', 'far', ...flags, '-config', from.config.file]);
   const Rules = [
     { Status: 'Enabled' as const, Prefix: '', Destination: { Bucket: `arn:aws:s3:::${Bucket}` } },
   ];
