@@ -1,0 +1,94 @@
+/** A database that one thread has and another one uses. */
+import type { MessagePort } from 'node:worker_threads';
+import { given } from '../../base/given.ts';
+import { Calls, PortClosedError } from '../../base/threads/calls.ts';
+import { abortable } from '../../base/waiting.ts';
+import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
+import * as databaseErrors from '../errors.ts';
+import { UnavailableError, UnknownOutcomeError } from '../errors.ts';
+
+/** A `Database`, or a store with the same calls whose batches have no index. */
+interface Served extends Pick<Database, 'get' | 'scan' | 'timeMs'> {
+  batch(batch: Batch, options?: WriteOptions): Promise<unknown>;
+}
+
+type Offer = Pick<Served, 'get' | 'scan' | 'batch'>;
+
+interface TimeOffer {
+  /** Sets the difference between the database's time and `processMs`. */
+  readonly setTime: (aheadMs: number) => void;
+}
+
+/** Smaller changes of the difference come from rounding. */
+const timeStepMs = 5;
+
+/** Serves a database to the `ThreadDatabase` at the other end of the port, until either side closes. */
+export function serveDatabase(port: MessagePort, database: Served): Pick<Calls, 'close'> {
+  let toldMs = Infinity;
+  const withTime = <T>(result: T): T => {
+    const timeMs = database.timeMs();
+    if (timeMs === undefined) return result;
+    const aheadMs = timeMs - processMs();
+    if (Math.abs(aheadMs - toldMs) > timeStepMs) calls.tell('setTime', (toldMs = aheadMs));
+    return result;
+  };
+  const offer: Offer = {
+    get: (table, key, options) => database.get(table, key, options).then(withTime),
+    scan: (request, options) => database.scan(request, options).then(withTime),
+    batch: (batch, options) => database.batch(batch, options).then(withTime),
+  };
+  const calls = new Calls<TimeOffer>(port, { offer });
+  return withTime(calls);
+}
+
+export class ThreadDatabase implements Database {
+  readonly #calls: Calls<Offer>;
+  #aheadMs: number | undefined;
+
+  constructor(port: MessagePort) {
+    const offer: TimeOffer = { setTime: (aheadMs) => (this.#aheadMs = aheadMs) };
+    this.#calls = new Calls(port, { offer, errors: Object.values(databaseErrors) });
+  }
+
+  get(table: string, key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
+    return read(options, (sent) => this.#calls.call('get', table, key, sent));
+  }
+
+  scan(request: ScanRequest, options?: ReadOptions): Promise<ScanPage> {
+    return read(options, (sent) => this.#calls.call('scan', request, sent));
+  }
+
+  async batch(batch: Batch, { signal, ...options }: WriteOptions = {}): Promise<{ readonly index: number }> {
+    signal?.throwIfAborted();
+    if (this.#calls.isClosed) throw new UnavailableError('the database is closed');
+    try {
+      // A write that has started is always awaited: only its outcome shows whether it was applied.
+      const result = (await this.#calls.call('batch', batch, options)) as
+        { readonly index: number } | undefined;
+      return result ?? { index: 0 };
+    } catch (error) {
+      throw error instanceof PortClosedError ? new UnknownOutcomeError('the database was closed') : error;
+    }
+  }
+
+  timeMs(): number | undefined {
+    return this.#aheadMs === undefined ? undefined : Math.round(processMs() + this.#aheadMs);
+  }
+
+  /** Closes the port. The database stays open. */
+  async close(): Promise<void> {
+    this.#calls.close();
+  }
+}
+
+function read<T>(options: ReadOptions | undefined, call: (sent?: ReadOptions) => Promise<T>): Promise<T> {
+  const sent = options && given({ consistency: options.consistency, deadlineMs: options.deadlineMs });
+  return abortable(options?.signal, () => call(sent)).catch((error: unknown) => {
+    throw error instanceof PortClosedError ? new UnavailableError('the database is closed') : error;
+  });
+}
+
+/** Returns a monotonic time that is the same in all threads. */
+function processMs(): number {
+  return process.uptime() * 1000;
+}
