@@ -3,9 +3,10 @@ import { answerHalfClosed } from '../base/half_closed.ts';
 import type { Logger } from '../base/logger.ts';
 import { TrustedProxies, type ProxySettings } from '../base/proxy/trusted_proxies.ts';
 import { serverNameOptions, type CertificateFor } from '../base/server_names.ts';
+import { ConnectionSpread, type PortSharer } from '../base/threads/connection_spread.ts';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { getRequestListener, type HttpBindings } from '@hono/node-server';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
@@ -26,8 +27,8 @@ interface ServeS3Options {
   readonly host: string;
   /** 0 chooses any free port. */
   readonly port: number;
-  /** Whether other threads listen on the same port. The system then spreads connections over them. Default false. */
-  readonly isShared?: boolean;
+  /** Given if other threads listen on the same port. */
+  readonly sharer?: PortSharer | undefined;
   /** Certificate and private key for HTTPS. Absent: plain HTTP. */
   readonly tls?: TlsIdentity | undefined;
   /** Chooses other certificates by the name that a client asks for. */
@@ -69,6 +70,8 @@ const defaultServerLimits: ServerLimits = {
 
 export interface S3Server {
   readonly port: number;
+  /** Serves a connection that another thread has passed on. */
+  adopt(socket: Socket): void;
   /**
    * Accepts no more connections, waits up to `graceMs` milliseconds for requests in progress, then closes the remaining
    * connections.
@@ -167,6 +170,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
       ),
   });
   proxies?.attach(server);
+  const spread = options.sharer && new ConnectionSpread(server, options.sharer);
   server.timeout = limits.socketIdleMs;
   server.on('checkContinue', (incoming: IncomingMessage, outgoing: ServerResponse) => {
     waiting.add(incoming);
@@ -180,8 +184,8 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
 
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
-    const { port, host, isShared = false } = options;
-    server.listen({ port, host, reusePort: isShared }, () => {
+    const { port, host } = options;
+    server.listen({ port, host, reusePort: spread !== undefined }, () => {
       server.off('error', reject);
       resolve();
     });
@@ -190,6 +194,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
 
   return {
     port: (server.address() as AddressInfo).port,
+    adopt: (socket) => spread?.adopt(socket),
     async close(graceMs) {
       draining = true;
       const closed = new Promise<void>((resolve) => {
@@ -202,7 +207,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
       const idle = setInterval(() => server.closeIdleConnections(), idleCheckMs);
       server.closeIdleConnections();
       const timer = setTimeout(() => connections.destroyAll(), graceMs);
-      await closed;
+      await Promise.all([closed, spread?.close()]);
       clearTimeout(timer);
       clearInterval(idle);
     },

@@ -1,128 +1,105 @@
-/** Program of a thread that serves S3 beside the main thread; see `process/gateway_threads.ts`. */
-import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
+/** Program of a thread that serves S3; see `process/threads/threads.ts`. */
+import type { Socket } from 'node:net';
+import type { MessagePort } from 'node:worker_threads';
+import type { Engine } from '../backend/engine/engine.ts';
+import type { Calls } from '../base/threads/calls.ts';
+import type { S3App } from '../s3/app.ts';
+import type { Health, HealthCheck } from '../s3/middleware/minio_api.ts';
 import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
-import { threadDriver } from '../transport/drivers/threads.ts';
-import { openIdentity } from './certificates/cluster_identity.ts';
-import { OwnDisks } from './disks/own_disks.ts';
+import type { S3Server } from '../s3/server.ts';
+import { ThreadStorage } from '../shards/thread_storage.ts';
 import { openDistributed } from './cluster/distributed.ts';
-import { Settings } from './config/settings.ts';
+import { hostOf } from './config/roles.ts';
+import { replicaThrough, type NearbyReplica } from './database/hosted_replica.ts';
+import { OwnDisks } from './disks/own_disks.ts';
 import { openPublicCertificates } from './gateway/public_certificates.ts';
 import { openQueryApi } from './gateway/query_api.ts';
 import { openUsers } from './gateway/runtime_users.ts';
-import { openS3App, serveClients } from './gateway/s3_listener.ts';
-import { isAddedByThreads, threadMeters } from './metrics/meters.ts';
-import type { ProcessContext } from './process/context.ts';
-import { LogHistory } from './process/diagnostics/log_history.ts';
-import { ProcessDiagnostics } from './process/diagnostics/process_diagnostics.ts';
-import { openTracer } from './process/tracing/open_tracer.ts';
-import { answerMainThread } from './process/diagnostics/thread_link.ts';
-import { openLogger } from './process/logger.ts';
-import { Reloads } from './process/reloads.ts';
-import { Shutdown } from './process/shutdown.ts';
-import { healthOfMainThread } from './process/thread_health.ts';
-import type { FromThread, ThreadStart, ToThread } from './process/thread_messages.ts';
+import { drainMs, openS3App, serveClients } from './gateway/s3_listener.ts';
+import { isAddedByGateways } from './metrics/meters.ts';
+import { sharedReading } from './metrics/reading.ts';
+import type { GatewayHostOffer, GatewayOffer } from './process/threads/offers.ts';
+import { runThread, type RoleContext } from './process/threads/run_thread.ts';
+import type { NearbyNode } from './shard_host/own_node.ts';
 
-/** Interval of the reports to the main thread, which also show that this thread doesn't hang. */
 const reportEveryMs = 1000;
-/** Time limits for running requests, and for all parts, when the process stops. */
-const drainMs = 20_000;
-const closeMs = 25_000;
+/** Time after which a health check fails if the main thread hasn't answered. */
+const healthMs = 10_000;
 
-const main = parentPort;
-if (main === null) throw new Error('this program runs as a thread of s3d');
-const tell = (message: FromThread, ports: MessagePort[] = []): void => main.postMessage(message, ports);
+await runThread({ offer: gateway, addsMetric: isAddedByGateways });
 
-const { name, config, flags, port, certificateHost, peers, diagnosticsPort, identityChanges } =
-  workerData as ThreadStart;
-const log = new LogHistory();
-const logger = openLogger(flags.logLevel, { isShared: true, history: log });
-const shutdown = new Shutdown(logger);
-const reloads = new Reloads(logger);
-const roles = { gateway: true, nodes: [], dbs: [], isWholeStore: false, certificateHost };
-const tracer = await openTracer({ config, roles, logger, shutdown });
-const diagnostics = new ProcessDiagnostics({ config, log, tracer });
-if (diagnosticsPort !== undefined) answerMainThread(diagnosticsPort, diagnostics);
-const meters = threadMeters(name);
-const context: ProcessContext = {
-  meters,
-  flags,
-  config,
-  settings: new Settings(config),
-  roles,
-  identity: await openIdentity(flags, config, { make: false }),
-  logger,
-  tracer,
-  diagnostics,
-  shutdown,
-  clock: Date.now,
-  fatal: (error) => tell({ type: 'failed', error }),
-  onReload: (name, reload) => reloads.add(name, reload),
-  mainThread: {
-    peers: new Set(peers),
-    identityChanges,
-    driver: threadDriver((request) => tell({ type: 'connect', request }, [request.port])),
-  },
-};
-
-const disks = await OwnDisks.check(config, roles);
-const { backend, state, jobs } = await openDistributed(context, { disks, metrics: meters.registry });
-const identities = openUsers(context, state);
-const { credentials } = identities;
-const server = await serveClients(context, {
-  app: openS3App(context, {
-    backend,
-    credentials,
-    queryApi: openQueryApi(context, { identities, backend }),
-    metrics: reportedMetrics(),
-    health: healthOfMainThread(tell),
-    jobs,
-  }),
-  port,
-  tls: config.tls ? await context.identity.certificate(certificateHost) : undefined,
-  certificateFor: await openPublicCertificates(context),
-});
-if (config.tls) {
-  reloads.add('gateway of a thread', async () =>
-    server.reloadCertificates(await context.identity.certificate(certificateHost)),
-  );
-}
-shutdown.add('S3 listener of a thread', () => server.close(drainMs), { drainsRequests: true });
-
-main.on('message', ({ type }: ToThread) => {
-  if (type === 'reload') reloads.request();
-  else if (type === 'metrics') void sendMetrics();
-  else void stop();
-});
-tell({ type: 'ready' });
-
-async function sendMetrics(): Promise<void> {
-  tell({ type: 'metrics', families: await meters.registry.families(isAddedByThreads) });
+function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): GatewayOffer {
+  const { config, roles, shutdown } = ofProcess;
+  // The main thread looks after the shard nodes. This one only uses them.
+  const context = {
+    ...ofProcess,
+    roles: { ...roles, nodes: [], isWholeStore: false, certificateHost: hostOf(roles, config) },
+  };
+  const nodes = { ids: roles.nodes.map(({ id }) => id), current: new Map<number, NearbyNode>() };
+  const replicas = new Map<number, NearbyReplica>();
+  let app: S3App | undefined;
+  let server: S3Server | undefined;
+  return {
+    useNode: (id: number, port: MessagePort) =>
+      void nodes.current.set(id, { store: new ThreadStorage(port) }),
+    useReplica: (access) => void replicas.set(access.id, replicaThrough(access)),
+    open: async () => {
+      const { backend, state, jobs } = await openDistributed(context, {
+        disks: await OwnDisks.check(config, { nodes: [], dbs: [] }),
+        nodes,
+        databases: { ids: [...replicas.keys()], current: replicas },
+        metrics: context.meters.registry,
+      });
+      const identities = openUsers(context, state);
+      app = openS3App(context, {
+        backend,
+        credentials: identities.credentials,
+        queryApi: openQueryApi(context, { identities, backend }),
+        metrics: reportedMetrics(context, { main, backend }),
+        health: healthOf(main),
+        jobs,
+      });
+    },
+    listen: async (place) => {
+      if (app === undefined) throw new Error('the gateway is not open');
+      const pass = (socket: Socket, to: number): void => {
+        main.tell('pass', socket, to);
+        // A socket can move only until its first byte is read.
+        main.flush();
+      };
+      const certificateFor = await openPublicCertificates(context);
+      const listening = await serveClients(context, { app, certificateFor, sharer: { ...place, pass } });
+      server = listening;
+      shutdown.add('S3 listener of a thread', () => listening.close(drainMs), { drainsRequests: true });
+    },
+    adopt: (socket) => server?.adopt(socket),
+  };
 }
 
-async function stop(): Promise<void> {
-  reloads.close();
-  await shutdown.close(closeMs);
-  logger.flush();
-  process.exit();
-}
-
-/** Returns metrics that the main thread counts, since Prometheus asks it. */
-function reportedMetrics(): S3Metrics {
+/** Returns metrics that the main thread counts, because it records the history. */
+function reportedMetrics(
+  { shutdown }: RoleContext,
+  { main, backend }: { readonly main: Calls<GatewayHostOffer>; readonly backend: Engine },
+): S3Metrics {
   let started = 0;
   let finished: RequestObservation[] = [];
   const report = (): void => {
-    tell({ type: 'requests', started, finished, content: backend.content.stats() });
+    main.tell('report', { started, finished, content: backend.content.stats() });
     started = 0;
     finished = [];
   };
   setInterval(report, reportEveryMs).unref();
   shutdown.add('metrics of a thread', async () => report());
   return {
-    requestStarted: () => {
-      started += 1;
-    },
-    requestFinished: (request) => {
-      finished.push(request);
-    },
+    requestStarted: () => void (started += 1),
+    requestFinished: (request) => void finished.push(request),
   };
+}
+
+/** A check that throws has failed; `/health` shows its error. */
+function healthOf(main: Calls<GatewayHostOffer>): Health {
+  const reading = (check: HealthCheck): (() => Promise<boolean | undefined>) =>
+    sharedReading(() => main.call('health', check), { waitMs: healthMs });
+  const readings = { ready: reading('ready'), write: reading('write') };
+  return async (check) => (await readings[check]()) === true;
 }

@@ -1,10 +1,10 @@
-import type { MessagePort } from 'node:worker_threads';
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { errorOf, fieldsOf, type ErrorFields, type ErrorKinds } from './errors.ts';
 import { StreamReader, StreamSender } from './streams.ts';
 import { Packer, unpack } from './values.ts';
 
 /** An object of functions that one thread offers to another. */
-type Functions<Offer> = Record<keyof Offer, (...args: never[]) => unknown>;
+export type Functions<Offer> = Record<keyof Offer, (...args: never[]) => unknown>;
 
 const kinds = {
   call: 0,
@@ -42,6 +42,8 @@ interface CallsOptions {
   /** Functions that the other side may call. */
   readonly offer?: object;
   readonly errors?: ErrorKinds;
+  /** Makes the error for calls and streams that end with the port. Default: a PortClosedError. */
+  readonly closedError?: () => Error;
   readonly onClose?: () => void;
 }
 
@@ -85,7 +87,7 @@ export class Calls<Other extends Functions<Other> = object> {
     name: Name,
     ...args: Parameters<Other[Name]>
   ): Promise<Awaited<ReturnType<Other[Name]>>> {
-    if (this.#isClosed) return Promise.reject(new PortClosedError());
+    if (this.#isClosed) return Promise.reject(this.#closedError());
     const id = ++this.#lastId;
     this.#send([kinds.call, id, name, args.map(this.#packer.pack)]);
     const answer = Promise.withResolvers<unknown>();
@@ -104,13 +106,27 @@ export class Calls<Other extends Functions<Other> = object> {
     if (!this.#isClosed) this.#send([kinds.notice, ++this.#lastId, name, args.map(this.#packer.pack)]);
   }
 
+  /** Resolves when the calls that were made so far have ended. */
+  async answered(): Promise<void> {
+    await Promise.allSettled([...this.#waiting.values()].map(({ promise }) => promise));
+  }
+
+  /** Sends what was said so far, without waiting for the end of the turn. */
+  readonly flush = (): void => {
+    const items = this.#items;
+    if (items.length === 0) return;
+    this.#items = [];
+    const { gathered, moved } = this.#packer.finish();
+    this.#port.postMessage([items, gathered] satisfies Message, moved);
+  };
+
   /** Sends what was said so far, and ends all calls and streams on both sides. */
   close(): void {
     if (this.#isClosed) return;
-    this.#flush();
+    this.flush();
     this.#isClosed = true;
     this.#port.close();
-    const error = new PortClosedError();
+    const error = this.#closedError();
     for (const answer of this.#waiting.values()) answer.reject(error);
     for (const controller of this.#aborts.values()) controller.abort(error);
     for (const sender of this.#senders.values()) sender.cancel();
@@ -118,17 +134,13 @@ export class Calls<Other extends Functions<Other> = object> {
     this.#options.onClose?.();
   }
 
-  #send(item: Item): void {
-    if (!this.#isClosed && this.#items.push(item) === 1) setImmediate(this.#flush);
+  #closedError(): Error {
+    return this.#options.closedError?.() ?? new PortClosedError();
   }
 
-  readonly #flush = (): void => {
-    const items = this.#items;
-    if (items.length === 0) return;
-    this.#items = [];
-    const { gathered, moved } = this.#packer.finish();
-    this.#port.postMessage([items, gathered] satisfies Message, moved);
-  };
+  #send(item: Item): void {
+    if (!this.#isClosed && this.#items.push(item) === 1) setImmediate(this.flush);
+  }
 
   #receive(item: Item, gathered: ArrayBuffer | undefined): void {
     const { errors = [] } = this.#options;
@@ -226,6 +238,13 @@ export class Calls<Other extends Functions<Other> = object> {
     this.#readers.set(id, reader);
     return reader;
   };
+}
+
+/** Opens a channel, gives one of its ends away, and returns the other. */
+export function newPort(give: (port: MessagePort) => void): MessagePort {
+  const { port1, port2 } = new MessageChannel();
+  give(port2);
+  return port1;
 }
 
 function take<T>(map: Map<number, T>, id: number): T | undefined {

@@ -21,7 +21,7 @@ import { startLines } from './start_lines.ts';
 import type { Flags } from '../../server/config/flags.ts';
 import { expiryMetric, watchExpiry } from '../../server/certificates/expiry.ts';
 import { openIdentity } from '../../server/certificates/cluster_identity.ts';
-import { GatewayThreads } from '../../server/process/gateway_threads.ts';
+import { Threads } from '../../server/process/threads/threads.ts';
 import { releaseIdleMemory } from '../../server/process/idle_memory.ts';
 import { Reloads } from '../../server/process/reloads.ts';
 import { SharedThread } from '../../shards/store/disk_pace.ts';
@@ -50,8 +50,12 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   requireMovedMetadata(config, roles);
   const disks = await OwnDisks.check(config, roles);
   const unused = requireUsedTables(config, roles);
+  const plan = {
+    gateways: roles.gateway && !flags.shardsOnly ? config.gateways : 1,
+    diskThreads: roles.nodes.length,
+  };
   const log = new LogHistory();
-  const logger = openLogger(flags.logLevel, { isShared: config.gateways > 1, history: log });
+  const logger = openLogger(flags.logLevel, { isShared: plan.gateways > 1, history: log });
   for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);
   if (unused !== undefined) logger.warn({ backend: config.backend }, unused);
   if (flags.oldVariables.length > 0) {
@@ -75,7 +79,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
       await ballast.drop();
       const tracer = await openTracer({ config, roles, logger, shutdown });
       const meters = await processMeters(config);
-      const context: ProcessContext = {
+      const ofThread: ProcessContext = {
         meters,
         flags,
         config,
@@ -92,8 +96,8 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
         sharedThread: new SharedThread(),
         fatal: ending.resolve,
         onReload: (name, reload) => reloads.add(name, reload),
-        threads: flags.shardsOnly ? undefined : GatewayThreads.of(config, roles),
       };
+      const context = { ...ofThread, threads: plan.gateways > 1 ? new Threads(ofThread, plan) : undefined };
       const addresses = await start(context, { disks, metrics: meters.registry });
       const stopWatching = watchExpiry(context.identity.used, context);
       shutdown.add('certificate watch', async () => stopWatching());
@@ -166,7 +170,7 @@ async function start(
       startDistributed(context, { ...parts, databases }),
     );
   }
-  const database = [...databases.current.values()][0]?.server;
+  const database = [...databases.current.values()][0]?.local;
   if (database === undefined) throw new Error('no database was chosen');
   const url = `https://${formatAddress(database)}`;
   const count = database.status().replica_list?.replicas.length ?? config.db.length;

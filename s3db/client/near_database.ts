@@ -62,7 +62,7 @@ export class NearDatabase implements Database {
       database: Database | NearReplica,
       left: WriteOptions,
     ): Promise<{ readonly index: number }> => {
-      if (requestId === undefined && 'newRequestId' in database) {
+      if (requestId === undefined && 'newRequestId' in database && this.#options.hasOthers?.() !== false) {
         const minted = await database.newRequestId(left.deadlineMs);
         if (isSent) throw new UnavailableError('another replica was asked meanwhile');
         requestId = minted;

@@ -6,13 +6,15 @@ import { abortable } from '../../base/waiting.ts';
 import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
 import * as databaseErrors from '../errors.ts';
 import { UnavailableError, UnknownOutcomeError } from '../errors.ts';
+import type { NearReplica } from './near_database.ts';
 
 /** A `Database`, or a store with the same calls whose batches have no index. */
 interface Served extends Pick<Database, 'get' | 'scan' | 'timeMs'> {
   batch(batch: Batch, options?: WriteOptions): Promise<unknown>;
+  newRequestId?: NearReplica['newRequestId'];
 }
 
-type Offer = Pick<Served, 'get' | 'scan' | 'batch'>;
+type Offer = Required<Omit<Served, 'timeMs'>>;
 
 interface TimeOffer {
   /** Sets the difference between the database's time and `processMs`. */
@@ -35,13 +37,17 @@ export function serveDatabase(port: MessagePort, database: Served): Pick<Calls, 
   const offer: Offer = {
     get: (table, key, options) => database.get(table, key, options).then(withTime),
     scan: (request, options) => database.scan(request, options).then(withTime),
+    newRequestId: async (timeoutMs) => {
+      if (database.newRequestId === undefined) throw new TypeError('only a replica makes request IDs');
+      return database.newRequestId(timeoutMs);
+    },
     batch: (batch, options) => database.batch(batch, options).then(withTime),
   };
   const calls = new Calls<TimeOffer>(port, { offer });
   return withTime(calls);
 }
 
-export class ThreadDatabase implements Database {
+export class ThreadDatabase implements NearReplica {
   readonly #calls: Calls<Offer>;
   #aheadMs: number | undefined;
 
@@ -69,6 +75,10 @@ export class ThreadDatabase implements Database {
     } catch (error) {
       throw error instanceof PortClosedError ? new UnknownOutcomeError('the database was closed') : error;
     }
+  }
+
+  newRequestId(timeoutMs?: number): Promise<string> {
+    return read(undefined, () => this.#calls.call('newRequestId', timeoutMs));
   }
 
   timeMs(): number | undefined {

@@ -13,7 +13,7 @@ export class OnlyCopyDamagedError extends Error {
   override readonly name = 'OnlyCopyDamagedError';
 }
 
-const kinds = [
+export const damageKinds = [
   ForgottenEntriesError,
   IdentityDamagedError,
   LevelDamagedError,
@@ -43,6 +43,6 @@ function isIoError(error: unknown): boolean {
  */
 export function isDamage(error: unknown): boolean {
   return causesOf(error).some(
-    (cause) => kinds.some((kind) => cause instanceof kind) || hasCode(cause, 'LEVEL_CORRUPTION'),
+    (cause) => damageKinds.some((kind) => cause instanceof kind) || hasCode(cause, 'LEVEL_CORRUPTION'),
   );
 }

@@ -6,17 +6,12 @@ import type { GlobalState } from '../../backend/global_state.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { JobBoard } from '../gateway/job_board.ts';
 import { sharedReading } from '../metrics/reading.ts';
-import type { OwnNode } from '../shard_host/shard_nodes.ts';
+import type { OwnNode } from '../shard_host/own_node.ts';
 
 /** Keeps the jobs of this process's shard nodes on the board while their disks are in service. */
 export function addNodeJobs(jobs: JobBoard, own: InService<OwnNode>): void {
-  own.accompany('jobs of the shard nodes', ({ node: { id: node }, upkeep: { scrubber, compaction } }) => {
-    const progress = sharedReading(async () => {
-      const { checkedBytes, totalBytes } = await scrubber.status();
-      const left = totalBytes - checkedBytes;
-      return left === 0 ? {} : { left, share: checkedBytes / totalBytes };
-    });
-    const removers = [jobs.add(scrubber.job, { node, progress }), jobs.add(compaction, { node })];
+  own.accompany('jobs of the shard nodes', (node) => {
+    const removers = node.jobs.map(({ job, ...more }) => jobs.add(job, { node: node.id, ...more }));
     return async () => removers.forEach((remove) => remove());
   });
 }

@@ -14,7 +14,6 @@ import { hasRepairs } from '../../backend/distributed/repair/repair_rows.ts';
 import { scanProgress, scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { essential } from '../../s3db/database.ts';
-import { UnavailableError } from '../../s3db/errors.ts';
 import { askScrub } from '../../shards/scrub_protocol.ts';
 import { ShardClient } from '../../shards/shard_client.ts';
 import { automaticScrubRate } from '../../shards/store/scrubber.ts';
@@ -22,32 +21,13 @@ import { rateOr } from '../config/units.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { LiveNodes } from './live_nodes.ts';
-import type { OwnNode } from '../shard_host/shard_nodes.ts';
+import type { OwnNode } from '../shard_host/own_node.ts';
 
 interface MaintenanceParts {
   readonly state: GlobalState;
   readonly nodes: Pick<LiveNodes, 'members'>;
   readonly own: InService<OwnNode>;
   readonly registry: Pick<MemberRegistry, 'current'>;
-}
-
-/** Makes the scrubbers of this process's nodes obey the order in the metadata. They don't scrub before. */
-export function followScrubOrder(
-  { logger }: ProcessContext,
-  { state, own }: Pick<MaintenanceParts, 'state' | 'own'>,
-): void {
-  own.accompany('the order for scrubs', ({ upkeep }) => {
-    upkeep.scrubber.follow(() =>
-      readScrubOrder(state).catch((error: unknown) => {
-        // Other parts report a database that is away.
-        logger[error instanceof UnavailableError ? 'debug' : 'warn'](
-          { err: error },
-          'could not read whether scrubbing is paused; will retry',
-        );
-        return undefined;
-      }),
-    );
-  });
 }
 
 /** Returns the functions with which the admin listener shows and steers the background work of a cluster. */
@@ -61,7 +41,7 @@ export function clusterMaintenance(context: ProcessContext, parts: MaintenancePa
       const status =
         storage instanceof ShardClient
           ? await askScrub(storage.peer)
-          : await own.current.get(id)?.upkeep.scrubber.report();
+          : await own.current.get(id)?.scrubStatus();
       return { id, ...(status ?? { state: 'unsupported' }) };
     } catch (error) {
       logger.info({ err: error, node: id }, 'a node did not tell the state of its scrub');

@@ -4,6 +4,7 @@ import type { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { addNodeJobs, linkClusterJobs } from './cluster_jobs.ts';
 import { JobBoard } from '../gateway/job_board.ts';
 import { systemClock } from '../../base/clock.ts';
+import { newPort } from '../../base/threads/calls.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
@@ -19,15 +20,16 @@ import type { Config } from '../config/config.ts';
 import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
 import { publishDirectories, viewDirectories } from '../disks/directory_rows.ts';
 import { DiskOrders } from '../disks/disk_orders.ts';
-import type { InService } from '../disks/in_service.ts';
+import type { InService, Nearby } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
 import { ownDiskReplacer } from '../disks/replace_own_disk.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
-import { connectDatabase, type ConnectedDatabase, type OwnReplica } from '../database/databases.ts';
+import { connectDatabase, type ConnectedDatabase } from '../database/databases.ts';
+import type { NearbyReplica, OwnReplica } from '../database/hosted_replica.ts';
 import { StoppingDatabase } from '../database/stopping_database.ts';
 import { clusterControl } from './cluster_control.ts';
-import { clusterMaintenance, followScrubOrder } from './cluster_maintenance.ts';
+import { clusterMaintenance } from './cluster_maintenance.ts';
 import { joinEndpoint } from './join_endpoint.ts';
 import { distributedView } from './distributed_view.ts';
 import { contentOptions, superviseContent } from '../gateway/content.ts';
@@ -42,9 +44,8 @@ import type { ReadUsages } from '../gateway/quotas.ts';
 import type { GatewayReplication } from '../gateway/replication.ts';
 import { startRepair } from './repair.ts';
 import { viewFailedDisks } from './failed_disks_view.ts';
-import { watchDamage } from '../shard_host/damage_reports.ts';
-import { keepPositions } from '../shard_host/node_positions.ts';
-import { openOwnNodes, type OwnNode } from '../shard_host/shard_nodes.ts';
+import type { NearbyNode, OwnNode } from '../shard_host/own_node.ts';
+import { openOwnNodes } from '../shard_host/own_nodes.ts';
 import { LiveNodes } from './live_nodes.ts';
 import { openMembership } from './membership.ts';
 import { startTolerance } from './tolerance_line.ts';
@@ -72,8 +73,9 @@ export interface DistributedParts {
 /** Parts of the process that exist before the backend. */
 interface ProcessParts {
   readonly disks: OwnDisks;
-  /** Absent in a thread that runs only a gateway. */
-  readonly databases?: InService<OwnReplica>;
+  readonly databases: Nearby<NearbyReplica>;
+  /** Given in a gateway thread, which opens no shard nodes itself. */
+  readonly nodes?: Nearby<NearbyNode>;
   readonly metrics: Registry;
 }
 
@@ -87,7 +89,7 @@ export async function openDistributed(
   const { disks, databases, metrics } = process;
   const { config, settings, roles, shutdown, logger, clock } = context;
   const own = await openOwnNodes(context, disks);
-  const nodes = await LiveNodes.open(context, own);
+  const nodes = await LiveNodes.open(context, process.nodes ?? own);
   const database = usesPostgres(config)
     ? await import('../database/postgres.ts').then((module) => module.connectPostgres(context, metrics))
     : await connectDatabase(context, databases);
@@ -101,8 +103,8 @@ export async function openDistributed(
   jobs.follow(state);
   shutdown.add('orders for jobs', () => jobs.close());
   addNodeJobs(jobs, own);
-  keepPositions(context, { state, own });
-  followScrubOrder(context, { state, own });
+  // Parts are closed in reverse order, so this comes before everything that writes to the nodes.
+  own.accompany('metadata of the shard nodes', (node) => node.follow(state));
   publishFailedDisks(context, { state, disks });
   const [first] = roles.nodes;
   const holder = roles.isWholeStore || first === undefined ? 'gateway' : `gateway-${first.id}`;
@@ -164,7 +166,6 @@ export async function openDistributed(
   const storedSettings = await StoredSettings.open(context, state);
   if (context.mainThread === undefined)
     startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
-  watchDamage(context, { state, own });
   return {
     backend,
     remotes,
@@ -198,7 +199,7 @@ function epochTimes(config: Config): { rollMs: number; leaseMs: number; lingerMs
 /** Opens the distributed backend and starts the gateway. */
 export async function startDistributed(
   context: ProcessContext,
-  process: ProcessParts,
+  process: ProcessParts & { readonly databases: InService<OwnReplica> },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, shutdown, logger, clock, identity } = context;
   const { disks, metrics: registry } = process;
@@ -284,6 +285,14 @@ export async function startDistributed(
     migration,
     replication,
     storedSettings,
+    shareStorage: (thread) => {
+      own.accompany('shard nodes of a thread', ({ id, serve }) => {
+        thread.tell('useNode', id, newPort(serve));
+      });
+      process.databases.accompany('replicas of a thread', ({ connect }) => {
+        if (connect !== undefined) thread.tell('useReplica', connect());
+      });
+    },
     join: joinEndpoint(context, members, database.replicas),
   });
   return { url, lines: [...lines, await startTolerance(sources, await view.failedDisks())] };

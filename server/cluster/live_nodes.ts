@@ -5,12 +5,11 @@ import type { DialedPeer } from '../../transport/peer.ts';
 import { ShardClient } from '../../shards/shard_client.ts';
 import { StoreClosedError } from '../../shards/errors.ts';
 import type { ShardStorage } from '../../shards/shard_storage.ts';
-import type { ShardStore } from '../../shards/store/shard_store.ts';
-import type { InService } from '../disks/in_service.ts';
+import type { Nearby } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedStorage } from '../process/tracing/traced_ports.ts';
 import { dial } from '../process/dial.ts';
-import type { OwnNode } from '../shard_host/shard_nodes.ts';
+import type { NearbyNode } from '../shard_host/own_node.ts';
 import { repairDriver, transportDriver } from '../process/transport_driver.ts';
 import { trustedAuthority, type TrustedAuthority } from '../process/trusted_authority.ts';
 import { PeerOnDemand } from './peer_on_demand.ts';
@@ -35,7 +34,7 @@ interface Connection {
  */
 export class LiveNodes {
   readonly #context: ProcessContext;
-  readonly #own: InService<OwnNode>;
+  readonly #own: Nearby<NearbyNode>;
   readonly #authority: TrustedAuthority;
   readonly #connections = new Map<number, Connection>();
   #nodes: readonly ShardNode[] = [];
@@ -43,14 +42,14 @@ export class LiveNodes {
 
   private constructor(
     context: ProcessContext,
-    parts: { readonly own: InService<OwnNode>; readonly authority: TrustedAuthority },
+    parts: { readonly own: Nearby<NearbyNode>; readonly authority: TrustedAuthority },
   ) {
     this.#context = context;
     this.#own = parts.own;
     this.#authority = parts.authority;
   }
 
-  static async open(context: ProcessContext, own: InService<OwnNode>): Promise<LiveNodes> {
+  static async open(context: ProcessContext, own: Nearby<NearbyNode>): Promise<LiveNodes> {
     const authority = await trustedAuthority(context, 'shard nodes');
     const nodes = new LiveNodes(context, { own, authority });
     context.shutdown.add('connections to shard nodes', () => nodes.close());
@@ -102,7 +101,7 @@ export class LiveNodes {
     const { id, host, weight } = member;
     const shown = { id, host, weight, emptying: !takesShards(member) };
     if (this.#own.ids.includes(id)) {
-      const store = (): ShardStore | undefined => this.#own.current.get(id)?.store;
+      const store = (): NearbyNode['store'] | undefined => this.#own.current.get(id)?.store;
       const storage = currentStorage(store);
       return {
         ...shown,
@@ -182,7 +181,7 @@ function currentStorage(store: () => ShardStorage | undefined): ShardStorage {
   };
 }
 
-function isWorking(store: ShardStore | undefined): boolean {
+function isWorking(store: NearbyNode['store'] | undefined): boolean {
   return store !== undefined && store.failure === undefined;
 }
 

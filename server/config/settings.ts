@@ -9,7 +9,7 @@ import { configSchema } from './schema.ts';
 /** The config that is in effect: that of the file, with the values that were set at run time. */
 export class Settings {
   readonly fromFile: Config;
-  readonly #listeners: ((config: Config) => void)[] = [];
+  readonly #listeners = new Set<(config: Config) => void>();
   #current: Config;
   #ignored: ReadonlyMap<string, string> = new Map();
 
@@ -27,9 +27,10 @@ export class Settings {
     return this.#ignored;
   }
 
-  /** Registers a function that is called after each change. */
-  onChange(listener: (config: Config) => void): void {
-    this.#listeners.push(listener);
+  /** Registers a function that is called after each change, until the signal aborts. */
+  onChange(listener: (config: Config) => void, signal?: AbortSignal): void {
+    this.#listeners.add(listener);
+    signal?.addEventListener('abort', () => this.#listeners.delete(listener));
   }
 
   use(config: Config, ignored = this.#ignored): void {

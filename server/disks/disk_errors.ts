@@ -1,8 +1,10 @@
 import { causesOf, joinMessages } from '../../base/error_causes.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
+import type { ErrorKinds } from '../../base/threads/errors.ts';
+import { InvariantError } from '../../s3db/raft/invariant.ts';
 import { RetiredError, SupersededError } from '../../s3db/cluster/bootstrap.ts';
-import { isDamage } from '../../s3db/replica/damage.ts';
+import { damageKinds, isDamage } from '../../s3db/replica/damage.ts';
 import { ShardStoreError } from '../../shards/errors.ts';
 import { DiskStalledError, WalError } from '../../wal/errors.ts';
 import { CertificateError } from '../certificates/errors.ts';
@@ -30,13 +32,19 @@ export class ProbeFailedError extends DiskFailedError {
   }
 }
 
+/** The classes by which failures are judged, so an error must keep them on its way from a storage thread. */
+export const diskErrorKinds: ErrorKinds = [
+  ...[UsageError, CertificateError, DirectoryLockedError, InvariantError, RetiredError, SupersededError],
+  ...[DiskFailedError, ReopeningNeededError, WalError, DiskStalledError, ShardStoreError, ...damageKinds],
+];
+
 /**
  * Returns whether an error concerns only one directory. Wrong settings, ports, certificates and failed assertions concern
  * the whole process, which then ends.
  */
 export function isDiskError(error: unknown): boolean {
   const chain = causesOf(error);
-  const has = (...kinds: readonly (abstract new (...args: never[]) => Error)[]): boolean =>
+  const has = (...kinds: ErrorKinds): boolean =>
     chain.some((one) => kinds.some((kind) => one instanceof kind));
   if (has(UsageError, CertificateError, DirectoryLockedError)) return false;
   // An old disk has come back after its replica was replaced.

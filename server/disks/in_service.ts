@@ -9,6 +9,9 @@ interface Companion<Part> {
   readonly running: Map<number, Stop | undefined>;
 }
 
+/** The parts of this process, for those who only use them. */
+export type Nearby<Part> = Pick<InService<Part>, 'ids' | 'current'>;
+
 /** The shard nodes, or the replicas, of this process that are in service now. They come and go with their disks. */
 export class InService<Part> {
   /** IDs of all that the process runs, in service or not. */

@@ -101,8 +101,7 @@ export class OwnDisks {
     const ids = members.map(({ id }) => id);
     this.#directories = this.#directories.filter((one) => one.role !== role || ids.includes(one.id));
     // A gateway can serve many requests without this process's disks, so none of them may block its thread.
-    if (context.roles.gateway)
-      isolateDisks({ onSharedLibrary: (reason) => context.logger.warn({ reason }, sharedLibrary) });
+    if (context.roles.gateway) isolateLevel(context.logger);
     const parts = new InService<Part>(ids, context);
     const failure = Promise.withResolvers<never>();
     let fatal: (error: Error) => void = failure.reject;
@@ -113,11 +112,9 @@ export class OwnDisks {
       const supervisor: Supervisor<Part> = new Supervisor({
         directory,
         isEssential,
-        open: async ({ fail, ...session }) => {
+        open: async (session) => {
           if (supervisor.error !== undefined) await this.beforeReopening();
-          const onReload: ProcessContext['onReload'] = (name, reload) =>
-            context.onReload(name, async () => (session.signal.aborted ? undefined : reload()));
-          return open({ ...context, ...session, fatal: fail, onReload, isEssential }, member);
+          return open(diskContext(context, { session, isEssential }), member);
         },
         enter: (part) => parts.enter(member.id, part),
         onChange: () => this.#changed(fatal),
@@ -153,6 +150,23 @@ export class OwnDisks {
     const error = all.every((one) => one?.problem?.state === 'missing') ? all[0]?.error : undefined;
     if (error !== undefined) fatal(error);
   }
+}
+
+/** Keeps LevelDB from blocking this thread when a disk hangs. */
+export function isolateLevel(logger: ProcessContext['logger']): void {
+  isolateDisks({ onSharedLibrary: (reason) => logger.warn({ reason }, sharedLibrary) });
+}
+
+export function diskContext(
+  context: ProcessContext,
+  {
+    session: { fail, ...session },
+    isEssential,
+  }: { readonly session: Session; readonly isEssential: boolean },
+): DiskContext {
+  const onReload: ProcessContext['onReload'] = (name, reload) =>
+    context.onReload(name, async () => (session.signal.aborted ? undefined : reload()));
+  return { ...context, ...session, fatal: fail, onReload, isEssential };
 }
 
 /** Returns whether the directory has the only copy of the metadata, without which nothing can be served. */

@@ -25,6 +25,7 @@ import { toCredential } from '../process/credentials.ts';
 import { clientTrust } from '../certificates/client_trust.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { StopNotice } from '../process/stop_notice.ts';
+import type { GatewayHost } from '../process/threads/threads.ts';
 import { readVersion } from '../version.ts';
 import { DeclaredState } from './declared_state.ts';
 import { recordHistory } from './history.ts';
@@ -37,12 +38,9 @@ import { openQueryApi } from './query_api.ts';
 import type { ReadUsages } from './quotas.ts';
 import { replicationMetrics, type GatewayReplication } from './replication.ts';
 import { openUsers } from './runtime_users.ts';
-import { openS3App, serveClients } from './s3_listener.ts';
+import { drainMs, openS3App, serveClients } from './s3_listener.ts';
 import { connectionControl } from './stored_connections.ts';
 import type { StoredSettings } from './stored_settings.ts';
-
-/** Maximum time for running requests to finish when the process stops. */
-const drainMs = 20_000;
 
 /**
  * Starts the S3 listener and the admin listener for a backend.
@@ -65,6 +63,7 @@ export async function startGateway(
     readonly remotes: RemoteControl | undefined;
     readonly jobs: JobBoard;
     readonly storedSettings: StoredSettings;
+    readonly shareStorage?: GatewayHost['shareStorage'];
   },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
@@ -199,39 +198,25 @@ export async function startGateway(
   shutdown.add('admin listener', () => admin.close());
   shutdown.add('streams of diagnostics', async () => context.diagnostics?.close());
 
-  const reloadCertificatesOf = (secured: readonly Pick<typeof admin, 'reloadCertificates'>[]): void => {
-    if (certificate === undefined) return;
-    onReload('gateway', async () => {
-      const next = await identity.certificate(host);
-      for (const listener of secured) listener.reloadCertificates(next);
-    });
-  };
+  if (isAdminSecure)
+    onReload('gateway', async () => admin.reloadCertificates(await identity.certificate(host)));
   const adminUrl = `${isAdminSecure ? 'https' : 'http'}://${formatAddress({ host: config.host, port: admin.port })}`;
   // Shard nodes need the rest of a gateway, because they take part in repair and report their health.
-  if (context.flags.shardsOnly) {
-    reloadCertificatesOf([admin]);
-    return { url: adminUrl, lines: [`admin ${adminUrl}`] };
-  }
+  if (context.flags.shardsOnly) return { url: adminUrl, lines: [`admin ${adminUrl}`] };
 
   await declared.start({ s3: app, directory, state, view: served.view });
-  const server = await serveClients(context, {
-    app,
-    port,
-    tls: config.tls ? certificate : undefined,
-    certificateFor,
-  });
+  const server = await (threads?.serveClients({ metrics, health, shareStorage: served.shareStorage }) ??
+    serveClients(context, { app, certificateFor }));
   s3App = app;
   shutdown.add(
     'S3 listener',
     async () => {
       await notice.announce();
       s3App = undefined;
-      await Promise.all([server.close(drainMs), threads?.stop()]);
+      await server.close(drainMs);
     },
     { drainsRequests: true },
   );
-  reloadCertificatesOf(config.tls ? [server, admin] : [admin]);
-  await threads?.start(context, { port: server.port, certificateHost: host, metrics, health });
 
   const scheme = config.tls ? 'https' : 'http';
   const url = `${scheme}://${formatAddress({ host: config.host, port: server.port })}`;

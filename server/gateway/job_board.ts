@@ -17,7 +17,16 @@ const pollMs = 5000;
 /** Pause after a failed read while jobs wait for their first order. */
 const firstRetryMs = 500;
 
-type ReadProgress = () => Promise<JobProgress | undefined>;
+/** A `Job`, or the mirror of one that another thread runs. */
+export interface BoardJob extends Pick<Job, 'isPaused' | 'setPaused' | 'runNow' | 'status'> {
+  readonly options: Pick<Job['options'], 'name' | 'scope'> & {
+    readonly neverPauses?: string | undefined;
+    readonly pauseRisk?: string | undefined;
+    readonly interval?: object | undefined;
+  };
+}
+
+export type ReadProgress = () => Promise<JobProgress | undefined>;
 
 /** Progress and controls of a job that are kept in the metadata instead of in the job. */
 export interface JobLink {
@@ -38,7 +47,7 @@ export interface JobLink {
  */
 export class JobBoard implements JobControl {
   readonly #logger: Logger;
-  readonly #jobs = new Map<Job, { readonly node?: number; readonly progress?: ReadProgress }>();
+  readonly #jobs = new Map<BoardJob, { readonly node?: number; readonly progress?: ReadProgress }>();
   readonly #links = new Map<string, JobLink & { readonly isPaused: () => Promise<boolean | undefined> }>();
   readonly #loop: WorkLoop;
   readonly #clock: Clock;
@@ -64,7 +73,7 @@ export class JobBoard implements JobControl {
   }
 
   /** Adds a job before it starts. Returns the function that removes it. */
-  readonly add = (job: Job, own: { readonly node?: number; readonly progress?: ReadProgress } = {}) => {
+  readonly add = (job: BoardJob, own: { readonly node?: number; readonly progress?: ReadProgress } = {}) => {
     this.#jobs.set(job, own);
     job.setPaused(this.#orders?.paused.has(job.options.name));
     return (): void => void this.#jobs.delete(job);
@@ -176,7 +185,7 @@ export class JobBoard implements JobControl {
     await this.#refresh();
   }
 
-  async #elsewhere({ options: { name, scope } }: Job): Promise<JobElsewhere> {
+  async #elsewhere({ options: { name, scope } }: BoardJob): Promise<JobElsewhere> {
     if (scope !== 'store') return {};
     return jobElsewhere(name, { reports: (await this.#reports?.()) ?? [], nowMs: this.#clock.nowMs() });
   }

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
 import type { CertificateFor } from '../../base/server_names.ts';
+import type { PortSharer } from '../../base/threads/connection_spread.ts';
 import type { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { AccessLog } from '../../s3/access_log/access_log.ts';
 import { createS3App, type S3App } from '../../s3/app.ts';
@@ -9,11 +10,15 @@ import type { Health } from '../../s3/middleware/minio_api.ts';
 import type { S3Metrics } from '../../s3/observe.ts';
 import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';
 import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
+import { hostOf } from '../config/roles.ts';
 import { accessLogMetrics } from '../metrics/backlogs.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import type { JobBoard } from './job_board.ts';
 import { notificationTypes } from './notifications.ts';
+
+/** Maximum time for running requests to finish when the process stops. */
+export const drainMs = 20_000;
 
 /** Creates the S3 API of a thread, with its access log. Call it before the listeners that use the API are opened. */
 export function openS3App(
@@ -74,36 +79,27 @@ export function openS3App(
   });
 }
 
-/** Serves S3 to clients. The caller closes the server, and gives it new certificates. */
+/** Serves S3 to clients on this thread. The caller closes the server. */
 export async function serveClients(
   context: ProcessContext,
   gateway: {
     readonly app: S3App;
-    readonly port: number;
-    /** Certificate for HTTPS. Undefined: plain HTTP. */
-    readonly tls: TlsIdentity | undefined;
     /** Chooses among the certificates of `[tls]`. */
     readonly certificateFor: CertificateFor | undefined;
+    readonly sharer?: PortSharer;
   },
 ): Promise<S3Server> {
-  const { config, logger, threads } = context;
-  const { app, port, tls, certificateFor } = gateway;
-  const isShared = config.gateways > 1;
-  return openListeners(config, [s3Listener(config)], () =>
-    listenAny({ host: config.host, bind: config.bind, port }, async (address) => {
+  const { config, roles, identity, logger } = context;
+  const { port, proxy } = config;
+  const certificate = (): Promise<TlsIdentity> => identity.certificate(hostOf(roles, config));
+  const tls = config.tls ? await certificate() : undefined;
+  const server = await openListeners(config, [s3Listener(config)], () =>
+    listenAny({ host: config.host, bind: config.bind, port }, async (host) => {
       // Another process of this user could otherwise share the port as well, and would get a part of the connections.
-      if (threads !== undefined) await requireFreePort(port, address);
-      const { proxy } = config;
-      return serveS3({
-        app,
-        host: address,
-        port,
-        isShared,
-        tls,
-        certificateFor,
-        proxy,
-        logger,
-      });
+      if (gateway.sharer?.position === 0) await requireFreePort(port, host);
+      return serveS3({ ...gateway, host, port, tls, proxy, logger });
     }),
   );
+  if (config.tls) context.onReload('S3 listener', async () => server.reloadCertificates(await certificate()));
+  return server;
 }

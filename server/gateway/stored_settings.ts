@@ -21,7 +21,10 @@ const pollMs = 5000;
 const readMs = 2000;
 const maxAttempts = 20;
 
-type SettingsContext = Pick<ProcessContext, 'settings' | 'logger' | 'shutdown' | 'diagnostics'> & {
+type SettingsContext = Pick<
+  ProcessContext,
+  'settings' | 'logger' | 'shutdown' | 'diagnostics' | 'threads' | 'mainThread'
+> & {
   readonly identity: Pick<ProcessContext['identity'], 'secret'>;
 };
 
@@ -31,13 +34,15 @@ export class StoredSettings implements ConfigControl {
   readonly #settings: Settings;
   readonly #logger: Logger;
   readonly #sealer: SecretSealer;
+  readonly #threads: SettingsContext['threads'];
   #values: ConfigValues = {};
   /** Numbers of the last read that began and of the last one that was applied, so that a slow read undoes nothing. */
   readonly #reads = { begun: 0, applied: 0 };
 
-  private constructor({ settings, logger, identity }: SettingsContext, state: GlobalState) {
+  private constructor({ settings, logger, identity, threads }: SettingsContext, state: GlobalState) {
     this.#sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
     this.#state = state;
+    this.#threads = threads;
     this.#settings = settings;
     this.#logger = logger;
   }
@@ -45,6 +50,8 @@ export class StoredSettings implements ConfigControl {
   /** Reads the stored values, and follows them until the process ends. While the metadata can't be read, nothing changes. */
   static async open(context: SettingsContext, state: GlobalState): Promise<StoredSettings> {
     const stored = new StoredSettings(context, state);
+    // The main thread passes its settings on to the others.
+    if (context.mainThread !== undefined) return stored;
     context.settings.onChange((config) => context.diagnostics?.withhold(config));
     const turn = (): Promise<number> => stored.#refresh().then(() => pollMs);
     const failed = (error: unknown): number => {
@@ -124,9 +131,11 @@ export class StoredSettings implements ConfigControl {
   async #refresh(): Promise<void> {
     const read = ++this.#reads.begun;
     const values = decodeValues(await this.#state.get(row.table, row.key, { deadlineMs: readMs }));
-    if (read < this.#reads.applied) return;
-    this.#reads.applied = read;
-    if (!isDeepStrictEqual(values, this.#values)) this.#apply(values);
+    if (read > this.#reads.applied) {
+      this.#reads.applied = read;
+      if (!isDeepStrictEqual(values, this.#values)) this.#apply(values);
+    }
+    await this.#threads?.haveSettings();
   }
 
   #apply(values: ConfigValues): void {

@@ -53,8 +53,8 @@ export function replaceEventLoopMetrics(registry: Registry, prefix: string): voi
   threadLoopMetrics(registry, { thread: 'main', maxLagSeconds: () => maxSeconds });
 }
 
-/** Registers the metrics of a gateway thread's event loop. Must be called in that thread. */
-export function gatewayLoopMetrics(registry: Registry, thread: string): void {
+/** Registers the metrics of a worker thread's event loop. Must be called in that thread. */
+export function workerLoopMetrics(registry: Registry, thread: string): void {
   const delays = monitorEventLoopDelay({ samplePerIteration: true });
   delays.enable();
   const maxLagSeconds = (): number => {

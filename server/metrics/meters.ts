@@ -3,7 +3,7 @@ import type { Config } from '../config/config.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import { readVersion } from '../version.ts';
 import { DiskMeters } from './disks.ts';
-import { gatewayLoopMetrics } from './event_loop.ts';
+import { workerLoopMetrics } from './event_loop.ts';
 import { readGauge } from './instruments.ts';
 import { createRegistry, ProcessRegistry } from './registry.ts';
 import { TrafficMeters } from './traffic.ts';
@@ -24,10 +24,13 @@ export async function processMeters(config: Config): Promise<Meters> {
   return metersOf(registry);
 }
 
-/** Creates the meters of a gateway thread, such as `gateway-1`. */
-export function threadMeters(thread: string): Meters {
-  const registry = new ProcessRegistry();
-  gatewayLoopMetrics(registry, thread);
+/**
+ * Creates the meters of another thread, such as `gateway-1`.
+ * @param scrape returns the metrics of the whole process, which every listener shows
+ */
+export function threadMeters(thread: string, scrape: () => Promise<string>): Meters {
+  const registry = Object.assign(new ProcessRegistry(), { metrics: scrape });
+  workerLoopMetrics(registry, thread);
   return metersOf(registry);
 }
 
@@ -35,7 +38,7 @@ export function threadMeters(thread: string): Meters {
  * Returns whether a gateway thread adds a metric to that of the main thread. Its requests and caches are reported each
  * second instead, and the main thread alone reads the state of the cluster.
  */
-export function isAddedByThreads(name: string): boolean {
+export function isAddedByGateways(name: string): boolean {
   return /^s3d_(?:thread|transport|access_log|postgres)_/.test(name);
 }
 

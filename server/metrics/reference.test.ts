@@ -45,7 +45,7 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
     filesystemMetrics(registry, { directory: '', refusals: unread, audit: unread }),
   'Distributed backend: the cluster as each gateway sees it': (registry) =>
     clusterMetrics(registry, { view: { nodes: unread, repair: unread }, skewsMs: unread }),
-  'Distributed backend: the shard nodes of a process': (registry) => shardStoreMetrics(registry, new Map()),
+  'Distributed backend: the shard nodes of a process': (registry) => shardStoreMetrics(registry),
   'Processes with a database replica': (registry) => replicaMetrics(registry, { id: 1, status: unread }),
   'Gateways with the metadata in PostgreSQL': postgresMetrics,
 };

@@ -27,7 +27,7 @@ test('shows the disk, compaction, scrub and damage of a real store', async () =>
     await store.close();
     await rm(directory, { recursive: true });
   });
-  shardStoreMetrics(registry, new Map([[3, { store }]]));
+  shardStoreMetrics(registry).set(3, store);
   const value = async (name: string, labels = 'node="3"'): Promise<number> =>
     seriesOf(await registry.metrics())[`s3d_${name}{${labels}}`] ?? NaN;
   const shard = (name: number) => ({ contentId: Buffer.alloc(32, name), index: 0 });

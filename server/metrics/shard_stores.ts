@@ -23,19 +23,23 @@ const gauges: typeof counters = [
   ['node_damaged_shards', 'Shards that are known to be damaged and wait for repair', (s) => s.damagedCount],
 ];
 
-/** Registers the metrics of compaction, scrub and damage for the shard nodes of this process, by their IDs. */
-export function shardStoreMetrics(
-  registry: Registry,
-  nodes: ReadonlyMap<number, { readonly store: ShardStore }>,
-): void {
+const registered = new WeakMap<Registry, Map<number, ShardStore>>();
+
+/** Registers the metrics of compaction, scrub and damage once. Returns the map of the stores that they show, by node. */
+export function shardStoreMetrics(registry: Registry): Map<number, ShardStore> {
+  const known = registered.get(registry);
+  if (known !== undefined) return known;
+  const nodes = new Map<number, ShardStore>();
+  registered.set(registry, nodes);
   const metric = (name: string, help: string, read: Read): Parameters<typeof readGauge>[1] => ({
     name,
     help,
     labelNames: ['node'],
-    read: () => [...nodes].map(([node, { store }]) => [{ node }, read(store)]),
+    read: () => [...nodes].map(([node, store]) => [{ node }, read(store)]),
   });
   for (const [name, help, read] of counters) readCounter(registry, metric(`s3d_${name}_total`, help, read));
   for (const [name, help, read] of gauges) readGauge(registry, metric(`s3d_${name}`, help, read));
+  return nodes;
 }
 
 function deadBytes({ log, index }: ShardStore): number {

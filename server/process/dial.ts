@@ -1,9 +1,13 @@
+import { randomUUID } from 'node:crypto';
 import type { Driver } from '../../transport/driver.ts';
 import type { DriverName } from '../../transport/drivers/select.ts';
 import { dialPeer, type DialedPeer } from '../../transport/peer.ts';
 import type { PeerState } from '../../transport/transport.ts';
 import type { ProcessContext } from './context.ts';
 import type { TrustedAuthority } from './trusted_authority.ts';
+
+/** A server limits the lanes of each name, so the gateway threads of a cluster can't share one. */
+const threadName = `gateway-${randomUUID()}`;
 
 /** Process to connect to, and how. */
 interface Dialed {
@@ -25,11 +29,11 @@ export function dial(
 ): DialedPeer {
   const { authority, purpose, ...place } = dialed;
   const [own] = roles.nodes;
-  const name = own === undefined ? 'gateway' : `node-${own.id}`;
+  const gateway = mainThread === undefined ? 'gateway' : threadName;
+  const name = own === undefined ? gateway : `node-${own.id}`;
   return dialPeer({
     ...place,
     driver: meters?.traffic.metered(place.driver) ?? place.driver,
-    ...(mainThread?.peers.has(dialed.peer) === true ? { driver: mainThread.driver } : {}),
     self: purpose === undefined ? name : `${name}-${purpose}`,
     clusterId: identity.clusterId,
     secret: identity.secret,

@@ -12,9 +12,9 @@ import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { reindexStore } from '../../shards/store/inspect.ts';
 import type { ShardStore } from '../../shards/store/shard_store.ts';
-import { doubtOfRecovery } from './node_positions.ts';
+import { diskOf, doubtOfRecovery } from './node_positions.ts';
 import { segmentFileName } from '../../wal/format.ts';
-import { diskOf, openStampedStore } from './shard_nodes.ts';
+import { openStampedStore } from './shard_nodes.ts';
 
 let root: string;
 let directory: string;

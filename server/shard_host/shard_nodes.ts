@@ -1,9 +1,6 @@
 import { observedFileSystem } from '../../base/files/disk_observer.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
-import type { NodeDisk } from '../../backend/distributed/repair/node_position.ts';
 import { given } from '../../base/given.ts';
-import type { Driver } from '../../transport/driver.ts';
-import { selectDriver, type DriverName } from '../../transport/drivers/select.ts';
 import { listenTransport, type ListenOptions, type ReloadableServer } from '../../transport/server.ts';
 import { scrubHandlers } from '../../shards/scrub_protocol.ts';
 import type { Scrubber } from '../../shards/store/scrubber.ts';
@@ -19,47 +16,30 @@ import { systemClock } from '../../base/clock.ts';
 import { isIndexLost } from '../../shards/store/level_index.ts';
 import { reindexReporter } from './reindex_progress.ts';
 import { DiskFailedError, ReopeningNeededError } from '../disks/disk_errors.ts';
-import type { InService } from '../disks/in_service.ts';
-import type { DiskContext, OwnDisks } from '../disks/own_disks.ts';
+import type { DiskContext } from '../disks/own_disks.ts';
 import { UsageError } from '../errors.ts';
 import { openListeners } from '../process/listener_failure.ts';
 import { reloadListener } from '../process/reload_listener.ts';
 import { transportDriver } from '../process/transport_driver.ts';
 import type { Config } from '../config/config.ts';
 import type { NodeConfig } from '../config/roles.ts';
+import type { JobProgress } from '../../base/job.ts';
+import { serveStorage } from '../../shards/thread_storage.ts';
+import { sharedReading } from '../metrics/reading.ts';
+import { followMetadata } from './follow_metadata.ts';
+import { diskOf } from './node_positions.ts';
+import type { OwnNode } from './own_node.ts';
 
 const watchMs = 500;
 /** Memory limit for data that isn't on disk yet, for each of the stores that share a process and probably a disk. */
 const sharedUnsyncedBytes = 2 * 1024 * 1024;
 
-/** Shard node of this process. */
-export interface OwnNode {
-  readonly node: NodeConfig;
-  readonly store: ShardStore;
-  readonly upkeep: Upkeep;
-  /** ID and end of the node's log when it was opened, before any write. */
-  readonly opened: NodeDisk;
-  /** Closes the node, so that its log doesn't change any more until the next start. */
-  readonly stop: () => Promise<void>;
-}
-
 /**
- * Opens this process's shard stores and listens for other processes. A process that runs all nodes of the config needs
+ * Opens a shard node on this thread, and listens for other processes. A process that runs all nodes of the config needs
  * no ports for them.
  */
-export async function openOwnNodes(context: ProcessContext, disks: OwnDisks): Promise<InService<OwnNode>> {
-  const own = await disks.run(context, { role: 'node', members: context.roles.nodes, open: openOwnNode });
-  const tune = ({ store, upkeep }: OwnNode): undefined => {
-    store.pace.repairRate = context.settings.current.repair.disk_rate;
-    upkeep.tune(upkeepTuning(context.settings.current));
-  };
-  context.settings.onChange(() => own.current.forEach(tune));
-  own.accompany('settings of the shard nodes', tune);
-  if (context.meters !== undefined) shardStoreMetrics(context.meters.registry, own.current);
-  return own;
-}
-
-async function openOwnNode(context: DiskContext, node: NodeConfig): Promise<OwnNode> {
+export async function openLocalNode(context: DiskContext, node: NodeConfig): Promise<OwnNode> {
+  const { settings, meters, signal } = context;
   const closers: (() => Promise<void>)[] = [];
   /** Registers a part so that it is closed only once, by `stop` or at the end of the process. */
   const add = (name: string, close: () => Promise<void>): void => {
@@ -73,24 +53,44 @@ async function openOwnNode(context: DiskContext, node: NodeConfig): Promise<OwnN
   const opened = diskOf(store);
   const upkeep = startUpkeep(context, { node, store });
   add('upkeep', () => upkeep.stop());
-  if (!context.roles.isWholeStore || context.threads !== undefined) {
+  if (!context.roles.isWholeStore) {
     const server = await listen(context, { node, store, scrubber: upkeep.scrubber });
     add('transport', () => server.close());
   }
+  signal.throwIfAborted();
+  const tune = (): void => {
+    store.pace.repairRate = settings.current.repair.disk_rate;
+    upkeep.tune(upkeepTuning(settings.current));
+  };
+  tune();
+  settings.onChange(tune, signal);
+  const metered = meters && shardStoreMetrics(meters.registry).set(node.id, store);
+  signal.addEventListener('abort', () => metered?.delete(node.id));
+  const stop = async (): Promise<void> => {
+    for (const close of closers) await close();
+  };
+  const { scrubber, compaction } = upkeep;
   return {
-    node,
+    id: node.id,
     store,
-    upkeep,
-    opened,
-    stop: async () => {
-      for (const close of closers) await close();
+    jobs: [
+      { job: scrubber.job, progress: sharedReading(() => scrubProgress(scrubber)) },
+      { job: compaction },
+    ],
+    scrubStatus: () => scrubber.report(),
+    follow: (state) =>
+      followMetadata({ id: node.id, store, scrubber, opened, stop }, { state, logger: context.logger }),
+    serve: (port) => {
+      const served = serveStorage(port, store);
+      add('connection of a thread', async () => served.close());
     },
   };
 }
 
-/** Returns the ID of the store's log and its current end. */
-export function diskOf({ log }: ShardStore): NodeDisk {
-  return { logId: log.id, end: log.end };
+async function scrubProgress(scrubber: Scrubber): Promise<JobProgress> {
+  const { checkedBytes, totalBytes } = await scrubber.status();
+  const left = totalBytes - checkedBytes;
+  return left === 0 ? {} : { left, share: checkedBytes / totalBytes };
 }
 
 /**
@@ -203,13 +203,6 @@ function upkeepTuning({ gc, compaction, scrub }: Config): UpkeepTuning {
   };
 }
 
-/** Returns the driver for the connections of other processes, and of this process's gateway threads. */
-function listeningDriver({ config, roles, threads }: ProcessContext): DriverName | Driver {
-  const driver = transportDriver(config);
-  if (threads === undefined) return driver;
-  return roles.isWholeStore ? threads.servers.driver : threads.servers.beside(selectDriver(driver));
-}
-
 async function listen(
   context: ProcessContext,
   served: { node: NodeConfig; store: ShardStore; scrubber: Scrubber },
@@ -219,7 +212,7 @@ async function listen(
   const self = `node-${node.id}`;
   const tls = await identity.certificate(node.host, [self]);
   const options: ListenOptions = {
-    driver: listeningDriver(context),
+    driver: transportDriver(context.config),
     host: node.host,
     bind: node.bind,
     port: node.port,

@@ -1,0 +1,77 @@
+/** What the threads of a process may ask of each other. */
+import type { Socket } from 'node:net';
+import type { MessagePort } from 'node:worker_threads';
+import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
+import type { HealthCheck } from '../../../s3/middleware/minio_api.ts';
+import type { RequestObservation } from '../../../s3/observe.ts';
+import type { Config } from '../../config/config.ts';
+import type { Flags } from '../../config/flags.ts';
+import type { Roles } from '../../config/roles.ts';
+import type { Family } from '../../metrics/registry.ts';
+
+/** Arguments of a thread. */
+export interface ThreadStart {
+  /** Name in the metrics and in `top -H`, such as `gateway-1`. */
+  readonly name: string;
+  readonly config: Config;
+  readonly flags: Flags;
+  readonly roles: Roles;
+  /** Number of changes to identities, in memory that all threads share. */
+  readonly identityChanges: Int32Array;
+  /** Port for the calls to and from the main thread. */
+  readonly port: MessagePort;
+  /** Port over which the main thread reads this thread's requests and log. */
+  readonly diagnosticsPort: MessagePort | undefined;
+}
+
+/** Offer of every thread to the main thread. */
+export interface ThreadOffer {
+  ping(): void;
+  metrics(): Promise<readonly Family[]>;
+  reload(): void;
+  useSettings(config: Config): void;
+  /** Closes all parts, and resolves with whether they closed cleanly. The thread ends with its port. */
+  stop(): Promise<boolean>;
+}
+
+/** Offer of the main thread to every thread. */
+export interface MainOffer {
+  failed(error: Error): void;
+  /** Returns the metrics of the whole process. */
+  scrape(): Promise<string>;
+}
+
+export interface StorageOffer {
+  /** Runs a shard node or a replica for as long as the port is open; see `disks/hosted_part.ts`. */
+  host(port: MessagePort): void;
+}
+
+/** What a thread needs to use a replica in another one. */
+export interface ReplicaAccess {
+  readonly id: number;
+  readonly port: MessagePort;
+  /** Whether the replica is healthy and whether it leads, in shared memory. */
+  readonly standing: Int32Array;
+}
+
+export interface GatewayOffer {
+  /** Passes on a shard node of this process that has entered service. It leaves by closing the port. */
+  useNode(id: number, port: MessagePort): void;
+  useReplica(access: ReplicaAccess): void;
+  open(): Promise<void>;
+  listen(place: { readonly counts: Int32Array; readonly position: number }): Promise<void>;
+  adopt(socket: Socket): void;
+}
+
+/** Offer of the main thread to a gateway thread. */
+export interface GatewayHostOffer {
+  /** Counts the requests since the last report, for the metrics and the history. */
+  report(figures: {
+    readonly started: number;
+    readonly finished: readonly RequestObservation[];
+    readonly content: ContentStats;
+  }): void;
+  /** All threads ask the main one, so that they give a probe the same answer. */
+  health(check: HealthCheck): Promise<boolean>;
+  pass(socket: Socket, to: number): void;
+}

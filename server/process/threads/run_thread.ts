@@ -1,0 +1,71 @@
+import { workerData } from 'node:worker_threads';
+import { Calls, type Functions } from '../../../base/threads/calls.ts';
+import { openIdentity } from '../../certificates/cluster_identity.ts';
+import { Settings } from '../../config/settings.ts';
+import { threadMeters, type Meters } from '../../metrics/meters.ts';
+import type { ProcessContext } from '../context.ts';
+import { LogHistory } from '../diagnostics/log_history.ts';
+import { ProcessDiagnostics } from '../diagnostics/process_diagnostics.ts';
+import { answerMainThread } from '../diagnostics/thread_link.ts';
+import { releaseIdleMemory } from '../idle_memory.ts';
+import { openLogger } from '../logger.ts';
+import { Reloads } from '../reloads.ts';
+import { Shutdown } from '../shutdown.ts';
+import { openTracer } from '../tracing/open_tracer.ts';
+import type { MainOffer, ThreadOffer, ThreadStart } from './offers.ts';
+
+/** Time limit for all parts when the process stops. */
+const closeMs = 25_000;
+
+export type RoleContext = ProcessContext & { readonly meters: Meters };
+
+interface Role<Main extends Functions<Main>> {
+  /** Returns the functions by which the main thread puts this thread to work. */
+  readonly offer: (context: RoleContext, main: Calls<Main>) => object;
+  /** Chooses the metrics that this thread adds to those of the process. Default: all. */
+  readonly addsMetric?: (name: string) => boolean;
+}
+
+/** Opens the log, the metrics and the settings of a thread beside the main one, and obeys the main thread. */
+export async function runThread<Main extends Functions<Main> = object>(role: Role<Main>): Promise<void> {
+  const { name, config, flags, roles, identityChanges, port, diagnosticsPort } = workerData as ThreadStart;
+  const log = new LogHistory();
+  const logger = openLogger(flags.logLevel, { isShared: true, history: log });
+  const shutdown = new Shutdown(logger);
+  const reloads = new Reloads(logger);
+  const tracer = await openTracer({ config, roles, logger, shutdown });
+  const diagnostics = new ProcessDiagnostics({ config, log, tracer });
+  if (diagnosticsPort !== undefined) answerMainThread(diagnosticsPort, diagnostics);
+  releaseIdleMemory();
+  const context: RoleContext = {
+    meters: threadMeters(name, () => main.call('scrape')),
+    flags,
+    config,
+    settings: new Settings(config),
+    roles,
+    identity: await openIdentity(flags, config, { make: false }),
+    logger,
+    tracer,
+    diagnostics,
+    shutdown,
+    clock: Date.now,
+    fatal: (error) => main.tell('failed', error),
+    onReload: (part, reload) => reloads.add(part, reload),
+    mainThread: { identityChanges },
+  };
+  const offer: ThreadOffer = {
+    ping: () => undefined,
+    metrics: () => context.meters.registry.families(role.addsMetric),
+    reload: () => reloads.request(),
+    useSettings: (current) => {
+      diagnostics.withhold(current);
+      context.settings.use(current);
+    },
+    stop: () => {
+      reloads.close();
+      return shutdown.close(closeMs).finally(() => logger.flush());
+    },
+  };
+  const main: Calls<MainOffer> = new Calls(port, { offer, onClose: () => process.exit() });
+  Object.assign(offer, role.offer(context, main as unknown as Calls<Main>));
+}

@@ -1,0 +1,113 @@
+import { MessageChannel, Worker } from 'node:worker_threads';
+import { Calls, type Functions } from '../../../base/threads/calls.ts';
+import { withTimeout } from '../../../base/waiting.ts';
+import type { Config } from '../../config/config.ts';
+import { UsageError } from '../../errors.ts';
+import { sharedReading } from '../../metrics/reading.ts';
+import type { Family } from '../../metrics/registry.ts';
+import type { ThreadContext } from '../thread_context.ts';
+import type { MainOffer, ThreadOffer, ThreadStart } from './offers.ts';
+
+/** A checkout has the sources, and a package has them compiled. */
+const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
+/** A thread that hasn't answered at this many checks in a row hangs. */
+const maxSilentChecks = 6;
+const checkEveryMs = 5000;
+/** Time for a thread to stop, which includes its time for running requests. */
+const stopMs = 27_000;
+/** Time for which a scrape waits for a thread. */
+const metricsMs = 1000;
+
+interface ThreadOptions extends Pick<ThreadStart, 'name' | 'identityChanges'> {
+  readonly program: 'gateway_thread' | 'storage_thread';
+  /** Functions for this kind of thread, beside those of `MainOffer`. */
+  readonly offer?: object;
+}
+
+/** A thread as the main thread sees it. If it fails or hangs, the process ends, as it does if the main thread fails. */
+export class Thread<Offer extends Functions<Offer>> {
+  readonly #name: string;
+  readonly #worker: Worker;
+  readonly #calls: Calls<ThreadOffer>;
+  #stopping: Promise<void> | undefined;
+
+  constructor(context: ThreadContext, { name, identityChanges, program, offer }: ThreadOptions) {
+    const { config, flags, roles, fatal, meters } = context;
+    const { port1, port2: port } = new MessageChannel();
+    const diagnosticsPort = context.diagnostics?.addThread();
+    this.#name = name;
+    this.#worker = new Worker(new URL(`../../${program}.${extension}`, import.meta.url), {
+      name,
+      workerData: {
+        name,
+        config,
+        flags,
+        roles,
+        identityChanges,
+        port,
+        diagnosticsPort,
+      } satisfies ThreadStart,
+      transferList: diagnosticsPort === undefined ? [port] : [port, diagnosticsPort],
+    });
+    const common: MainOffer = { failed: fatal, scrape: async () => (await meters?.registry.metrics()) ?? '' };
+    this.#calls = new Calls(port1, { offer: { ...common, ...offer }, errors: [UsageError] });
+    this.#calls.tell('useSettings', context.settings.current);
+    this.#watch(fatal);
+    meters?.registry.addThread(this.#metrics());
+    context.onReload(`thread ${name}`, async () => this.#calls.tell('reload'));
+  }
+
+  /** Calls to the functions of this kind of thread. */
+  get calls(): Calls<Offer> {
+    return this.#calls as unknown as Calls<Offer>;
+  }
+
+  useSettings(config: Config): Promise<void> {
+    return this.#calls.call('useSettings', config);
+  }
+
+  /** Lets running requests finish for a limited time, then ends the thread. */
+  stop(): Promise<void> {
+    return (this.#stopping ??= this.#stop());
+  }
+
+  async #stop(): Promise<void> {
+    if (this.#calls.isClosed) return;
+    const isClean = await withTimeout(this.#calls.call('stop'), { ms: stopMs, late: () => false });
+    // Its end isn't awaited, because a thread can't end while one of its calls to a disk hangs.
+    this.#calls.close();
+    if (!isClean) throw new Error(`the thread ${this.#name} did not close all its parts`);
+  }
+
+  #watch(fatal: (error: Error) => void): void {
+    let silentChecks = 0;
+    const check = setInterval(() => {
+      if (++silentChecks <= maxSilentChecks) {
+        // A thread that has ended is reported below.
+        this.#calls.call('ping').then(
+          () => (silentChecks = 0),
+          () => clearInterval(check),
+        );
+        return;
+      }
+      fatal(new Error(`the thread ${this.#name} hangs`));
+      this.#calls.close();
+      void this.#worker.terminate();
+    }, checkEveryMs).unref();
+    this.#worker.on('error', (error: unknown) =>
+      fatal(error instanceof Error ? error : new Error(String(error))),
+    );
+    this.#worker.on('exit', (code) => {
+      if (this.#stopping === undefined) fatal(new Error(`the thread ${this.#name} ended with code ${code}`));
+    });
+  }
+
+  /** If the thread is too busy to answer, its last answer counts, so that the sums of counters don't fall. */
+  #metrics(): () => Promise<readonly Family[]> {
+    let latest: readonly Family[] = [];
+    const ask = sharedReading(async () => (latest = await this.#calls.call('metrics')), {
+      waitMs: metricsMs,
+    });
+    return () => ask().then(() => latest);
+  }
+}
