@@ -26,7 +26,7 @@ INSTALLED := node_modules/.package-lock.json
 .PHONY: help run cluster test integration check check-wasm check-source clients e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
 .PHONY: sim-driver sim-scale sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
 .PHONY: bench bench-content bench-faults bench-garbage bench-idle bench-keys bench-memory bench-migrate bench-million bench-peers bench-policy
-.PHONY: bench-replication bench-s3db bench-scale bench-soak bench-sources bench-storage bench-strangers
+.PHONY: bench-replication bench-s3db bench-scale bench-soak bench-sources bench-storage bench-strangers bench-threads
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 14
@@ -199,8 +199,13 @@ else
 	node tests/bench/engines.ts
 endif
 
-bench-peers: $(WASM) ## s3d beside MinIO, each ratio with its target: MINIO=/path/to/minio MODE=one|http3|http2 SECONDS=n (each load)
-	node tests/bench/peers.ts --minutes $(MINUTES) --seconds $(SECONDS) --mode '$(MODE)'
+ROUND_OPTIONS = --seconds $(SECONDS) $(addprefix --rounds ,$(ROUNDS)) $(addprefix --loads ,$(LOADS))
+bench-peers: $(WASM) ## s3d beside MinIO, each ratio with its target: MINIO=/path/to/minio or BESIDE=../other-checkout, MODE=filesystem,one,http3 LOADS=put4m,get16k ROUNDS=3 SECONDS=2 FLOOR=1
+	$(if $(BESIDE),$(PREPARE_BESIDE))
+	node tests/bench/peers.ts $(ROUND_OPTIONS) $(addprefix --mode ,$(MODE)) $(addprefix --other ,$(BESIDE)) $(addprefix --gateways ,$(GATEWAYS)) $(if $(FLOOR),--floor)
+
+bench-threads: $(WASM) ## four gateways beside one: the busiest thread's share (target: 22%) and the CPU time of a request (1.15 times)
+	node tests/bench/threads.ts $(ROUND_OPTIONS)
 
 bench-sources: $(WASM) ## the headline figures of the designs that s3d draws on, beside ours, with p99
 	node tests/bench/sources.ts --seconds $(SECONDS)

@@ -34,7 +34,7 @@ const periodMs = (Number(values.minutes) * 60_000) / periods;
 const directory = await mkdtemp(join(tmpdir(), 's3d-soak-'));
 const generator = await LoadGenerator.build(directory);
 // With a short delay, the deletion of replaced objects and the compaction of logs are part of the load.
-const store = await startS3d('one', '[gc]\ndelay = "30s"');
+const store = await startS3d('one', { settings: '[gc]\ndelay = "30s"' });
 const slow = new SlowClients(store);
 try {
   const loads = await S3Loads.prepare(store, generator);

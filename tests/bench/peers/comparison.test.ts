@@ -1,45 +1,54 @@
 import { describe, expect, it } from 'vitest';
-import { type Figures, tableHead, tableRows } from './comparison.ts';
+import { cpuRows, type Pair, rateRows, tableHead, type Targets, threadRows } from './comparison.ts';
+import type { Figures } from './measure.ts';
 
-const figures = (value: number): Figures => ({
-  putLarge: value,
-  getLarge: value,
-  putSmall: value,
-  getSmall: value,
-  head: value,
-  list: value,
-  besideUploads: value,
-  memory: value,
-  cpuPerMiB: value,
-  cpuPerSmall: value,
-});
+function figures(value: number): Figures {
+  const threads = [
+    { name: 'main', share: 0.4 },
+    { name: 'pool', share: 0.3 },
+    { name: 'pool', share: 0.29 },
+    { name: 'idle', share: 0.01 },
+  ];
+  const cell = { perSecond: value, cpuMs: value, threads };
+  return { cells: { put4m: cell, head: cell }, memoryMiB: value };
+}
 
 describe('the table of a comparison', () => {
-  const rounds = [
-    { s3d: figures(300), peer: figures(200) },
-    { s3d: figures(100), peer: figures(100) },
-    { s3d: figures(40), peer: figures(20) },
+  const rounds: Pair[] = [
+    [figures(300), figures(200)],
+    [figures(100), figures(100)],
+    [figures(40), figures(20)],
   ];
 
-  it('has medians, and the median of the ratios within their spread', () => {
-    const [first] = tableRows(rounds, {});
-    expect(first?.split(/ {2,}/)).toEqual(['', 'PUT 4 MiB, MiB/s', '100', '100', '1.50 (1.00 to 2.00)']);
+  it('has medians of what was measured, and the median of the ratios within their spread', () => {
+    expect(rateRows(rounds, {}).map((row) => row.trim().split(/ {2,}/))).toEqual([
+      ['PUT 4 MiB, MiB/s', '400', '400', '1.50 (1.00 to 2.00)'],
+      ['HEAD, 1/s', '100', '100', '1.50 (1.00 to 2.00)'],
+      ['peak memory, MiB', '100', '100', '1.50 (1.00 to 2.00)'],
+    ]);
   });
 
-  it('says which targets are met: at least for rates, at most for memory', () => {
-    const verdicts = (targets: Partial<Figures>): (string | undefined)[] =>
-      tableRows(rounds, targets).flatMap((row) => /[<>]= .*$/.exec(row)?.[0] ?? []);
-    expect(verdicts({ putLarge: 1.5, getLarge: 1.6, memory: 1.5 })).toEqual([
+  it('says which targets are met: at least for rates, at most for memory and CPU time', () => {
+    const verdicts = (targets: Targets): (string | undefined)[] =>
+      rateRows(rounds, targets).flatMap((row) => /[<>]= .*$/.exec(row)?.[0] ?? []);
+    expect(verdicts({ put4m: 1.5, head: 1.55, memory: 1.5 })).toEqual([
       '>= 1.5  met',
-      '>= 1.6  MISSED',
+      '>= 1.55  MISSED',
       '<= 1.5  met',
     ]);
-    expect(verdicts({ putLarge: 0.5, memory: 0.5 })).toEqual(['>= 0.5  met', '<= 0.5  MISSED']);
+    expect(verdicts({ put4m: 0.5, memory: 0.5 })).toEqual(['>= 0.5  met', '<= 0.5  MISSED']);
+    expect(cpuRows(rounds, 1.15)[0]).toContain('<= 1.15  MISSED');
+  });
+
+  it('judges the busiest single thread, and adds up threads of the same name', () => {
+    expect(threadRows(rounds, 50)[0]).toBe(
+      '  PUT 4 MiB    busiest thread 40.0% <= 50  met; pool (2) 59%, main 40%',
+    );
   });
 
   it('has its columns below their names', () => {
-    const [row] = tableRows(rounds, { putLarge: 1 });
-    expect(tableHead('MinIO').indexOf('target')).toBe(row?.indexOf('>='));
-    expect(tableHead('MinIO').indexOf('s3d to MinIO')).toBe(row?.indexOf('1.50'));
+    const [row] = rateRows(rounds, { put4m: 1 });
+    expect(tableHead('s3d', 'MinIO').indexOf('target')).toBe(row?.indexOf('>='));
+    expect(tableHead('s3d', 'MinIO').indexOf('ratio')).toBe(row?.indexOf('1.50'));
   });
 });

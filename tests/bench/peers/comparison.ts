@@ -1,69 +1,109 @@
 import { spreadOf } from '../spread.ts';
+import { type LoadName, namedLoads } from './loads.ts';
+import type { Cell, Figures } from './measure.ts';
 
-/** How the stores run. S3D's processes talk to each other over HTTP/3 or HTTP/2. */
-export type Mode = 'one' | 'http3' | 'http2';
+/** Figures of two stores from the same round. */
+export type Pair = readonly [ours: Figures, theirs: Figures];
 
-/** The figures of a turn, in the order of the table. */
-const figures = {
-  putLarge: 'PUT 4 MiB, MiB/s',
-  getLarge: 'GET 4 MiB, MiB/s',
-  putSmall: 'PUT 4 KiB, 1/s',
-  getSmall: 'GET 4 KiB, 1/s',
-  head: 'HEAD, 1/s',
-  list: 'LIST, keys/s',
-  besideUploads: 'GET p99 beside PUTs, ms',
-  memory: 'peak memory, MiB',
-  cpuPerMiB: 'CPU ms per MiB',
-  cpuPerSmall: 'CPU ms per small request',
-} as const;
+/** Target ratios of s3d to a peer. That of memory is an upper limit, those of rates are lower ones. */
+export type Targets = Readonly<Partial<Record<LoadName | 'memory', number>>>;
 
-type Figure = keyof typeof figures;
-export type Figures = Readonly<Record<Figure, number>>;
-
-/** Figures of both stores from the same round. */
-export interface Pair {
-  readonly s3d: Figures;
-  readonly peer: Figures;
+interface Target {
+  readonly least?: number | undefined;
+  readonly most?: number | undefined;
 }
 
-/** Target ratios of s3d to a peer. Those of memory are upper limits, all others lower ones. */
-export type Targets = Readonly<Record<Mode, Partial<Figures>>>;
+interface Row extends Target {
+  readonly name: string;
+  readonly read: (figures: Figures) => number | undefined;
+}
 
-export const modes: Readonly<Record<Mode, string>> = {
-  one: 'One process each',
-  http3: 'Several processes each, s3d over HTTP/3',
-  http2: 'Several processes each, s3d over HTTP/2',
-};
-
-const nameWidth = 26;
-const valueWidth = 10;
+const nameWidth = 28;
+const valueWidth = 11;
 const ratioWidth = 24;
+/** Threads with a smaller share of the CPU time aren't listed. */
+const leastShare = 0.02;
+const loadNames = Object.keys(namedLoads) as LoadName[];
 
-export function tableHead(peer: string): string {
-  const columns = ['s3d', peer].map((name) => name.padStart(valueWidth)).join('');
-  return `${' '.repeat(nameWidth)}${columns}   ${`s3d to ${peer}`.padEnd(ratioWidth)}target`;
+export function tableHead(ours: string, theirs: string): string {
+  const columns = [ours, theirs].map((name) => name.padStart(valueWidth)).join('');
+  return `${' '.repeat(nameWidth)}${columns}   ${'ratio'.padEnd(ratioWidth)}target`;
+}
+
+/** Returns a row for the rate of each measured load, for latency and for memory. */
+export function rateRows(pairs: readonly Pair[], targets: Targets): string[] {
+  const rates = loadNames.map((load): Row => {
+    const { title, unit, unitsPerCall } = namedLoads[load];
+    const read: Row['read'] = ({ cells }) => cells[load] && cells[load].perSecond * unitsPerCall;
+    return { name: `${title}, ${unit}/s`, read, least: targets[load] };
+  });
+  return formatRows(pairs, [
+    ...rates,
+    { name: 'GET p99 beside PUTs, ms', read: ({ besideUploadsMs }) => besideUploadsMs },
+    { name: 'peak memory, MiB', read: ({ memoryMiB }) => memoryMiB, most: targets.memory },
+  ]);
+}
+
+/** Returns a row for the CPU time of a request in each measured load. `most` is the target of the ratios. */
+export function cpuRows(pairs: readonly Pair[], most?: number): string[] {
+  return formatRows(
+    pairs,
+    loadNames.map((load) => ({
+      name: `${namedLoads[load].title}, CPU ms`,
+      read: ({ cells }) => cells[load]?.cpuMs,
+      most,
+    })),
+  );
 }
 
 /**
- * Returns the table's rows for one mode: the medians of both stores, and the median of the rounds' ratios with the least
- * and the greatest.
+ * Returns a row for each measured load of our store: the median share of the busiest thread, then the mean shares by the
+ * threads' names. `most` is the target for the busiest thread, in percent.
  */
-export function tableRows(pairs: readonly Pair[], targets: Partial<Figures>): string[] {
-  return Object.entries(figures).map(([key, name]) => {
-    const figure = key as Figure;
-    const values = (['s3d', 'peer'] as const).map((store) => {
-      const { median } = spreadOf(pairs.map((pair) => pair[store][figure]));
-      return median.toFixed(median < 100 ? 2 : 0).padStart(valueWidth);
-    });
-    const ratio = spreadOf(pairs.map(({ s3d, peer }) => s3d[figure] / peer[figure]));
-    const row = `  ${name.padEnd(nameWidth - 2)}${values.join('')}   ${ratio.text.padEnd(ratioWidth)}`;
-    return `${row}${verdict(figure, ratio.median, targets[figure])}`.trimEnd();
+export function threadRows(pairs: readonly Pair[], most?: number): string[] {
+  return loadNames.flatMap((load) => {
+    const cells = pairs.flatMap(([ours]) => ours.cells[load] ?? []);
+    if (cells.length === 0) return [];
+    const { median } = spreadOf(
+      cells.map(({ threads }) => 100 * Math.max(...threads.map(({ share }) => share))),
+    );
+    const busiest = `busiest thread ${median.toFixed(1)}% ${verdict(median, { most })}`.trimEnd();
+    return `  ${namedLoads[load].title.padEnd(13)}${busiest}; ${sharesByName(cells)}`;
   });
 }
 
-function verdict(figure: Figure, ratio: number, target: number | undefined): string {
-  if (target === undefined) return '';
-  const isMost = figure === 'memory';
-  const isMet = isMost ? ratio <= target : ratio >= target;
-  return `${isMost ? '<=' : '>='} ${target.toFixed(1)}  ${isMet ? 'met' : 'MISSED'}`;
+function sharesByName(cells: readonly Cell[]): string {
+  const byName = Map.groupBy(
+    cells.flatMap(({ threads }) => threads),
+    ({ name }) => name,
+  );
+  return [...byName]
+    .map(([name, threads]) => ({
+      name: threads.length > cells.length ? `${name} (${Math.round(threads.length / cells.length)})` : name,
+      share: threads.reduce((sum, { share }) => sum + share, 0) / cells.length,
+    }))
+    .filter(({ share }) => share >= leastShare)
+    .sort((a, b) => b.share - a.share)
+    .map(({ name, share }) => `${name} ${(100 * share).toFixed(0)}%`)
+    .join(', ');
+}
+
+/** A row has the medians of both stores, and the median of the rounds' ratios with the least and the greatest. */
+function formatRows(pairs: readonly Pair[], rows: readonly Row[]): string[] {
+  return rows.flatMap(({ name, read, ...target }) => {
+    const values = pairs.map(([ours, theirs]) => [read(ours) ?? NaN, read(theirs) ?? NaN] as const);
+    if (values.flat().some(Number.isNaN)) return [];
+    const medians = ([0, 1] as const).map((store) => {
+      const { median } = spreadOf(values.map((pair) => pair[store]));
+      return (median < 100 ? median.toPrecision(3) : median.toFixed(0)).padStart(valueWidth);
+    });
+    const ratio = spreadOf(values.map(([ours, theirs]) => ours / theirs));
+    const row = `  ${name.padEnd(nameWidth - 2)}${medians.join('')}   ${ratio.text.padEnd(ratioWidth)}`;
+    return `${row}${verdict(ratio.median, target)}`.trimEnd();
+  });
+}
+
+function verdict(value: number, { least, most }: Target): string {
+  if (least !== undefined) return `>= ${least}  ${value >= least ? 'met' : 'MISSED'}`;
+  return most === undefined ? '' : `<= ${most}  ${value <= most ? 'met' : 'MISSED'}`;
 }

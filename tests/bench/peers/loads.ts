@@ -3,9 +3,9 @@ import type { LoadGenerator, S3Operation } from '../load_generator.ts';
 import type { Measured } from '../measured.ts';
 import type { RunningStore } from './store.ts';
 
-export const largeMiB = 4;
+const largeMiB = 4;
 /** Number of keys on one page of a listing. */
-export const pageKeys = 1000;
+const pageKeys = 1000;
 /** Time limit for a fixed number of calls. A busy machine needs long. */
 const completeSeconds = 120;
 
@@ -20,8 +20,36 @@ export interface S3Load {
 
 export const large = { prefix: 'large/', keys: 20, objectBytes: largeMiB << 20, clients: 8 } as const;
 export const small = { prefix: 'small/', keys: pageKeys, objectBytes: 4096, clients: 32 } as const;
+const of256KiB = { prefix: '256k/', keys: 200, objectBytes: 256 << 10, clients: 32 } as const;
+const of16KiB = { prefix: '16k/', keys: 500, objectBytes: 16 << 10, clients: 32 } as const;
 
-/** Sends loads to a store that has the `large` and `small` objects. */
+type Objects = Omit<S3Load, 'operation'>;
+
+/** Each PUT writes a new object. */
+function uploads(objects: Objects): S3Load {
+  return { ...objects, operation: 'put', prefix: `written-${objects.prefix}`, keys: 1e9 };
+}
+
+const inMiB = { unit: 'MiB', unitsPerCall: largeMiB };
+const inCalls = { unit: '1', unitsPerCall: 1 };
+
+/** Loads of a comparison, in the order of its table. */
+export const namedLoads = {
+  put4m: { title: 'PUT 4 MiB', ...inMiB, ...uploads(large) },
+  get4m: { title: 'GET 4 MiB', ...inMiB, ...large, operation: 'get' },
+  put256k: { title: 'PUT 256 KiB', ...inCalls, ...uploads(of256KiB) },
+  get256k: { title: 'GET 256 KiB', ...inCalls, ...of256KiB, operation: 'get' },
+  put16k: { title: 'PUT 16 KiB', ...inCalls, ...uploads(of16KiB) },
+  get16k: { title: 'GET 16 KiB', ...inCalls, ...of16KiB, operation: 'get' },
+  put4k: { title: 'PUT 4 KiB', ...inCalls, ...uploads(small) },
+  get4k: { title: 'GET 4 KiB', ...inCalls, ...small, operation: 'get' },
+  head: { title: 'HEAD', ...inCalls, ...small, operation: 'head' },
+  list: { title: 'LIST', unit: 'keys', unitsPerCall: pageKeys, ...small, operation: 'list', clients: 8 },
+} as const;
+
+export type LoadName = keyof typeof namedLoads;
+
+/** Sends loads to a store. */
 export class S3Loads {
   readonly #store: RunningStore;
   readonly #generator: LoadGenerator;
@@ -32,11 +60,15 @@ export class S3Loads {
   }
 
   /** Creates the bucket and its objects in an empty store. */
-  static async prepare(store: RunningStore, generator: LoadGenerator): Promise<S3Loads> {
+  static async prepare(
+    store: RunningStore,
+    generator: LoadGenerator,
+    objects: readonly Objects[] = [large, small],
+  ): Promise<S3Loads> {
     const loads = new S3Loads(store, generator);
     await loads.complete({ ...small, operation: 'create', clients: 1 }, 1);
-    await loads.complete({ ...large, operation: 'put' }, large.keys);
-    await loads.complete({ ...small, operation: 'put' }, small.keys);
+    for (const folder of new Map(objects.map((each) => [each.prefix, each])).values())
+      await loads.complete({ ...folder, operation: 'put' }, folder.keys);
     return loads;
   }
 

@@ -1,8 +1,8 @@
 import type { LoadGenerator } from '../load_generator.ts';
-import { cpuSeconds } from '../process_cpu.ts';
+import type { Measured } from '../measured.ts';
+import { cpuByThread, cpuSeconds } from '../process_cpu.ts';
 import { peakMemoryMiB } from '../process_memory.ts';
-import type { Figures } from './comparison.ts';
-import { large, largeMiB, pageKeys, type S3Load, S3Loads, small } from './loads.ts';
+import { type LoadName, namedLoads, type S3Load, S3Loads } from './loads.ts';
 import type { RunningStore } from './store.ts';
 
 /**
@@ -11,56 +11,70 @@ import type { RunningStore } from './store.ts';
  */
 const warmUpFactor = 1.5;
 
-/** Each PUT writes a new object. */
-const distinctKeys = 1e9;
-const loads = {
-  putLarge: { ...large, operation: 'put', prefix: 'written-large/', keys: distinctKeys },
-  getLarge: { ...large, operation: 'get' },
-  putSmall: { ...small, operation: 'put', prefix: 'written-small/', keys: distinctKeys },
-  getSmall: { ...small, operation: 'get' },
-  head: { ...small, operation: 'head' },
-  list: { ...small, operation: 'list', clients: 8 },
-} as const;
+/** Result of one load. */
+export interface Cell {
+  readonly perSecond: number;
+  /** CPU time of all the store's processes for one request. */
+  readonly cpuMs: number;
+  /** Each thread's share of that time, from 0 to 1. */
+  readonly threads: readonly { readonly name: string; readonly share: number }[];
+}
+
+/** Results of one store in one round. */
+export interface Figures {
+  readonly cells: Readonly<Partial<Record<LoadName, Cell>>>;
+  /** Sum of the processes' peaks. */
+  readonly memoryMiB: number;
+  /** p99 of small GETs during large PUTs, if both loads were chosen. */
+  readonly besideUploadsMs?: number | undefined;
+}
+
+export interface MeasureOptions {
+  readonly generator: LoadGenerator;
+  readonly loads: readonly LoadName[];
+  /** Time for each load. */
+  readonly seconds: number;
+}
 
 /** Measures a store that was just started and has no bucket yet. */
-export async function measureStore(
-  store: RunningStore,
-  options: { readonly generator: LoadGenerator; readonly seconds: number },
-): Promise<Figures> {
-  const sender = await S3Loads.prepare(store, options.generator);
-  const measure = async (load: S3Load): Promise<{ perSecond: number; cpuMs: number }> => {
-    const before = await cpuSeconds(store.pids);
-    const { calls, perSecond } = await sender.send(load, options.seconds);
-    return { perSecond, cpuMs: (1000 * ((await cpuSeconds(store.pids)) - before)) / calls };
-  };
-
-  for (const load of Object.values(loads))
+export async function measureStore(store: RunningStore, options: MeasureOptions): Promise<Figures> {
+  const { generator, loads, seconds } = options;
+  const chosen = loads.map((name): S3Load => namedLoads[name]);
+  const sender = await S3Loads.prepare(
+    store,
+    generator,
+    chosen.filter(({ operation }) => operation !== 'put'),
+  );
+  for (const load of chosen)
     await sender.send(
       { ...load, prefix: load.operation === 'put' ? `warm-up-${load.prefix}` : load.prefix },
-      options.seconds * warmUpFactor,
+      seconds * warmUpFactor,
     );
-  const putLarge = await measure(loads.putLarge);
-  const getLarge = await measure(loads.getLarge);
-  const putSmall = await measure(loads.putSmall);
-  const getSmall = await measure(loads.getSmall);
-  const head = await measure(loads.head);
-  const list = await measure(loads.list);
-  const [beside] = await Promise.all([
-    sender.send({ ...loads.getSmall, clients: 1 }, options.seconds),
-    sender.send({ ...loads.putLarge, prefix: 'beside/', clients: 4 }, options.seconds),
-  ]);
+  const cells: Partial<Record<LoadName, Cell>> = {};
+  for (const name of loads)
+    cells[name] = await measureCell(store, () => sender.send(namedLoads[name], seconds));
+  const [beside] =
+    loads.includes('get4k') && loads.includes('put4m')
+      ? await Promise.all([
+          sender.send({ ...namedLoads.get4k, clients: 1 }, seconds),
+          sender.send({ ...namedLoads.put4m, prefix: 'beside/', clients: 4 }, seconds),
+        ])
+      : [];
   const peaks = await Promise.all(store.pids.map(peakMemoryMiB));
-  return {
-    putLarge: putLarge.perSecond * largeMiB,
-    getLarge: getLarge.perSecond * largeMiB,
-    putSmall: putSmall.perSecond,
-    getSmall: getSmall.perSecond,
-    head: head.perSecond,
-    list: list.perSecond * pageKeys,
-    besideUploads: beside.p99Ms,
-    memory: peaks.reduce((sum, peak) => sum + peak, 0),
-    // Each kind of request has the same weight, so that a store doesn't pay for doing more of the expensive ones.
-    cpuPerMiB: (putLarge.cpuMs + getLarge.cpuMs) / 2 / largeMiB,
-    cpuPerSmall: (putSmall.cpuMs + getSmall.cpuMs + head.cpuMs) / 3,
-  };
+  return { cells, memoryMiB: peaks.reduce((sum, peak) => sum + peak, 0), besideUploadsMs: beside?.p99Ms };
+}
+
+async function measureCell(
+  { pids, databasePids = [] }: RunningStore,
+  send: () => Promise<Measured>,
+): Promise<Cell> {
+  const threadsBefore = await cpuByThread(pids);
+  const before = await cpuSeconds(pids);
+  const { calls, perSecond } = await send();
+  const used = (await cpuSeconds(pids)) - before;
+  const threads = [...(await cpuByThread(pids))].map(([id, { pid, name, seconds }]) => ({
+    name: databasePids.includes(pid) ? `database's ${name}` : name,
+    share: (seconds - (threadsBefore.get(id)?.seconds ?? 0)) / used,
+  }));
+  return { perSecond, cpuMs: (1000 * used) / calls, threads };
 }

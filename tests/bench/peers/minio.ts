@@ -7,10 +7,10 @@ import { Agent, fetch } from 'undici';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion } from '../../harness/test_config.ts';
 import { configWithCertificates, type ServerFiles } from './certificates.ts';
+import type { Layout } from './modes.ts';
 import type { Peer, RunningStore } from './store.ts';
 
 const program = process.env['MINIO'] ?? 'minio';
-const drives = 5;
 
 export const minio: Peer = {
   name: 'MinIO',
@@ -18,15 +18,26 @@ export const minio: Peer = {
     `${program} doesn't run. Put minio on the PATH or name it with MINIO=/path/to/minio. ` +
     'With Go, this builds it: go install github.com/minio/minio@latest',
   targets: {
-    one: { putLarge: 1.3, getLarge: 1.1, putSmall: 6, getSmall: 2.2, head: 3.5, list: 3, memory: 0.5 },
-    http3: { putLarge: 0.6, getLarge: 0.5, putSmall: 2.5, getSmall: 1.5, head: 2, list: 2, memory: 0.5 },
-    http2: { putLarge: 0.8, getLarge: 0.8 },
+    filesystem: {
+      put4m: 0.9,
+      get4m: 0.9,
+      get256k: 0.9,
+      put16k: 1.1,
+      get16k: 1,
+      put4k: 1.3,
+      get4k: 1.3,
+      head: 1.3,
+    },
+    one: { put4m: 1.1, get4m: 0.9, get256k: 0.9, get16k: 1, head: 1.3 },
+    http3: { put4m: 0.55, get4m: 0.55, put256k: 0.8, get256k: 0.7, get16k: 1, memory: 0.9 },
   },
   version: async () => (await promisify(execFile)(program, ['--version'])).stdout.split('\n')[0] ?? '',
   start,
 };
 
-async function start(processes: 'one' | 'several'): Promise<RunningStore> {
+async function start(layout: Layout): Promise<RunningStore> {
+  const drives = layout === 'one drive' ? 1 : 5;
+  const isOneProcess = layout !== 'five processes';
   const files = await configWithCertificates();
   const { config } = files;
   const servers: ServerProcess[] = [];
@@ -38,16 +49,19 @@ async function start(processes: 'one' | 'several'): Promise<RunningStore> {
     const certificates = await copyCertificates(files);
     const paths = Array.from({ length: drives }, (_, i) => join(config.directory, `drive-${i}`));
     const ports = paths.map((_, i) => config.port + i);
-    const volumes =
-      processes === 'one' ? paths : paths.map((path, i) => `https://127.0.0.1:${ports[i]}${path}`);
+    const volumes = isOneProcess ? paths : paths.map((path, i) => `https://127.0.0.1:${ports[i]}${path}`);
     const started = await Promise.allSettled(
-      (processes === 'one' ? ports.slice(0, 1) : ports).map(async (port) => {
+      (isOneProcess ? ports.slice(0, 1) : ports).map(async (port) => {
         const server = await ServerProcess.start({
           name: `MinIO on port ${port}`,
           command: program,
           args: ['server', '--address', `127.0.0.1:${port}`, '--certs-dir', certificates, ...volumes],
           // In a container, MinIO takes addresses on loopback for wrong ones unless it is told which is its own.
-          env: { ...environment, _MINIO_SERVER_LOCAL: `127.0.0.1:${port}` },
+          env: {
+            ...environment,
+            _MINIO_SERVER_LOCAL: `127.0.0.1:${port}`,
+            MINIO_STORAGE_CLASS_STANDARD: drives === 1 ? 'EC:0' : 'EC:2',
+          },
           logFile: join(config.directory, `minio-${port}.log`),
           readyLine: /^API: (https:\S+)/,
         });
@@ -56,7 +70,7 @@ async function start(processes: 'one' | 'several'): Promise<RunningStore> {
     );
     for (const result of started) if (result.status === 'rejected') throw result.reason;
     // A process announces itself before it has reached all drives, and fails large uploads until then.
-    if (processes === 'several') await allDrivesOnline(servers, join(certificates, 'CAs', 'ca.pem'));
+    if (!isOneProcess) await allDrivesOnline(servers, join(certificates, 'CAs', 'ca.pem'));
     return {
       urls: servers.map(({ url }) => url),
       pids: servers.map(({ pid }) => pid),
@@ -87,7 +101,6 @@ const environment = {
   MINIO_ROOT_USER: testKeys.accessKeyId,
   MINIO_ROOT_PASSWORD: testKeys.secretAccessKey,
   MINIO_SITE_REGION: testRegion,
-  MINIO_STORAGE_CLASS_STANDARD: 'EC:2',
   MINIO_BROWSER: 'off',
   MINIO_UPDATE: 'off',
   // All drives are folders of one disk, which may also be the system's. MinIO refuses smaller disks than this as such.

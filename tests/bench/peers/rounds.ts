@@ -1,92 +1,79 @@
-import type { LoadGenerator } from '../load_generator.ts';
-import { startBare } from './bare.ts';
-import type { Figures, Mode, Pair } from './comparison.ts';
-import { measureStore } from './measure.ts';
-import { startS3d } from './s3d.ts';
-import type { Peer, RunningStore } from './store.ts';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { availableParallelism, loadavg, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { LoadGenerator } from '../load_generator.ts';
+import type { Pair } from './comparison.ts';
+import { type Figures, type MeasureOptions, measureStore } from './measure.ts';
+import type { RoundOptions } from './options.ts';
+import type { RunningStore } from './store.ts';
 
 /** Figures of each store in one round, by the name of its turn. */
-export type Round = ReadonlyMap<string, Figures>;
+type Round = ReadonlyMap<string, Figures>;
 
-interface RoundOptions {
-  readonly modes: readonly Mode[];
-  readonly minutes: number;
-  /** Time for each kind of request in a turn. */
-  readonly seconds: number;
-  readonly generator: LoadGenerator;
-  readonly print: (line: string) => void;
-}
-
-interface Turn {
+export interface Turn {
+  /** Turns with the same name are played once in a round. */
+  readonly name: string;
   readonly start: () => Promise<RunningStore>;
   /** Whether a failure is tried once more. A peer may fail uploads just after it has reported that it is ready. */
   readonly mayRepeat?: true;
 }
 
-const peerKey = (peer: Peer, mode: Mode): string =>
-  `${peer.name}, ${mode === 'one' ? 'one process' : 'several processes'}`;
-const s3dKey = (mode: Mode): string =>
-  `s3d, ${mode === 'one' ? 'one process' : `several processes, ${mode}`}`;
+const leastRounds = 3;
 
-const bareKey = 'bare Node.js';
-
-/** Returns the turns of a round. Both modes with several processes share the peer's turn. */
-function turnsOf(peers: readonly Peer[], modes: readonly Mode[]): Map<string, Turn> {
-  const turns = new Map<string, Turn>();
-  for (const mode of modes) {
-    turns.set(s3dKey(mode), { start: () => startS3d(mode) });
-    for (const peer of peers)
-      turns.set(peerKey(peer, mode), {
-        start: () => peer.start(mode === 'one' ? 'one' : 'several'),
-        mayRepeat: true,
-      });
-  }
-  if (modes.includes('one')) turns.set(bareKey, { start: startBare });
-  return turns;
+export function print(...lines: readonly string[]): void {
+  process.stdout.write(`${lines.join('\n')}\n`);
 }
 
-/**
- * Plays rounds until the time is over, but at least one. Every second round has the reverse order. If a later round fails,
- * the earlier ones still count.
- */
-export async function playRounds(peers: readonly Peer[], options: RoundOptions): Promise<Round[]> {
-  const { modes, minutes, print } = options;
-  const turns = [...turnsOf(peers, modes)];
+/** Says what isn't installed, and exits with EX_UNAVAILABLE of sysexits.h. */
+export function exitAsMissing(message: string): never {
+  print(message);
+  process.exit(69);
+}
+
+/** Plays the rounds, every second one in the reverse order. If a later round fails, the earlier ones still count. */
+export async function playRounds(turns: readonly Turn[], options: RoundOptions): Promise<Round[]> {
+  if (!(await LoadGenerator.available()))
+    exitAsMissing('Go is missing, which builds the load generator: https://go.dev/dl (Debian: golang)');
+  const loadBefore = loadavg()[0] ?? 0;
+  const generator = await LoadGenerator.build(temporaryDirectory());
   const rounds: Round[] = [];
-  const endMs = performance.now() + minutes * 60_000;
-  let longestMs = 0;
-  while (rounds.length === 0 || performance.now() + longestMs <= endMs) {
-    const startedMs = performance.now();
-    const order = rounds.length % 2 === 0 ? turns : turns.toReversed();
+  while (rounds.length < options.rounds) {
     print(`round ${rounds.length + 1}`);
     try {
-      rounds.push(await playRound(order, options));
+      rounds.push(
+        await playRound(rounds.length % 2 === 0 ? turns : turns.toReversed(), { ...options, generator }),
+      );
     } catch (error) {
       if (rounds.length === 0) throw error;
       print(`round ${rounds.length + 1} FAILED and doesn't count: ${String(error)}`);
       process.exitCode = 1;
       break;
     }
-    longestMs = Math.max(longestMs, performance.now() - startedMs);
   }
+  print(
+    `\nMedians (least to most), rounds: ${rounds.length}; load average ${loadBefore.toFixed(1)} before, ` +
+      `${(loadavg()[0] ?? 0).toFixed(1)} after, on ${availableParallelism()} CPUs`,
+  );
+  if (rounds.length < leastRounds) print(`Fewer than ${leastRounds} rounds say little.`);
   return rounds;
 }
 
-async function playRound(turns: readonly (readonly [string, Turn])[], options: RoundOptions): Promise<Round> {
+async function playRound(turns: readonly Turn[], options: MeasureOptions): Promise<Round> {
   const round = new Map<string, Figures>();
-  for (const [name, turn] of turns) {
-    options.print(`  ${name}`);
+  for (const turn of turns) {
+    if (round.has(turn.name)) continue;
+    print(`  ${turn.name}`);
     const figures = await playTurn(turn, options).catch((error: unknown) => {
       if (turn.mayRepeat !== true) throw error;
-      options.print(`  ${name} failed, and starts again: ${String(error)}`);
+      print(`  ${turn.name} failed, and starts again: ${String(error)}`);
       return playTurn(turn, options);
     });
-    round.set(name, figures);
+    round.set(turn.name, figures);
   }
   return round;
 }
 
-async function playTurn({ start }: Turn, options: RoundOptions): Promise<Figures> {
+async function playTurn({ start }: Turn, options: MeasureOptions): Promise<Figures> {
   const store = await start();
   try {
     return await measureStore(store, options);
@@ -95,20 +82,20 @@ async function playTurn({ start }: Turn, options: RoundOptions): Promise<Figures
   }
 }
 
-/** Returns the figures of s3d and a peer from the same rounds. */
-export function pairsOf(rounds: readonly Round[], peer: Peer, mode: Mode): Pair[] {
-  return pairsOfTurns(rounds, s3dKey(mode), peerKey(peer, mode));
-}
-
-/** Returns the same with the bare server in the place of s3d. */
-export function barePairsOf(rounds: readonly Round[], peer: Peer): Pair[] {
-  return pairsOfTurns(rounds, bareKey, peerKey(peer, 'one'));
-}
-
-function pairsOfTurns(rounds: readonly Round[], ours: string, theirs: string): Pair[] {
-  return rounds.flatMap((round) => {
-    const s3d = round.get(ours);
-    const peer = round.get(theirs);
-    return s3d === undefined || peer === undefined ? [] : [{ s3d, peer }];
+/** Returns the figures of two turns from the same rounds. */
+export function pairsOf(rounds: readonly Round[], turns: readonly [Turn, Turn]): Pair[] {
+  return rounds.flatMap((round): Pair[] => {
+    const [ours, theirs] = turns.map(({ name }) => round.get(name));
+    return ours === undefined || theirs === undefined ? [] : [[ours, theirs]];
   });
+}
+
+/** Returns a directory for all temporary files of this process, which is removed at its end, also by an interrupt. */
+function temporaryDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), 's3d-peers-'));
+  process.env['TMPDIR'] = directory;
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
+  // The stores end at the same time and may still write, so the first attempts can fail.
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }));
+  return directory;
 }

@@ -1,77 +1,73 @@
-import { join } from 'node:path';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { Cluster } from '../../harness/cluster.ts';
-import { ServerProcess } from '../../harness/server_process.ts';
+import { binary, ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig } from '../../harness/test_config.ts';
-import type { Mode } from './comparison.ts';
-import type { RunningStore } from './store.ts';
+import { initConfig } from './init_config.ts';
+import { type Mode, modes } from './modes.ts';
+import { type RunningStore, withCleanup } from './store.ts';
 
-/** Number of threads that serve S3 in each process. */
-const top = `gateways = ${process.env['GATEWAYS'] ?? 1}`;
-/** As in the configs of `make run`, `make cluster` and `s3d init`. */
-const objects = '[objects]\ninline = "4KiB"';
-
-/** Starts s3d as `make run` or `make cluster` does, with an empty store. `tables` are added to its config. */
-export function startS3d(mode: Mode, tables = ''): Promise<RunningStore> {
-  const extra = `${objects}\n${tables}`;
-  return mode === 'one' ? startOneProcess(extra) : startCluster(mode, extra);
+interface S3dOptions {
+  /** Default: `bin/s3d` of this checkout. */
+  readonly program?: string;
+  /** TOML whose top-level keys and tables replace those of the config. */
+  readonly settings?: string;
+  /** Flags of `s3d init` in place of the mode's. */
+  readonly flags?: readonly string[];
 }
 
-async function startOneProcess(extra: string): Promise<RunningStore> {
-  // The database runs in the same process. It is in the config only to get a free port.
-  const config = await writeTestConfig({ nodes: 5, databases: 1, top, extra });
-  try {
-    const server = await ServerProcess.start({
-      name: 's3d',
-      args: ['-backend', 'distributed', '-config', config.file],
-      logFile: join(config.directory, 'server.log'),
-    });
-    return {
-      urls: [server.url],
-      pids: [server.pid],
-      caFile: join(config.basePath, 'certs', 'ca.pem'),
-      stop: async () => {
-        await server.kill('SIGTERM');
-        await config.remove();
-      },
-    };
-  } catch (error) {
-    await config.remove();
-    throw error;
-  }
+/** Starts an empty store with the config that `s3d init` writes. */
+export async function startS3d(mode: Mode, options: S3dOptions = {}): Promise<RunningStore> {
+  const { program = binary, settings = '', flags = modes[mode].initFlags } = options;
+  // With the default, shards travel over HTTP/3 and metadata over HTTP/2.
+  const transport = mode === 'http2' ? '[transport]\ndriver = "http2"' : '';
+  const directory = await mkdtemp(join(tmpdir(), 's3d-bench-'));
+  const start = modes[mode].layout === 'five processes' ? startCluster : startOneProcess;
+  return withCleanup(
+    async () =>
+      start(await initConfig(directory, { program, flags, settings: `${settings}\n${transport}` }), program),
+    () => rm(directory, { recursive: true, force: true }),
+  );
 }
 
 /** Starts five nodes as `make cluster` does, with their metadata in PostgreSQL. */
-export function startOnPostgres(): Promise<RunningStore> {
-  return startCluster('http3', objects, 'postgres');
-}
-
-async function startCluster(
-  mode: 'http3' | 'http2',
-  extra: string,
-  databases: 3 | 'postgres' = 3,
-): Promise<RunningStore> {
-  // With the default, shards travel over HTTP/3 and metadata over HTTP/2.
-  const driver = mode === 'http3' ? 'auto' : mode;
+export async function startOnPostgres(): Promise<RunningStore> {
   const config = await writeTestConfig({
     nodes: 5,
-    databases,
-    top,
-    extra: `${extra}\n[transport]\ndriver = "${driver}"`,
+    databases: 'postgres',
+    extra: '[objects]\ninline = "4KiB"',
   });
-  try {
-    const cluster = await Cluster.start(config.file);
-    const nodes = [...cluster.nodes.values()];
-    return {
-      urls: nodes.map(({ url }) => url),
-      pids: [...nodes, ...cluster.databases.values()].map(({ pid }) => pid),
-      caFile: cluster.caFile,
-      stop: async () => {
-        await cluster.stop('SIGTERM');
-        await config.remove();
-      },
-    };
-  } catch (error) {
-    await config.remove();
-    throw error;
-  }
+  return withCleanup(
+    () => startCluster(config.file, binary),
+    () => config.remove(),
+  );
+}
+
+async function startOneProcess(configFile: string, program: string): Promise<RunningStore> {
+  const server = await ServerProcess.start({
+    name: 's3d',
+    command: program,
+    args: ['-config', configFile],
+    logFile: join(dirname(configFile), 'server.log'),
+  });
+  return {
+    urls: [server.url],
+    pids: [server.pid],
+    caFile: join(dirname(configFile), 'data', 'certs', 'ca.pem'),
+    stop: async () => void (await server.kill('SIGTERM')),
+  };
+}
+
+async function startCluster(configFile: string, program: string): Promise<RunningStore> {
+  const cluster = await Cluster.start(configFile, { program });
+  const nodes = [...cluster.nodes.values()];
+  const databasePids = [...cluster.databases.values()].map(({ pid }) => pid);
+  return {
+    urls: nodes.map(({ url }) => url),
+    pids: [...nodes.map(({ pid }) => pid), ...databasePids],
+    databasePids,
+    caFile: cluster.caFile,
+    stop: () => cluster.stop('SIGTERM'),
+  };
 }
