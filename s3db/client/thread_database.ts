@@ -6,6 +6,8 @@ import { abortable } from '../../base/waiting.ts';
 import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
 import * as databaseErrors from '../errors.ts';
 import { UnavailableError, UnknownOutcomeError } from '../errors.ts';
+import { GatheredReads } from '../gathered_reads.ts';
+import { checkKey, checkTableName } from '../tables/level_tables.ts';
 import type { NearReplica } from './near_database.ts';
 
 /** A `Database`, or a store with the same calls whose batches have no index. */
@@ -14,7 +16,12 @@ interface Served extends Pick<Database, 'get' | 'scan' | 'timeMs'> {
   newRequestId?: NearReplica['newRequestId'];
 }
 
-type Offer = Required<Omit<Served, 'timeMs'>>;
+interface Offer extends Required<Omit<Served, 'get' | 'timeMs'>> {
+  getMany(
+    rows: readonly (readonly [table: string, key: Uint8Array])[],
+    options?: ReadOptions,
+  ): Promise<(Uint8Array | undefined)[]>;
+}
 
 interface TimeOffer {
   /** Sets the difference between the database's time and `processMs`. */
@@ -35,7 +42,8 @@ export function serveDatabase(port: MessagePort, database: Served): Pick<Calls, 
     return result;
   };
   const offer: Offer = {
-    get: (table, key, options) => database.get(table, key, options).then(withTime),
+    getMany: (rows, options) =>
+      Promise.all(rows.map(([table, key]) => database.get(table, key, options))).then(withTime),
     scan: (request, options) => database.scan(request, options).then(withTime),
     newRequestId: async (timeoutMs) => {
       if (database.newRequestId === undefined) throw new TypeError('only a replica makes request IDs');
@@ -49,6 +57,18 @@ export function serveDatabase(port: MessagePort, database: Served): Pick<Calls, 
 
 export class ThreadDatabase implements NearReplica {
   readonly #calls: Calls<Offer>;
+  readonly #gets = new GatheredReads((rows, options) =>
+    read(options, (sent) => {
+      const values = this.#calls.call(
+        'getMany',
+        rows.map(({ table, key }) => [table, key] as const),
+        sent,
+      );
+      // These reads have already waited for the end of a turn.
+      this.#calls.flush();
+      return values;
+    }),
+  );
   #aheadMs: number | undefined;
 
   constructor(port: MessagePort) {
@@ -56,8 +76,10 @@ export class ThreadDatabase implements NearReplica {
     this.#calls = new Calls(port, { offer, errors: Object.values(databaseErrors) });
   }
 
-  get(table: string, key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
-    return read(options, (sent) => this.#calls.call('get', table, key, sent));
+  async get(table: string, key: Uint8Array, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
+    checkTableName(table);
+    checkKey(key);
+    return this.#gets.get({ table, key }, options);
   }
 
   scan(request: ScanRequest, options?: ReadOptions): Promise<ScanPage> {
