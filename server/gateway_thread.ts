@@ -3,10 +3,12 @@ import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { Engine } from '../backend/engine/engine.ts';
 import type { Calls } from '../base/threads/calls.ts';
+import { ProviderError } from '../iam/providers/errors.ts';
 import type { S3App } from '../s3/app.ts';
 import type { Health, HealthCheck } from '../s3/middleware/minio_api.ts';
 import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
 import type { S3Server } from '../s3/server.ts';
+import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
 import { ThreadStorage } from '../shards/thread_storage.ts';
 import { openDistributed } from './cluster/distributed.ts';
 import { hostOf } from './config/roles.ts';
@@ -26,7 +28,11 @@ const reportEveryMs = 1000;
 /** Time after which a health check fails if the main thread hasn't answered. */
 const healthMs = 10_000;
 
-await runThread({ offer: gateway, addsMetric: isAddedByGateways });
+await runThread({
+  offer: gateway,
+  errors: [ProviderError, UnavailableError, UnknownOutcomeError],
+  addsMetric: isAddedByGateways,
+});
 
 function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): GatewayOffer {
   const { config, roles, shutdown } = ofProcess;
@@ -54,7 +60,11 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
       app = openS3App(context, {
         backend,
         credentials: identities.credentials,
-        queryApi: openQueryApi(context, { identities, backend }),
+        queryApi: openQueryApi(context, {
+          identities,
+          backend,
+          ldap: { verifyPassword: (login) => main.call('verifyPassword', login) },
+        }),
         metrics: reportedMetrics(context, { main, backend }),
         health: healthOf(main),
         jobs,

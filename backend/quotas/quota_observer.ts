@@ -16,12 +16,14 @@ const recentMs = 5000;
  * Number of equal shares of a bucket's free space. Each gateway may fill one of them without coordination with the
  * others, so up to this many gateways don't use each other's share.
  */
-const shares = 8;
+const processShares = 8;
 const maxRemembered = 10_000;
 
 interface QuotaObserverOptions {
   readonly state: GlobalState;
   readonly randomBytes: (length: number) => Uint8Array;
+  /** Number of threads that divide the share of this process. Default 1. */
+  readonly threads?: number | undefined;
 }
 
 interface Remembered {
@@ -76,17 +78,18 @@ export class QuotaObserver {
     if (growth.bytes <= 0 && growth.versions <= 0) return { operations: [] };
     const added: Usage = { bucket: bucket.name, ...growth };
     const known = this.#remembered(Buffer.from(bucket.id).toString('hex'));
-    const { state } = this.#options;
+    const { state, threads = 1 } = this.#options;
+    const shares = processShares * threads;
     const nowMs = performance.now();
     if (known.usage !== undefined && nowMs - known.readMs < believedMs) {
-      if (passesFreely(known, { usage: known.usage, added, quota, nowMs })) return { operations: [] };
+      if (passesFreely(known, { usage: known.usage, added, quota, nowMs, shares })) return { operations: [] };
     }
     const key = gateKey(bucket.id);
     const gate = await state.get('state', key);
     const usage = await readUsage(state, bucket);
     known.usage = usage;
     known.readMs = nowMs;
-    if (passesFreely(known, { usage, added, quota, nowMs })) return { operations: [] };
+    if (passesFreely(known, { usage, added, quota, nowMs, shares })) return { operations: [] };
     refuseBeyond(sumOf(usage, added), quota, growth);
     return {
       conditions: [
@@ -111,9 +114,15 @@ export class QuotaObserver {
 /** Returns whether the change fits into this gateway's share of the free space, and records it if so. */
 function passesFreely(
   known: Remembered,
-  change: { readonly usage: Usage; readonly added: Usage; readonly quota: Quota; readonly nowMs: number },
+  change: {
+    readonly usage: Usage;
+    readonly added: Usage;
+    readonly quota: Quota;
+    readonly nowMs: number;
+    readonly shares: number;
+  },
 ): boolean {
-  const { usage, added, quota, nowMs } = change;
+  const { usage, added, quota, nowMs, shares } = change;
   const second = Math.floor(nowMs / 1000);
   let recent = added;
   for (const [at, passed] of known.recent) {

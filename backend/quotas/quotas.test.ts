@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { anyone, newBucket, put, refusal } from '../../tests/contract/requests.ts';
-import type { Engine, EngineOptions } from '../engine/engine.ts';
+import type { Engine, EngineOptions, EnginePorts } from '../engine/engine.ts';
 import { openFixture, type Fixture } from '../engine/testing/fixture.ts';
 import { quotaText, type Quota } from './quota.ts';
 import { QuotaObserver } from './quota_observer.ts';
@@ -111,6 +111,20 @@ describe('quotas', () => {
     await put(engine, { bucket, key: 'b' }, 'x');
     await limit(bucket, {});
     await put(engine, { bucket, key: 'c' }, 'x'.repeat(1000));
+  });
+
+  it('are not overrun by sixteen threads that remember an empty bucket', async () => {
+    const bucket = await newBucket(fixture.engine);
+    await limit(bucket, { maxBytes: 8000 });
+    const observers = [
+      (ports: EnginePorts) => new QuotaObserver({ ...ports, randomBytes, threads: 16 }).observe,
+    ];
+    const threads = await Promise.all(Array.from({ length: 16 }, () => fixture.another({ observers })));
+    for (const size of [1, 900])
+      await Promise.allSettled(
+        threads.map((one, i) => put(one, { bucket, key: `${size}-${i}` }, 'x'.repeat(size))),
+      );
+    expect((await usageOf(bucket))?.bytes).toBeLessThanOrEqual(8000);
   });
 
   it('are not overrun by writers on several gateways at once', async () => {

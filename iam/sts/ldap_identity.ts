@@ -8,6 +8,7 @@ import { roleArnOf } from './requests.ts';
 export async function assumeRoleWithLdapIdentity(
   call: UnsignedCall,
   services: ProviderServices,
+  ldap: Pick<ProviderServices['providers'], 'verifyPassword'> = services.providers,
 ): Promise<Fields> {
   const { parameters } = call;
   if (roleArnOf(parameters) !== undefined)
@@ -17,6 +18,6 @@ export async function assumeRoleWithLdapIdentity(
     password: parameters.required('LDAPPassword'),
     address: call.client ?? '',
   };
-  const person = await services.providers.verifyPassword(login).catch(refuseLogin);
+  const person = await ldap.verifyPassword(login).catch(refuseLogin);
   return personSession(call, { ...services, ...person });
 }

@@ -125,7 +125,7 @@ export async function openDistributed(
     epochs: epochTimes(config),
     healRate: () => rateOr(settings.current.repair.rate, healBytesPerSecond),
   });
-  const { observing, usages, migration, replication } = changeObservers(settings, {
+  const { observing, usages, migration, replication } = changeObservers(context, {
     logger,
     registry: metrics,
     holder,

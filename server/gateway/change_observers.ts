@@ -1,6 +1,6 @@
 import type { EngineOptions } from '../../backend/engine/engine.ts';
 import { recordChange } from '../../backend/migration/tombstones.ts';
-import type { Settings } from '../config/settings.ts';
+import type { ProcessContext } from '../process/context.ts';
 import { GatewayMigration } from './migration.ts';
 import { notificationParts } from './notifications.ts';
 import { quotaParts, type ReadUsages } from './quotas.ts';
@@ -11,7 +11,7 @@ import { GatewayReplication } from './replication.ts';
  * count the usage of buckets, and replicate and migrate them. They are the same for both backends.
  */
 export function changeObservers(
-  settings: Settings,
+  { settings, threads, mainThread }: Pick<ProcessContext, 'settings' | 'threads' | 'mainThread'>,
   options: Parameters<typeof notificationParts>[1],
 ): {
   readonly observing: Required<Pick<EngineOptions, 'observers' | 'workers'>>;
@@ -20,7 +20,7 @@ export function changeObservers(
   readonly replication: GatewayReplication;
 } {
   const notifications = notificationParts(settings, options);
-  const { usages, ...quotas } = quotaParts(options);
+  const { usages, ...quotas } = quotaParts({ ...options, threads: (threads ?? mainThread)?.gateways });
   const replication = new GatewayReplication();
   const migration = new GatewayMigration();
   return {

@@ -35,7 +35,7 @@ export async function startFilesystem(
   const { config, shutdown, logger, clock, identity } = context;
   await requireDirectories(config);
   const jobs = new JobBoard(logger);
-  const { observing, usages, migration, replication } = changeObservers(context.settings, {
+  const { observing, usages, migration, replication } = changeObservers(context, {
     logger,
     registry,
     holder: 'gateway',

@@ -205,8 +205,12 @@ export async function startGateway(
   if (context.flags.shardsOnly) return { url: adminUrl, lines: [`admin ${adminUrl}`] };
 
   await declared.start({ s3: app, directory, state, view: served.view });
-  const server = await (threads?.serveClients({ metrics, health, shareStorage: served.shareStorage }) ??
-    serveClients(context, { app, certificateFor }));
+  const server = await (threads?.serveClients({
+    metrics,
+    health,
+    shareStorage: served.shareStorage,
+    verifyPassword: (login) => identities.providers.verifyPassword(login),
+  }) ?? serveClients(context, { app, certificateFor }));
   s3App = app;
   shutdown.add(
     'S3 listener',

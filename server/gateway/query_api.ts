@@ -1,6 +1,7 @@
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
 import { iamActions } from '../../iam/api/actions.ts';
+import type { Providers } from '../../iam/providers/providers.ts';
 import { queryProtocol } from '../../iam/query/protocol.ts';
 import { stsActions } from '../../iam/sts/actions.ts';
 import { assumeRoleWithLdapIdentity } from '../../iam/sts/ldap_identity.ts';
@@ -12,17 +13,22 @@ import type { openUsers } from './runtime_users.ts';
 /** Creates the IAM and STS APIs of a thread. */
 export function openQueryApi(
   context: ProcessContext,
-  gateway: { readonly identities: ReturnType<typeof openUsers>; readonly backend: Backend },
+  gateway: {
+    readonly identities: ReturnType<typeof openUsers>;
+    readonly backend: Backend;
+    /** Default: the providers of `identities`. */
+    readonly ldap?: Pick<Providers, 'verifyPassword'>;
+  },
 ): QueryApi {
   const { config, clock, logger } = context;
-  const { identities } = gateway;
+  const { identities, ldap = identities.providers } = gateway;
   const { credentials, directory, passwords } = identities;
   const explain = accessExplainer({ backend: gateway.backend, region: config.region, clock });
   return queryProtocol({
     sts: {
       ...stsActions(identities),
       AssumeRoleWithWebIdentity: { unsigned: (call) => assumeRoleWithWebIdentity(call, identities) },
-      AssumeRoleWithLDAPIdentity: { unsigned: (call) => assumeRoleWithLdapIdentity(call, identities) },
+      AssumeRoleWithLDAPIdentity: { unsigned: (call) => assumeRoleWithLdapIdentity(call, identities, ldap) },
     },
     iam: iamActions({ directory, passwords, explain }),
     credentials,

@@ -17,13 +17,15 @@ export type ReadUsages = () => Promise<readonly Usage[]>;
 export function quotaParts(options: {
   readonly registry: Registry;
   readonly holder: string;
+  /** Number of gateway threads in this process. */
+  readonly threads?: number | undefined;
 }): Required<Pick<EngineOptions, 'observers' | 'workers'>> & { readonly usages: ReadUsages } {
   let state: EnginePorts['state'] | undefined;
   const usages: ReadUsages = async () => (state === undefined ? [] : readUsages(state, { maxRows }));
   usageMetrics(options.registry, usages);
   return {
     usages,
-    observers: [(ports) => new QuotaObserver({ ...ports, randomBytes }).observe],
+    observers: [(ports) => new QuotaObserver({ ...ports, randomBytes, threads: options.threads }).observe],
     workers: [
       (ports) => {
         state = ports.state;

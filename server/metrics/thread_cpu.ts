@@ -6,8 +6,8 @@ import { readCounter } from './instruments.ts';
 const tasks = '/proc/self/task';
 /** Unit of the times in /proc (USER_HZ), which is the same on all architectures that Node.js supports. */
 const ticksPerSecond = 100;
-/** Maximum number of thread names. A process has at most 63 gateway threads, and about ten other kinds. */
-const maxNames = 100;
+/** Maximum number of thread names. A process has at most 64 gateway threads, one for each disk, and about ten other kinds. */
+const maxNames = 256;
 
 /** Registers the CPU time of threads by name. Only Linux tells it. */
 export function threadCpuMetric(registry: Registry): void {
@@ -15,7 +15,7 @@ export function threadCpuMetric(registry: Registry): void {
   let before = new Map<string, number>();
   readCounter(registry, {
     name: 's3d_thread_cpu_seconds_total',
-    help: 'CPU time by thread: main, gateway-N, and the pools of Node.js and of libraries (Linux only)',
+    help: 'CPU time by thread: main, gateway-N, disks-N, db-N, and the pools of Node.js and of libraries (Linux only)',
     labelNames: ['thread'],
     read: () => {
       const threads = process.platform === 'linux' ? readdirSync(tasks).flatMap(readThread) : [];

@@ -11,11 +11,21 @@ import { systemClock } from '../../base/clock.ts';
 import { openEngine } from '../../backend/engine/engine.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
+import { DistributedState } from '../../backend/distributed/distributed_state.ts';
+import { newPort } from '../../base/threads/calls.ts';
+import { serveDatabase, ThreadDatabase } from '../../s3db/client/thread_database.ts';
+import { serveStorage, ThreadStorage } from '../../shards/thread_storage.ts';
+
+backendContract('the engine over shards', () => open({ usesPorts: false }));
+backendContract('the engine over the ports to storage threads', () => open({ usesPorts: true }));
 
 /** The object engine over erasure-coded content on five real shard stores. */
-backendContract('the engine over shards', async () => {
+async function open({ usesPorts }: { usesPorts: boolean }) {
   const directory = await mkdtemp(join(tmpdir(), 's3d-distributed-'));
-  const state = await LocalState.open(join(directory, 'state'));
+  const local = await LocalState.open(join(directory, 'state'));
+  const state = usesPorts
+    ? new DistributedState(new ThreadDatabase(newPort((port) => serveDatabase(port, local))))
+    : local;
   const stores = await Promise.all(
     [0, 1, 2, 3, 4].map((nodeId) =>
       ShardStore.open({
@@ -26,10 +36,13 @@ backendContract('the engine over shards', async () => {
       }),
     ),
   );
+  const storages = stores.map((store) =>
+    usesPorts ? new ThreadStorage(newPort((port) => serveStorage(port, store))) : store,
+  );
   const data = await DistributedDataStore.open({
     rs: { data: 3, parity: 2 },
     nodes: () =>
-      stores.map((storage, id) => ({ id, host: `host-${id}`, storage, state: () => 'up' as const })),
+      storages.map((storage, id) => ({ id, host: `host-${id}`, storage, state: () => 'up' as const })),
     state,
     clock: systemClock,
     logger: quietLogger,
@@ -48,8 +61,9 @@ backendContract('the engine over shards', async () => {
     backend,
     close: async () => {
       await backend.close();
+      if (usesPorts) await local.close();
       await Promise.all(stores.map((store) => store.close()));
       await rm(directory, { recursive: true });
     },
   };
-});
+}

@@ -9,9 +9,9 @@
  */
 import { stat } from 'node:fs/promises';
 import { Worker } from 'node:worker_threads';
+import { errorOf } from '../../threads/errors.ts';
 import type { DatabaseOptions, LevelCursor, LevelDatabase, LevelRange } from '../level_database.ts';
 import {
-  errorOf,
   inPairs,
   pack,
   present,

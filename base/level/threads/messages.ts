@@ -1,3 +1,4 @@
+import type { ErrorFields } from '../../threads/errors.ts';
 import type { DatabaseOptions, LevelRange } from '../level_database.ts';
 
 /** A call to the thread of a disk. The caller chooses the numbers of databases and cursors. */
@@ -84,22 +85,4 @@ export function inPairs<T>(
   const results: T[] = [];
   for (let at = 0; at < items.length; at += 2) results.push(make(present(items[at]), items[at + 1]));
   return results;
-}
-
-/** An error with its code, which a message would drop from the error itself. */
-interface ErrorFields {
-  readonly message: string;
-  readonly code: unknown;
-  readonly cause: ErrorFields | undefined;
-}
-
-export function fieldsOf(error: unknown): ErrorFields {
-  if (!(error instanceof Error)) return { message: String(error), code: undefined, cause: undefined };
-  const cause = error.cause === undefined ? undefined : fieldsOf(error.cause);
-  return { message: error.message, code: 'code' in error ? error.code : undefined, cause };
-}
-
-export function errorOf({ message, code, cause }: ErrorFields): Error {
-  const error = new Error(message, cause === undefined ? undefined : { cause: errorOf(cause) });
-  return code === undefined ? error : Object.assign(error, { code });
 }

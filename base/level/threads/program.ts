@@ -3,9 +3,9 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { parentPort } from 'node:worker_threads';
+import { fieldsOf } from '../../threads/errors.ts';
 import type { LevelCursor, LevelDatabase, LevelOperation } from '../level_database.ts';
 import {
-  fieldsOf,
   inPairs,
   pack,
   present,

@@ -2,12 +2,20 @@
 import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
+import type { Providers } from '../../../iam/providers/providers.ts';
 import type { HealthCheck } from '../../../s3/middleware/minio_api.ts';
 import type { RequestObservation } from '../../../s3/observe.ts';
 import type { Config } from '../../config/config.ts';
 import type { Flags } from '../../config/flags.ts';
 import type { Roles } from '../../config/roles.ts';
 import type { Family } from '../../metrics/registry.ts';
+
+export interface SharedByThreads {
+  /** Number of changes to identities, in memory that all threads share. */
+  readonly identityChanges: Int32Array;
+  /** Number of gateway threads. */
+  readonly gateways: number;
+}
 
 /** Arguments of a thread. */
 export interface ThreadStart {
@@ -16,8 +24,7 @@ export interface ThreadStart {
   readonly config: Config;
   readonly flags: Flags;
   readonly roles: Roles;
-  /** Number of changes to identities, in memory that all threads share. */
-  readonly identityChanges: Int32Array;
+  readonly shared: SharedByThreads;
   /** Port for the calls to and from the main thread. */
   readonly port: MessagePort;
   /** Port over which the main thread reads this thread's requests and log. */
@@ -29,7 +36,7 @@ export interface ThreadOffer {
   ping(): void;
   metrics(): Promise<readonly Family[]>;
   reload(): void;
-  useSettings(config: Config): void;
+  useSettings(config: Config, ignored: ReadonlyMap<string, string>): void;
   /** Closes all parts, and resolves with whether they closed cleanly. The thread ends with its port. */
   stop(): Promise<boolean>;
 }
@@ -73,5 +80,7 @@ export interface GatewayHostOffer {
   }): void;
   /** All threads ask the main one, so that they give a probe the same answer. */
   health(check: HealthCheck): Promise<boolean>;
+  /** The main thread counts wrong passwords for all, so that more threads don't allow more guesses. */
+  verifyPassword: Providers['verifyPassword'];
   pass(socket: Socket, to: number): void;
 }

@@ -1,5 +1,6 @@
 import { workerData } from 'node:worker_threads';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
+import type { ErrorKinds } from '../../../base/threads/errors.ts';
 import { openIdentity } from '../../certificates/cluster_identity.ts';
 import { Settings } from '../../config/settings.ts';
 import { threadMeters, type Meters } from '../../metrics/meters.ts';
@@ -22,13 +23,15 @@ export type RoleContext = ProcessContext & { readonly meters: Meters };
 interface Role<Main extends Functions<Main>> {
   /** Returns the functions by which the main thread puts this thread to work. */
   readonly offer: (context: RoleContext, main: Calls<Main>) => object;
+  /** Errors of the main thread's functions that this thread tells apart. */
+  readonly errors?: ErrorKinds;
   /** Chooses the metrics that this thread adds to those of the process. Default: all. */
   readonly addsMetric?: (name: string) => boolean;
 }
 
 /** Opens the log, the metrics and the settings of a thread beside the main one, and obeys the main thread. */
 export async function runThread<Main extends Functions<Main> = object>(role: Role<Main>): Promise<void> {
-  const { name, config, flags, roles, identityChanges, port, diagnosticsPort } = workerData as ThreadStart;
+  const { name, config, flags, roles, shared, port, diagnosticsPort } = workerData as ThreadStart;
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: true, history: log });
   const shutdown = new Shutdown(logger);
@@ -51,21 +54,25 @@ export async function runThread<Main extends Functions<Main> = object>(role: Rol
     clock: Date.now,
     fatal: (error) => main.tell('failed', error),
     onReload: (part, reload) => reloads.add(part, reload),
-    mainThread: { identityChanges },
+    mainThread: shared,
   };
   const offer: ThreadOffer = {
     ping: () => undefined,
     metrics: () => context.meters.registry.families(role.addsMetric),
     reload: () => reloads.request(),
-    useSettings: (current) => {
+    useSettings: (current, ignored) => {
       diagnostics.withhold(current);
-      context.settings.use(current);
+      context.settings.use(current, ignored);
     },
     stop: () => {
       reloads.close();
       return shutdown.close(closeMs).finally(() => logger.flush());
     },
   };
-  const main: Calls<MainOffer> = new Calls(port, { offer, onClose: () => process.exit() });
+  const main: Calls<MainOffer> = new Calls(port, {
+    offer,
+    errors: role.errors ?? [],
+    onClose: () => process.exit(),
+  });
   Object.assign(offer, role.offer(context, main as unknown as Calls<Main>));
 }

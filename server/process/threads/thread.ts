@@ -1,7 +1,7 @@
 import { MessageChannel, Worker } from 'node:worker_threads';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
 import { withTimeout } from '../../../base/waiting.ts';
-import type { Config } from '../../config/config.ts';
+import type { Settings } from '../../config/settings.ts';
 import { UsageError } from '../../errors.ts';
 import { sharedReading } from '../../metrics/reading.ts';
 import type { Family } from '../../metrics/registry.ts';
@@ -18,7 +18,7 @@ const stopMs = 27_000;
 /** Time for which a scrape waits for a thread. */
 const metricsMs = 1000;
 
-interface ThreadOptions extends Pick<ThreadStart, 'name' | 'identityChanges'> {
+interface ThreadOptions extends Pick<ThreadStart, 'name' | 'shared'> {
   readonly program: 'gateway_thread' | 'storage_thread';
   /** Functions for this kind of thread, beside those of `MainOffer`. */
   readonly offer?: object;
@@ -31,7 +31,7 @@ export class Thread<Offer extends Functions<Offer>> {
   readonly #calls: Calls<ThreadOffer>;
   #stopping: Promise<void> | undefined;
 
-  constructor(context: ThreadContext, { name, identityChanges, program, offer }: ThreadOptions) {
+  constructor(context: ThreadContext, { name, shared, program, offer }: ThreadOptions) {
     const { config, flags, roles, fatal, meters } = context;
     const { port1, port2: port } = new MessageChannel();
     const diagnosticsPort = context.diagnostics?.addThread();
@@ -43,7 +43,7 @@ export class Thread<Offer extends Functions<Offer>> {
         config,
         flags,
         roles,
-        identityChanges,
+        shared,
         port,
         diagnosticsPort,
       } satisfies ThreadStart,
@@ -51,7 +51,7 @@ export class Thread<Offer extends Functions<Offer>> {
     });
     const common: MainOffer = { failed: fatal, scrape: async () => (await meters?.registry.metrics()) ?? '' };
     this.#calls = new Calls(port1, { offer: { ...common, ...offer }, errors: [UsageError] });
-    this.#calls.tell('useSettings', context.settings.current);
+    this.#calls.tell('useSettings', context.settings.current, context.settings.ignored);
     this.#watch(fatal);
     meters?.registry.addThread(this.#metrics());
     context.onReload(`thread ${name}`, async () => this.#calls.tell('reload'));
@@ -62,8 +62,8 @@ export class Thread<Offer extends Functions<Offer>> {
     return this.#calls as unknown as Calls<Offer>;
   }
 
-  useSettings(config: Config): Promise<void> {
-    return this.#calls.call('useSettings', config);
+  useSettings({ current, ignored }: Settings): Promise<void> {
+    return this.#calls.call('useSettings', current, ignored);
   }
 
   /** Lets running requests finish for a limited time, then ends the thread. */

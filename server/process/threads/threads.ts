@@ -6,7 +6,7 @@ import type { S3Metrics } from '../../../s3/observe.ts';
 import type { S3Server } from '../../../s3/server.ts';
 import { UsageError } from '../../errors.ts';
 import type { ThreadContext } from '../thread_context.ts';
-import type { GatewayHostOffer, GatewayOffer, StorageOffer } from './offers.ts';
+import type { GatewayHostOffer, GatewayOffer, SharedByThreads, StorageOffer } from './offers.ts';
 import { Thread } from './thread.ts';
 
 interface Plan {
@@ -15,7 +15,7 @@ interface Plan {
 }
 
 /** Parts of the main thread that the gateway threads need. */
-export interface GatewayHost {
+export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword'> {
   readonly metrics: S3Metrics;
   readonly health: Health;
   /** Gives a new thread its connections to the storage of this process. */
@@ -26,10 +26,9 @@ export interface GatewayHost {
  * The threads beside the main one, by role. Gateway threads serve S3, and storage threads run the shard nodes and the
  * replicas. The main thread keeps the admin listener, the background jobs and the supervision of the disks.
  */
-export class Threads {
+export class Threads implements SharedByThreads {
   /** Figures of each gateway thread's cache, as last reported. */
   readonly contentStats = new Map<number, ContentStats>();
-  /** Number of changes to identities, in memory that all threads share. */
   readonly identityChanges: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   /** Number of gateway threads. It may be lowered until they are started. */
   gateways: number;
@@ -46,9 +45,11 @@ export class Threads {
     this.#context = context;
     this.gateways = plan.gateways;
     this.#diskThreads = plan.diskThreads;
-    context.settings.onChange((config) => {
+    context.settings.onChange(() => {
       // Only a thread that has ended can't take them.
-      this.#passingSettings = Promise.allSettled(this.#all().map((thread) => thread.useSettings(config)));
+      this.#passingSettings = Promise.allSettled(
+        this.#all().map((thread) => thread.useSettings(context.settings)),
+      );
     });
     context.shutdown.add('threads', () => stopAll(this.#all()));
   }
@@ -62,10 +63,9 @@ export class Threads {
   storageOf(role: 'node' | 'db', id: number): Calls<StorageOffer> {
     const position = this.#context.roles.nodes.findIndex((node) => node.id === id);
     const name = role === 'db' ? `db-${id}` : `disks-${(position % this.#diskThreads) + 1}`;
-    const { identityChanges } = this;
     const thread =
       this.#storage.get(name) ??
-      new Thread<StorageOffer>(this.#context, { name, identityChanges, program: 'storage_thread' });
+      new Thread<StorageOffer>(this.#context, { name, shared: this.#shared(), program: 'storage_thread' });
     this.#storage.set(name, thread);
     return thread.calls;
   }
@@ -75,7 +75,7 @@ export class Threads {
     for (let position = 0; position < this.gateways; position += 1) {
       const thread = new Thread<GatewayOffer>(this.#context, {
         name: `gateway-${position + 1}`,
-        identityChanges: this.identityChanges,
+        shared: this.#shared(),
         program: 'gateway_thread',
         offer: this.#offerTo(position, host),
       });
@@ -93,7 +93,7 @@ export class Threads {
     return { port: this.#context.config.port, close };
   }
 
-  #offerTo(position: number, { metrics, health }: GatewayHost): GatewayHostOffer {
+  #offerTo(position: number, { metrics, health, verifyPassword }: GatewayHost): GatewayHostOffer {
     return {
       report: ({ started, finished, content }) => {
         this.contentStats.set(position, content);
@@ -101,12 +101,17 @@ export class Threads {
         for (const request of finished) metrics.requestFinished(request);
       },
       health,
+      verifyPassword,
       pass: (socket, to) => {
         const calls = this.#gateways[to]?.calls;
         if (calls?.isClosed === false) calls.tell('adopt', socket);
         else socket.destroy();
       },
     };
+  }
+
+  #shared(): SharedByThreads {
+    return { identityChanges: this.identityChanges, gateways: this.gateways };
   }
 
   #all(): Pick<Thread<object>, 'stop' | 'useSettings'>[] {
