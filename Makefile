@@ -35,13 +35,15 @@ $(INSTALLED): package.json package-lock.json
 	npm ci --no-audit --no-fund
 	@touch $(INSTALLED)
 
-WASM := $(addprefix backend/checksums/,crc64nvme.wasm crc64nvme_simd.wasm md5_simd.wasm) backend/distributed/erasure/kernel.wasm
+WASM := $(addprefix backend/checksums/,crc64nvme.wasm crc64nvme_simd.wasm md5_simd.wasm) $(addprefix backend/distributed/erasure/,kernel.wasm kernel_shared.wasm)
 backend/checksums/%.wasm: backend/checksums/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --noAssert --initialMemory 2
 backend/checksums/%_simd.wasm: backend/checksums/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --noAssert --initialMemory 2 --enable simd
 backend/distributed/erasure/%.wasm: backend/distributed/erasure/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --importMemory --enable simd,relaxed-simd --noAssert
+backend/distributed/erasure/%_shared.wasm: backend/distributed/erasure/assembly/%.ts | $(INSTALLED)
+	asc $< -o $@ -O3 --runtime stub --importMemory --enable simd,relaxed-simd,threads --noAssert --sharedMemory --maximumMemory 65536
 
 # Installs and builds what the program of another checkout needs to run, by that checkout's own rules.
 PREPARE_BESIDE = $(MAKE) -C $(BESIDE) --eval '.SECONDEXPANSION:' --eval 'ready: $$$$(WASM)' ready

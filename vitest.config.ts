@@ -5,7 +5,8 @@ import { SkippedTests } from './tests/skipped/reporter.ts';
 import { filesOf, needsOwnWorker } from './tests/tiers/tiers.ts';
 
 const common = {
-  setupFiles: ['tests/fuzz/seed.ts'],
+  setupFiles: ['tests/fuzz/seed.ts', 'tests/tiers/memory_setup.ts'],
+  env: { S3D_POISON_MEMORY: '1' },
   pool: 'forks',
   // These only end what hangs. They are long, so that no test fails because the machine is busy.
   testTimeout: 120_000,

@@ -1,6 +1,22 @@
-/** Pooled memory has a multiple of this size. Smaller buffers are cheaper to allocate than to manage. */
+import assert from 'node:assert/strict';
+import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
+import { poisonByte, SharedMemory, type SharedMemoryHandle } from './shared_memory.ts';
+import type { WebAssemblyMemory } from './webassembly.ts';
+
+/** Private memory has a multiple of this size. Smaller buffers are cheaper to allocate than to manage. */
 const stepBytes = 32 * 1024;
 const maxFreeBytes = 48 * 1024 * 1024;
+const environmentKey = 's3d.sharedMemory';
+const poisons = process.env['S3D_POISON_MEMORY'] === '1';
+
+/** A reference to bytes in shared memory, on its way to another thread. It must be adopted exactly once. */
+export type SharedChunk = readonly [slab: number, offset: number, lengthBytes: number];
+
+/** The reference that a buffer holds to its slab, and where the buffer begins in shared memory. */
+interface Reference {
+  readonly slab: number;
+  readonly offset: number;
+}
 
 interface FreeMemory {
   readonly bySize: Map<number, ArrayBuffer[]>;
@@ -13,6 +29,9 @@ interface FreeMemory {
  *
  * Returning memory is optional, because the garbage collector frees the rest. Returned memory is detached from all its
  * views. So code that uses one by mistake finds it empty, and never sees the bytes of another request.
+ *
+ * Buffers lie in the shared memory of the process if it has one with room, and in private memory otherwise. Never transfer
+ * their `ArrayBuffer`, neither by `postMessage` nor into a web stream of type `bytes`: the pool would take it for garbage.
  */
 export class BufferPool {
   /** Weak, so that a full collection empties the pool of an idle process. */
@@ -20,6 +39,34 @@ export class BufferPool {
   /** For memory that is lent: the number of its bytes that haven't been sent yet. */
   readonly #unsent = new WeakMap<ArrayBufferLike, number>();
   #allocatedBytes = 0;
+  #maxFreeBytes = maxFreeBytes;
+  #shared: SharedMemory | undefined;
+  readonly #references = new WeakMap<ArrayBufferLike, Reference>();
+  readonly #unreturned = new FinalizationRegistry<number>((slab) => this.#shared?.release(slab));
+
+  constructor(shared?: SharedMemoryHandle) {
+    this.#shared = shared && new SharedMemory(shared);
+  }
+
+  /**
+   * Creates the shared memory, if the runtime can, for this thread and all that it starts from now on. The library
+   * doesn't call it, because it hands chunks to code that may transfer them.
+   */
+  useSharedMemory(): void {
+    this.#shared ??= SharedMemory.create({ poisons });
+    if (this.#shared !== undefined) setEnvironmentData(environmentKey, this.#shared.handle);
+  }
+
+  /** Limits the shared memory of the process, and the free private memory of this thread to a quarter of that. */
+  setLimit(limitBytes: number): void {
+    this.#shared?.setLimit(limitBytes);
+    this.#maxFreeBytes = Math.min(maxFreeBytes, limitBytes / 4);
+  }
+
+  /** The memory to which `offsetOf` refers, for kernels that work in place. */
+  get sharedMemory(): WebAssemblyMemory | undefined {
+    return this.#shared?.handle.memory;
+  }
 
   /** Total size of the buffers for which the pool had no memory. */
   get allocatedBytes(): number {
@@ -29,6 +76,8 @@ export class BufferPool {
   /** Returns a buffer that shares its memory with no other. Its content is undefined. */
   take(sizeBytes: number): Buffer {
     if (sizeBytes < stepBytes) return Buffer.allocUnsafeSlow(sizeBytes);
+    const slab = this.#shared?.allocate(sizeBytes);
+    if (slab !== undefined) return this.#bufferOf([slab, slab, sizeBytes]);
     const roundedBytes = Math.ceil(sizeBytes / stepBytes) * stepBytes;
     const free = this.#freeMemory();
     const memory = free.bySize.get(roundedBytes)?.pop();
@@ -42,18 +91,32 @@ export class BufferPool {
 
   /** Takes back the memory of a buffer from `take`. No read or write of the system may still use it. */
   give(memory: ArrayBufferLike): void {
+    if (!(memory instanceof ArrayBuffer) || memory.byteLength === 0) return;
+    const reference = this.#references.get(memory);
+    if (reference === undefined) {
+      this.#keepPrivate(memory);
+      return;
+    }
+    memory.transfer(0);
+    this.#references.delete(memory);
+    this.#unreturned.unregister(reference);
+    this.#shared?.release(reference.slab);
+  }
+
+  #keepPrivate(memory: ArrayBuffer): void {
     const sizeBytes = memory.byteLength;
-    if (!(memory instanceof ArrayBuffer) || sizeBytes === 0 || sizeBytes % stepBytes !== 0) return;
+    if (sizeBytes % stepBytes !== 0) return;
+    if (poisons) new Uint8Array(memory).fill(poisonByte);
     const free = this.#freeMemory();
     // Other sizes make room, so that the pool doesn't stay full of sizes that nobody needs any more.
     for (const [otherBytes, others] of free.bySize) {
       if (otherBytes === sizeBytes) continue;
-      while (free.bytes + sizeBytes > maxFreeBytes && others.length > 0) {
+      while (free.bytes + sizeBytes > this.#maxFreeBytes && others.length > 0) {
         others.pop()?.transfer(0);
         free.bytes -= otherBytes;
       }
     }
-    if (free.bytes + sizeBytes > maxFreeBytes) {
+    if (free.bytes + sizeBytes > this.#maxFreeBytes) {
       memory.transfer(0);
       return;
     }
@@ -85,6 +148,42 @@ export class BufferPool {
     this.give(buffer);
   }
 
+  /**
+   * Returns where bytes lie in the shared memory, or undefined if they don't. The memory begins at a page boundary, and so
+   * does each buffer that `take` finds in it.
+   */
+  offsetOf(bytes: Uint8Array): number | undefined {
+    const reference = this.#references.get(bytes.buffer);
+    return reference && reference.offset + bytes.byteOffset;
+  }
+
+  /**
+   * Takes a reference to a chunk for another thread. The caller keeps its own, and returns it as usual, but must not change
+   * the bytes any more. Returns undefined if the chunk is empty or not in shared memory.
+   */
+  share(chunk: Uint8Array): SharedChunk | undefined {
+    const reference = this.#references.get(chunk.buffer);
+    if (reference === undefined || chunk.length === 0) return undefined;
+    this.#shared?.retain(reference.slab);
+    return [reference.slab, reference.offset + chunk.byteOffset, chunk.length];
+  }
+
+  /** Returns the bytes that a thread has shared, as a lent chunk. `sent` or the garbage collector drops the reference. */
+  adopt(shared: SharedChunk): Buffer {
+    const chunk = this.#bufferOf(shared);
+    this.#unsent.set(chunk.buffer, chunk.length);
+    return chunk;
+  }
+
+  #bufferOf([slab, offset, lengthBytes]: SharedChunk): Buffer {
+    assert(this.#shared !== undefined, 'this thread has no shared memory');
+    const memory = this.#shared.view(offset, lengthBytes);
+    const reference = { slab, offset };
+    this.#references.set(memory, reference);
+    this.#unreturned.register(memory, slab, reference);
+    return Buffer.from(memory);
+  }
+
   #freeMemory(): FreeMemory {
     let free = this.#free?.deref();
     if (free === undefined) {
@@ -96,4 +195,6 @@ export class BufferPool {
 }
 
 /** The pool of this thread. Like an allocator, it is shared by all parts: a log takes memory, and a socket returns it. */
-export const bufferPool = new BufferPool();
+export const bufferPool = new BufferPool(
+  getEnvironmentData(environmentKey) as SharedMemoryHandle | undefined,
+);

@@ -3,18 +3,16 @@
  * fraction of the CPU time, because the kernel allocates, fills and tracks no pages. Position, length and memory address
  * must be multiples of the disk's block size.
  */
-import { webAssembly } from '../webassembly.ts';
+import { webAssembly, webAssemblyPageBytes } from '../webassembly.ts';
 
 /** A multiple of the block size of common disks. */
 export const directAlignBytes = 4096;
 /** Size from which a write is cheaper by direct I/O. */
 export const minDirectBytes = 128 * 1024;
 
-const webAssemblyPageBytes = 65_536;
-
 /** Memory for one direct write at a time. The garbage collector may take it between two writes. */
 export class AlignedMemory {
-  #last: WeakRef<ArrayBuffer> | undefined;
+  #last: WeakRef<ArrayBufferLike> | undefined;
 
   /**
    * Returns aligned memory with undefined content, which is valid until the next call.

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { formatAddress } from '../../base/address.ts';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import { exitNow } from '../../base/files/exit_now.ts';
 import type { Logger } from '../../base/logger.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
@@ -44,6 +45,7 @@ const exitMs = 3000;
  * @returns the exit code
  */
 export async function serve(flags: Flags, print: (line: string) => void): Promise<number> {
+  bufferPool.useSharedMemory();
   const config = withEmbeddedDatabase(flags, await loadConfig(flags.configFile, flags));
   const roles = chooseRoles(flags, config);
   refuseExampleKeys(config, roles);

@@ -47,7 +47,7 @@ import type {
   ShardStorage,
   StorageUsage,
 } from '../shard_storage.ts';
-import { writeBody } from './shard_writer.ts';
+import { releaseBlock, writeBody } from './shard_writer.ts';
 import { claimDirectory, whileStamped } from './stamp.ts';
 import { StartCheck } from './start_check.ts';
 import { watchedIndex } from './watched_index.ts';
@@ -400,6 +400,7 @@ export class ShardStore implements ShardStorage {
         const all = lastPlace === undefined ? blocks : [...blocks, placeOf(lastPlace)];
         this.#index.apply(shardKey, { kind: 'close', close: { ...close, blocks: all }, position });
       });
+      if (last !== undefined) releaseBlock(last);
       this.#damaged.forget(shardKey);
       if (this.#index.full) await this.checkpoint();
       return statOf(shardKey, close);

@@ -1,7 +1,15 @@
 import { crc32 } from '@node-rs/crc32';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import type { LogRecord } from '../../wal/append_log.ts';
 import type { Log } from '../../wal/log.ts';
 import { encodeBlockKey, RECORD_BLOCK, type BlockPlace } from './shard_format.ts';
+
+type BlockRecord = LogRecord & { readonly payload: readonly Uint8Array[] };
+
+/** Returns the lent memory of a block that is durable. */
+export function releaseBlock(block: BlockRecord): void {
+  for (const piece of block.payload) bufferPool.sent(piece);
+}
 
 /**
  * Result of writing a shard's body. `last` is the last block, which the caller appends together with the close record.
@@ -10,7 +18,7 @@ interface WrittenBody {
   readonly sizeBytes: number;
   readonly checksum: number;
   readonly blocks: readonly BlockPlace[];
-  readonly last: LogRecord | undefined;
+  readonly last: BlockRecord | undefined;
 }
 
 /**
@@ -39,7 +47,7 @@ export async function writeBody(
   let sizeBytes = 0;
   let checksum = 0;
 
-  const nextRecord = (): LogRecord => {
+  const nextRecord = (): BlockRecord => {
     const record = { type: RECORD_BLOCK, key: encodeBlockKey(shardKey, { putId, number }), payload: pieces };
     put.onBlock();
     number += 1;
@@ -63,7 +71,9 @@ export async function writeBody(
         if (piecesBytes === blockSizeBytes) {
           await log.ready(blockSizeBytes);
           const place = number;
-          const done = log.append([nextRecord()]).then(([position]) => {
+          const record = nextRecord();
+          const done = log.append([record]).then(([position]) => {
+            releaseBlock(record);
             if (position !== undefined)
               blocks[place] = { segment: position.segment, offset: position.offset };
           });

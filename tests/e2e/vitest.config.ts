@@ -17,7 +17,8 @@ const faultTests = [
 ].map((name) => `tests/e2e/${name}.test.ts`);
 const common = {
   root,
-  setupFiles: ['tests/fuzz/seed.ts'],
+  setupFiles: ['tests/fuzz/seed.ts', 'tests/tiers/memory_setup.ts'],
+  env: { S3D_POISON_MEMORY: '1' },
   testTimeout: 240_000,
   hookTimeout: 240_000,
   expect: { poll: { timeout: 60_000 } },

@@ -3,12 +3,9 @@ import { readFile } from 'node:fs/promises';
 import { checkShape } from './codec.ts';
 import type { Allocate, Codec, CodeShape } from './codec.ts';
 import { CrateCodec } from './crate_codec.ts';
-import { KernelCodec } from './kernel_codec.ts';
+import { KernelCodec, type KernelModules } from './kernel_codec.ts';
 import { webAssembly } from '../../../base/webassembly.ts';
 import type { CompiledModule } from '../../../base/webassembly.ts';
-
-/** Path of the SIMD kernel, a WebAssembly file next to this one. */
-const kernelPath = new URL('kernel.wasm', import.meta.url);
 
 /**
  * Creates codecs. Uses the SIMD kernel if the runtime supports it, otherwise the slower WebAssembly build of the Rust
@@ -16,29 +13,23 @@ const kernelPath = new URL('kernel.wasm', import.meta.url);
  */
 export class CodecFactory {
   readonly kind: 'kernel' | 'crate';
-  readonly #module: CompiledModule | undefined;
+  readonly #modules: KernelModules | undefined;
   readonly #codecs = new Map<string, Codec>();
 
   readonly #allocate: Allocate;
 
-  private constructor(module: CompiledModule | undefined, allocate: Allocate) {
-    this.#module = module;
+  private constructor(modules: KernelModules | undefined, allocate: Allocate) {
+    this.#modules = modules;
     this.#allocate = allocate;
-    this.kind = module === undefined ? 'crate' : 'kernel';
+    this.kind = modules === undefined ? 'crate' : 'kernel';
   }
 
   /** @throws Error when the kernel was not built (`make build`) */
   static async open(
     allocate: Allocate = (sizeBytes) => Buffer.allocUnsafeSlow(sizeBytes),
   ): Promise<CodecFactory> {
-    let bytes: Uint8Array<ArrayBuffer>;
-    try {
-      bytes = await readFile(kernelPath);
-    } catch (cause) {
-      throw new Error(`cannot read ${kernelPath.pathname}: build it with "make build"`, { cause });
-    }
-    const module = webAssembly.validate(bytes) ? await webAssembly.compile(bytes) : undefined;
-    return new CodecFactory(module, allocate);
+    const [own, shared] = await Promise.all([compile('kernel.wasm'), compile('kernel_shared.wasm')]);
+    return new CodecFactory(own && shared && { own, shared }, allocate);
   }
 
   /**
@@ -51,11 +42,20 @@ export class CodecFactory {
     let codec = this.#codecs.get(key);
     if (codec === undefined) {
       codec =
-        this.#module === undefined
+        this.#modules === undefined
           ? CrateCodec.create(shape)
-          : new KernelCodec(shape, { module: this.#module, allocate: this.#allocate });
+          : new KernelCodec(shape, { modules: this.#modules, allocate: this.#allocate });
       this.#codecs.set(key, codec);
     }
     return codec;
   }
+}
+
+/** Compiles a WebAssembly file next to this one. Returns undefined if the runtime lacks its instructions. */
+async function compile(name: string): Promise<CompiledModule | undefined> {
+  const path = new URL(name, import.meta.url);
+  const bytes = await readFile(path).catch((cause: unknown) => {
+    throw new Error(`cannot read ${path.pathname}: build it with "make build"`, { cause });
+  });
+  return webAssembly.validate(bytes) ? webAssembly.compile(bytes) : undefined;
 }

@@ -1,3 +1,5 @@
+import { bufferPool } from '../../../base/buffer_pool.ts';
+import { unitBytes } from '../../../base/shared_memory.ts';
 import { makeRoom } from '../../../base/make_room.ts';
 import assert from 'node:assert/strict';
 
@@ -5,7 +7,7 @@ import type { Allocate, Codec, CodeShape, Pieces, ReconstructRequest } from './c
 import { multiply } from './galois.ts';
 import { encodingMatrix, inverse, pickRows, product } from './matrix.ts';
 import type { Matrix } from './matrix.ts';
-import { PiecesCursor, piecesLength } from './pieces.ts';
+import { PiecesCursor, piecesLength, slicePieces } from './pieces.ts';
 import { webAssembly } from '../../../base/webassembly.ts';
 import type { CompiledModule } from '../../../base/webassembly.ts';
 
@@ -32,9 +34,15 @@ type Dot = (
   length: number,
 ) => void;
 
+/** The kernel, compiled for a memory of its own and for the shared memory of the pool. */
+export interface KernelModules {
+  readonly own: CompiledModule;
+  readonly shared: CompiledModule;
+}
+
 /**
- * Codec based on the WebAssembly SIMD kernel. The kernel's memory has a fixed size, whatever the block length: blocks
- * are processed in slices, and each slice is copied in and its result copied out once.
+ * Codec based on the WebAssembly SIMD kernel. A stripe in the pool's shared memory is encoded in place. Other blocks are
+ * copied in slices into a memory of fixed size, and the results are copied out.
  */
 export class KernelCodec implements Codec {
   readonly data: number;
@@ -44,6 +52,8 @@ export class KernelCodec implements Codec {
   readonly #patterns = new Map<string, Uint8Array>();
   readonly #memory: Uint8Array;
   readonly #dot: Dot;
+  /** The kernel over the shared memory, and the tables for encoding in a buffer of the pool. */
+  readonly #inPlace: { readonly dot: Dot; readonly tables: Uint8Array } | undefined;
   readonly #inputAt: number;
   readonly #outputAt: number;
   readonly #sliceBytes: number;
@@ -53,8 +63,8 @@ export class KernelCodec implements Codec {
 
   readonly #allocate: Allocate;
 
-  constructor(shape: CodeShape, runtime: { readonly module: CompiledModule; readonly allocate: Allocate }) {
-    const { module } = runtime;
+  constructor(shape: CodeShape, runtime: { readonly modules: KernelModules; readonly allocate: Allocate }) {
+    const { modules } = runtime;
     this.#allocate = runtime.allocate;
     this.data = shape.data;
     this.parity = shape.parity;
@@ -69,15 +79,53 @@ export class KernelCodec implements Codec {
     const pages = Math.ceil((this.#outputAt + Math.max(shape.parity, 1) * this.#strideBytes) / 65_536);
     const memory = new webAssembly.Memory({ initial: pages, maximum: pages });
     this.#memory = new Uint8Array(memory.buffer);
-    const instance = new webAssembly.Instance(module, { env: { memory } });
+    const instance = new webAssembly.Instance(modules.own, { env: { memory } });
     this.#dot = instance.exports['dot'] as Dot;
+    if (bufferPool.sharedMemory === undefined) return;
+    const { exports } = new webAssembly.Instance(modules.shared, {
+      env: { memory: bufferPool.sharedMemory },
+    });
+    const tables = bufferPool.take(Math.max(unitBytes, this.#encodeTables.length));
+    tables.set(this.#encodeTables);
+    this.#inPlace = { dot: exports['dot'] as Dot, tables };
   }
 
   encode(data: readonly Pieces[], lengthBytes: number): Uint8Array[] {
     assert.equal(data.length, this.data, 'the number of data blocks');
     if (this.parity === 0) return [];
     const result = this.#allocate(this.parity * lengthBytes);
-    return this.#run(data, { tables: this.#encodeTables, outputs: this.parity, lengthBytes, result });
+    const doneBytes = this.#encodeInPlace(data, result);
+    return this.#run(data, {
+      tables: this.#encodeTables,
+      outputs: this.parity,
+      lengthBytes,
+      result,
+      doneBytes,
+    });
+  }
+
+  /**
+   * Encodes blocks that follow each other in shared memory, in whole steps up to the end of the shortest one. Returns
+   * the number of bytes of each block that are done.
+   */
+  #encodeInPlace(data: readonly Pieces[], result: Uint8Array): number {
+    const first = data[0]?.[0];
+    if (this.#inPlace === undefined || first === undefined) return 0;
+    const { dot, tables } = this.#inPlace;
+    const [tablesAt, inputAt, outputAt] = [tables, first, result].map((bytes) => bufferPool.offsetOf(bytes));
+    if (tablesAt === undefined || inputAt === undefined || outputAt === undefined) return 0;
+    const stride = result.length / this.parity;
+    let end = stride;
+    for (const [i, [piece]] of data.entries()) {
+      if (piece === undefined || bufferPool.offsetOf(piece) !== inputAt + i * stride) return 0;
+      end = Math.min(end, piece.length);
+    }
+    end -= end % stepBytes;
+    for (let done = 0; done < end; done += this.#sliceBytes) {
+      const count = Math.min(this.#sliceBytes, end - done);
+      dot(tablesAt, inputAt + done, outputAt + done, this.data, this.parity, stride, count);
+    }
+    return end;
   }
 
   reconstruct(present: readonly (Pieces | undefined)[], request: ReconstructRequest): Uint8Array[] {
@@ -127,9 +175,11 @@ export class KernelCodec implements Codec {
       readonly lengthBytes: number;
       /** One buffer for all outputs, because they are written, sent and released together. */
       readonly result: Buffer;
+      /** Bytes at the beginning of each output that are computed already. */
+      readonly doneBytes?: number;
     },
   ): Uint8Array[] {
-    const { tables, outputs, lengthBytes, result } = job;
+    const { tables, outputs, lengthBytes, result, doneBytes = 0 } = job;
     for (const input of inputs) {
       assert(piecesLength(input) <= lengthBytes, 'a block is longer than the block length of its stripe');
     }
@@ -138,9 +188,11 @@ export class KernelCodec implements Codec {
       memory.set(tables, 0);
       this.#loaded = tables;
     }
-    const cursors = inputs.map((input) => new PiecesCursor(input));
+    const cursors = inputs.map(
+      (input) => new PiecesCursor(slicePieces(input, { from: doneBytes, to: lengthBytes })),
+    );
     const stride = this.#strideBytes;
-    for (let done = 0; done < lengthBytes; done += this.#sliceBytes) {
+    for (let done = doneBytes; done < lengthBytes; done += this.#sliceBytes) {
       const count = Math.min(this.#sliceBytes, lengthBytes - done);
       const padded = Math.ceil(count / stepBytes) * stepBytes;
       let at = this.#inputAt;

@@ -6,7 +6,8 @@
 // deterministic.
 //
 // tables: 32 bytes for each (j, i), row by row: products of 0 to 15, then products of 0, 16, ... 240.
-// Input i is at input + i * stride, output j at output + j * stride. length and stride are multiples of 32.
+// Input i is at input + i * stride, output j at output + j * stride. length is a multiple of 32.
+// The module has no data of its own, because one of its builds runs on the memory of the buffer pool.
 
 export function dot(
   tables: usize,
