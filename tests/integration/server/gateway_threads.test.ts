@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile, rename, writeFile } from 'node:fs/promises';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -14,7 +14,6 @@ import { putRandom, sha256OfObject } from '../../e2e/clients/objects.ts';
 import { logLines } from '../../harness/log_lines.ts';
 
 const preload = fileURLToPath(new URL('../../harness/broken_thread_preload.ts', import.meta.url));
-/** So many connections that, with three threads, each of them gets some. */
 const connections = 40;
 
 describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
@@ -41,6 +40,11 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
     return s3;
   };
   const log = () => logLines(join(config.directory, 'log'));
+  const admin = async (...words: string[]): Promise<string> => {
+    const result = await runS3d(['admin', ...words, '-config', config.file]);
+    expect(result.code, result.stderr).toBe(0);
+    return result.stdout;
+  };
 
   const metrics = async (): Promise<string> => {
     const ca = await readFile(join(config.basePath, 'certs/ca.pem'));
@@ -67,7 +71,7 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
     await config.remove();
   });
 
-  test('serves all connections, some in each thread, and counts all requests', async () => {
+  test('serves all connections, as many in each thread, and counts all requests', async () => {
     const target = (i: number) => ({ bucket: 'threads', key: `spread-${i}` });
     const written = await Promise.all(
       Array.from({ length: connections }, (_, i) =>
@@ -76,9 +80,13 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
     );
     const read = await Promise.all(written.map((_, i) => sha256OfObject(client(), target(i))));
     expect(read).toEqual(written);
-    const threads = async (): Promise<Set<unknown>> =>
-      new Set((await log()).filter(({ operation }) => operation === 'PutObject').map(({ thread }) => thread));
-    await expect.poll(threads, { timeout: 60_000 }).toHaveProperty('size', 3);
+    const puts = async () => (await log()).filter(({ operation }) => operation === 'PutObject');
+    await expect.poll(puts, { timeout: 60_000 }).toHaveLength(connections);
+    const counts = [...Map.groupBy(await puts(), ({ thread }) => thread).values()].map(
+      ({ length }) => length,
+    );
+    expect(counts).toHaveLength(3);
+    expect(Math.min(...counts)).toBeGreaterThanOrEqual(11);
     const counted = async (): Promise<string | undefined> =>
       /s3d_s3_requests_total\{operation="PutObject",status="200"\} (\d+)/.exec(await metrics())?.[1];
     await expect.poll(counted, { timeout: 60_000 }).toBe(String(connections));
@@ -121,7 +129,61 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
       );
     expect(new Set(await askAll())).toEqual(new Set(['answered']));
     await runS3d(['admin', 'user', 'remove', 'ann', '-config', config.file]);
-    await expect.poll(async () => new Set(await askAll())).toEqual(new Set(['InvalidAccessKeyId']));
+    expect(new Set(await askAll())).toEqual(new Set(['InvalidAccessKeyId']));
+  });
+
+  test('has a new setting at once in each thread', async () => {
+    const putAll = (): Promise<string[]> =>
+      Promise.all(
+        Array.from({ length: 9 }, (_, i) =>
+          putRandom(client(), { bucket: 'threads', key: `limited-${i}`, sizeBytes: 2000 }).then(
+            () => 'stored',
+            (error: unknown) => (error as Error).name,
+          ),
+        ),
+      );
+    await admin('config', 'set', 'objects.max_object_size', '1KiB');
+    expect(new Set(await putAll())).toEqual(new Set(['EntityTooLarge']));
+    await admin('config', 'set', 'objects.max_object_size', '1GiB');
+    expect(new Set(await putAll())).toEqual(new Set(['stored']));
+  });
+
+  test('shows and steers the jobs and metrics of the storage threads', async () => {
+    await admin('jobs', 'pause', 'compaction');
+    expect((await admin('jobs')).match(/^compaction.*paused/gm)).toHaveLength(3);
+    await admin('jobs', 'resume', 'compaction');
+    const scraped = await metrics();
+    expect(scraped.match(/^s3d_compaction_dead_bytes\{/gm)).toHaveLength(3);
+    expect(scraped).toMatch(/^s3d_disk_operation_seconds_count\{disk="db-1"/m);
+  });
+
+  test('reads without a disk, and uses it again in each thread when it returns', async () => {
+    const hasLogged = (text: string) =>
+      expect
+        .poll(async () => (await log()).some(({ msg }) => String(msg).includes(text)), { timeout: 60_000 })
+        .toBe(true);
+    const targets = Array.from({ length: 9 }, (_, i) => ({ bucket: 'threads', key: `disk-${i}` }));
+    const written = await Promise.all(
+      targets.map((one) => putRandom(client(), { ...one, sizeBytes: 300_000 })),
+    );
+    const stores = (await log()).filter(({ msg }) => msg === 'shard store is open').slice(0, 2);
+    // Without the second disk, each read needs the first one.
+    for (const { node, path } of stores) {
+      await rename(String(path), `${String(path)}.away`);
+      await hasLogged(`node ${String(node)} is out of service`);
+      expect(await Promise.all(targets.map((one) => sha256OfObject(client(), one)))).toEqual(written);
+      await rename(`${String(path)}.away`, String(path));
+      await hasLogged(`node ${String(node)} is in service again`);
+    }
+    expect(stores).toHaveLength(2);
+  });
+
+  test('stops cleanly', async () => {
+    expect(await server.kill('SIGTERM')).toEqual({ code: 0, signal: null });
+    expect(await readFile(join(config.directory, 'log'), 'utf8')).not.toMatch(
+      /did not close|could not record where|would keep/,
+    );
+    await start();
   });
 
   test.each(['crash', 'hang'])(
