@@ -41,7 +41,7 @@ export function serveStorage(port: MessagePort, store: ShardStorage): Pick<Calls
     getMany: (...args) => background.getMany(...args),
     putMany: (...args) => background.putMany(...args),
   };
-  return new Calls(port, { offer });
+  return new Calls(port, { offer, handsOverBytes: true });
 }
 
 export class ThreadStorage implements ShardStorage {
@@ -51,7 +51,12 @@ export class ThreadStorage implements ShardStorage {
 
   constructor(port: MessagePort) {
     const closedError = (): Error => new StoreClosedError();
-    this.#calls = new Calls(port, { errors, closedError, onClose: () => (this.failure = closedError()) });
+    this.#calls = new Calls(port, {
+      errors,
+      handsOverBytes: true,
+      closedError,
+      onClose: () => (this.failure = closedError()),
+    });
   }
 
   readonly put: ShardStorage['put'] = (...args) => this.#calls.call('put', ...args);

@@ -1,4 +1,5 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { bufferPool } from '../buffer_pool.ts';
 import { errorOf, fieldsOf, type ErrorFields, type ErrorKinds } from './errors.ts';
 import { StreamReader, StreamSender } from './streams.ts';
 import { Packer, unpack } from './values.ts';
@@ -42,6 +43,11 @@ interface CallsOptions {
   /** Functions that the other side may call. */
   readonly offer?: object;
   readonly errors?: ErrorKinds;
+  /**
+   * Whether bytes of the buffer pool pass without a copy, and count as sent. Otherwise all bytes are copied at once, and
+   * their owner may reuse them. The pool loses the blocks that are under way when the port closes.
+   */
+  readonly handsOverBytes?: boolean;
   /** Makes the error for calls and streams that end with the port. Default: a PortClosedError. */
   readonly closedError?: () => Error;
   readonly onClose?: () => void;
@@ -58,7 +64,7 @@ interface CallsOptions {
 export class Calls<Other extends Functions<Other> = object> {
   readonly #port: MessagePort;
   readonly #options: CallsOptions;
-  readonly #packer = new Packer((stream) => this.#sendStream(stream));
+  readonly #packer: Packer;
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
   readonly #aborts = new Map<number, AbortController>();
   readonly #senders = new Map<number, StreamSender>();
@@ -70,6 +76,7 @@ export class Calls<Other extends Functions<Other> = object> {
   constructor(port: MessagePort, options: CallsOptions = {}) {
     this.#port = port;
     this.#options = options;
+    this.#packer = new Packer((stream) => this.#sendStream(stream), options.handsOverBytes === true);
     port.on('message', ([items, gathered]: Message) => {
       for (const item of items) if (!this.#isClosed) this.#receive(item, gathered);
     });
@@ -163,11 +170,13 @@ export class Calls<Other extends Functions<Other> = object> {
       case kinds.abort:
         this.#aborts.get(id)?.abort(errorOf(item[2], errors));
         return;
-      case kinds.chunk:
-        this.#readers
-          .get(id)
-          ?.push(unpack(item[2], { gathered, errors, stream: this.#readStream }) as Uint8Array);
+      case kinds.chunk: {
+        const chunk = unpack(item[2], { gathered, errors, stream: this.#readStream }) as Uint8Array;
+        const reader = this.#readers.get(id);
+        if (reader === undefined) bufferPool.sent(chunk);
+        else reader.push(chunk);
         return;
+      }
       case kinds.end:
         take(this.#readers, id)?.end(item[2] && errorOf(item[2], errors));
         return;

@@ -1,4 +1,5 @@
 /** The two ends of a stream of bytes between threads. */
+import { bufferPool } from '../buffer_pool.ts';
 import { withTimeout } from '../waiting.ts';
 
 /** The sender waits while this many bytes are unread. A small stream thus needs no answer from its reader. */
@@ -89,7 +90,7 @@ export class StreamReader implements AsyncIterableIterator<Uint8Array> {
   cancel(): void {
     if (this.#end === undefined) this.#sender.cancel();
     else if (this.#chunks.length === 0) return;
-    this.#chunks.length = 0;
+    for (const chunk of this.#chunks.splice(0)) bufferPool.sent(chunk);
     this.end(new Error('the stream was closed before its end'));
   }
 

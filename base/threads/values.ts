@@ -4,14 +4,25 @@
  */
 import { Socket } from 'node:net';
 import { MessagePort, type Transferable } from 'node:worker_threads';
+import { bufferPool, type SharedChunk } from '../buffer_pool.ts';
 import { errorOf, fieldsOf, type ErrorFields, type ErrorKinds } from './errors.ts';
 
-const tags = { array: 0, gathered: 1, bytes: 2, error: 3, stream: 4, signal: 5, cloned: 6 } as const;
+const tags = {
+  array: 0,
+  gathered: 1,
+  bytes: 2,
+  error: 3,
+  stream: 4,
+  signal: 5,
+  cloned: 6,
+  shared: 7,
+} as const;
 
 type Tagged =
   | readonly [typeof tags.array, readonly unknown[]]
   | readonly [typeof tags.gathered, offset: number, length: number]
   | readonly [typeof tags.bytes, ArrayBuffer]
+  | readonly [typeof tags.shared, SharedChunk]
   | readonly [typeof tags.error, ErrorFields]
   | readonly [typeof tags.stream, id: number]
   | readonly [typeof tags.signal]
@@ -20,14 +31,16 @@ type Tagged =
 /** Small byte strings of a message are copied into one buffer of at most this size. */
 const gatheredBytes = 64 * 1024;
 
-/** Packs the values of one message after another. Bytes are copied at once, so their owner may reuse them. */
+/** Packs the values of one message after another. */
 export class Packer {
   readonly #sendStream: (stream: AsyncIterable<Uint8Array>) => number;
+  readonly #handsOverBytes: boolean;
   readonly #gathered = new Uint8Array(gatheredBytes);
   #usedBytes = 0;
   #moved: Transferable[] = [];
 
-  constructor(sendStream: (stream: AsyncIterable<Uint8Array>) => number) {
+  constructor(sendStream: (stream: AsyncIterable<Uint8Array>) => number, handsOverBytes: boolean) {
+    this.#handsOverBytes = handsOverBytes;
     this.#sendStream = sendStream;
   }
 
@@ -48,7 +61,7 @@ export class Packer {
   }
 
   #tag(value: object): Tagged {
-    if (value instanceof Uint8Array) return this.#copy(value);
+    if (value instanceof Uint8Array) return this.#handsOverBytes ? this.#handOver(value) : this.#copy(value);
     if (Array.isArray(value)) return [tags.array, value.map(this.pack)];
     if (value instanceof Error) return [tags.error, fieldsOf(value)];
     if (value instanceof AbortSignal) return [tags.signal];
@@ -56,6 +69,13 @@ export class Packer {
     else if (Symbol.asyncIterator in value)
       return [tags.stream, this.#sendStream(value as AsyncIterable<Uint8Array>)];
     return [tags.cloned, value];
+  }
+
+  #handOver(bytes: Uint8Array): Tagged {
+    const shared = bufferPool.share(bytes);
+    const tagged: Tagged = shared === undefined ? this.#copy(bytes) : [tags.shared, shared];
+    bufferPool.sent(bytes);
+    return tagged;
   }
 
   #copy(bytes: Uint8Array): Tagged {
@@ -90,6 +110,8 @@ export function unpack(value: unknown, around: Surroundings): unknown {
       return Buffer.from(around.gathered ?? new ArrayBuffer(0), tagged[1], tagged[2]);
     case tags.bytes:
       return Buffer.from(tagged[1]);
+    case tags.shared:
+      return bufferPool.adopt(tagged[1]);
     case tags.error:
       return errorOf(tagged[1], around.errors);
     case tags.stream:
