@@ -91,7 +91,7 @@ async function describeStorage(
       () => maintenance.inspector.readThrough(locator, options.signal),
       options,
     );
-    return { storage: cluster === undefined ? 'file' : 'inline', state };
+    return { storage: inlineId(locator) === undefined ? 'file' : 'inline', state };
   }
   const content = decodeLocator(locator);
   if (content.sizeBytes === 0) return { storage: 'inline', state: 'ok' };

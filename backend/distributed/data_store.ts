@@ -4,7 +4,6 @@ import type { Clock } from '../../base/clock.ts';
 import type {
   ContentCheck,
   ContentId,
-  ContentRange,
   DataStore,
   Locator,
   ReadContentOptions,
@@ -22,7 +21,7 @@ import { WriteMemory } from './write/write_memory.ts';
 import { Epochs } from './epochs.ts';
 import type { Codec, CodeShape } from './erasure/codec.ts';
 import { CodecFactory } from './erasure/codec_factory.ts';
-import { encodeInline, inlineContent, inlineId, readSmall, sealBytes } from './inline_content.ts';
+import { inlineId, rangeWithin, readInline, writeInline } from './inline_content.ts';
 import { decodeLocator, encodeLocator } from './locator.ts';
 import type { ContentLayout } from './locator.ts';
 import { domainsFor } from './members/failure_domains.ts';
@@ -143,15 +142,8 @@ export class DistributedDataStore implements DataStore {
   ): Promise<WrittenContent> {
     const { clock, logger, nodes, inlineBytes = 0 } = this.#options;
     const { sizeBytes: announcedBytes = 0, signal } = options;
-    let rest = body;
-    const limitBytes = inlineBytes === 0 ? 0 : inlineBytes + sealBytes;
-    if (limitBytes > 0 && announcedBytes <= limitBytes) {
-      const small = await readSmall(body, { limitBytes, signal });
-      if (small instanceof Uint8Array && small.length > 0) {
-        return { locator: encodeInline(id, small), sizeBytes: small.length, conditions: [], operations: [] };
-      }
-      rest = small instanceof Uint8Array ? nothing() : small;
-    }
+    const rest = await writeInline(id, body, { sizeBytes: announcedBytes, signal, inlineBytes });
+    if ('locator' in rest) return rest;
     const codec = this.#codecOfClass.get(options.storageClass ?? '') ?? this.#codec;
     const content = { contentId: id, data: codec.data, parity: codec.parity, sizeBytes: announcedBytes };
     const { layout, missing, conditions } = await writeContent(rest, {
@@ -186,11 +178,8 @@ export class DistributedDataStore implements DataStore {
   /** @throws ContentMissingError, ContentDamagedError, UnavailableError, InvalidLocatorError, RangeError */
   async read(locator: Locator, options: ReadContentOptions = {}): Promise<AsyncIterable<Uint8Array>> {
     options.signal?.throwIfAborted();
-    const inline = inlineContent(locator);
-    if (inline !== undefined) {
-      const { offset, lengthBytes } = rangeWithin(inline.length, options.range);
-      return lengthBytes === 0 ? nothing() : once(inline.subarray(offset, offset + lengthBytes));
-    }
+    const inline = readInline(locator, options.range);
+    if (inline !== undefined) return inline;
     const content = decodeLocator(locator);
     const range = rangeWithin(content.sizeBytes, options.range);
     if (range.lengthBytes === 0) return nothing();
@@ -312,25 +301,6 @@ export class DistributedDataStore implements DataStore {
     const byId = new Map(this.#options.nodes().map((node) => [node.id, node]));
     return content.placement.map((id) => (id === null ? undefined : byId.get(id)));
   }
-}
-
-/**
- * Returns the range to read; by default, all of the content.
- * @throws RangeError
- */
-function rangeWithin(
-  sizeBytes: number,
-  range: ContentRange = { offset: 0, lengthBytes: sizeBytes },
-): ContentRange {
-  const { offset, lengthBytes } = range;
-  if (offset >= 0 && lengthBytes >= 0 && offset + lengthBytes <= sizeBytes) return range;
-  throw new RangeError(
-    `a range of ${lengthBytes} bytes from offset ${offset} is not within content of ${sizeBytes} bytes`,
-  );
-}
-
-async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
-  yield bytes;
 }
 
 async function* nothing(): AsyncGenerator<Uint8Array, void, undefined> {

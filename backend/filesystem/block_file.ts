@@ -1,22 +1,31 @@
-import type { FileHandle } from 'node:fs/promises';
-import { crc32c } from '@node-rs/crc32';
+/** Encodes and verifies the blocks of a content file. FORMAT.md describes them. */
+import { crc32, crc32c } from '@node-rs/crc32';
+import { bufferPool } from '../../base/buffer_pool.ts';
+import { directAlignBytes } from '../../base/files/direct_io.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
-import { ContentDamagedError } from '../data_store.ts';
+import { ContentDamagedError, type ContentRange } from '../data_store.ts';
 
-/**
- * Length of the checksum after each block. A content file consists of blocks of `blockBytes` of content (the last may
- * be shorter), each followed by four bytes, little endian: CRC-32C over content ID, block number (8 bytes, little
- * endian) and block. So a block that was damaged, or belongs to another file or position, is detected. The size of the
- * content is in the locator.
- */
 const CRC_BYTES = 4;
 export const defaultBlockBytes = 64 * 1024;
-/** Maximum number of bytes per disk operation. A reader holds at most two such buffers. */
+/** Maximum number of bytes per disk operation. A reader holds at most two such buffers, and a writer one. */
 const runBytes = 1024 * 1024;
 
-interface BlockFileShape {
+/** Version of a content file. */
+export type FileFormat = 1 | 2;
+const crcOfFormat = { 1: crc32c, 2: crc32 } as const;
+
+export interface BlockFileShape {
+  readonly format: FileFormat;
   readonly contentId: Uint8Array;
   readonly blockBytes: number;
+}
+
+/** Receives the bytes of a file in order. Their memory is used again when a call has ended. */
+export interface BlockSink {
+  /** Takes a multiple of `directAlignBytes`. */
+  append(bytes: Buffer): Promise<void>;
+  /** Takes the last bytes, which are the first `lengthBytes` of `buffer`. It may change the others. */
+  finish(buffer: Buffer, lengthBytes: number): Promise<void>;
 }
 
 /** Returns the file size for this number of content bytes. */
@@ -24,147 +33,142 @@ function fileBytesOf(contentBytes: number, blockBytes: number): number {
   return contentBytes + Math.ceil(contentBytes / blockBytes) * CRC_BYTES;
 }
 
-/**
- * Writes the content to the beginning of the file and returns the content's size. The caller makes the file durable.
- */
+/** Passes the content with its checksums to `sink`, and returns the content's size. */
 export async function writeBlocks(
-  file: FileHandle,
+  sink: BlockSink,
   body: AsyncIterable<Uint8Array>,
   options: BlockFileShape & {
     readonly sizeBytes?: number | undefined;
     readonly signal?: AbortSignal | undefined;
-    readonly disk: DiskObserver;
   },
 ): Promise<number> {
-  const writer = new BlockWriter(file, options);
-  for await (const piece of body) {
-    options.signal?.throwIfAborted();
-    await writer.add(piece);
-  }
-  options.signal?.throwIfAborted();
-  return writer.end();
-}
-
-class BlockWriter {
-  readonly #file: FileHandle;
-  readonly #shape: BlockFileShape;
-  readonly #disk: DiskObserver;
-  #buffer: Buffer;
-  readonly #seed: BlockSeed;
-  #filled = 0;
-  #blockStart = 0;
-  #block = 0;
-  #fileBytes = 0;
-  #contentBytes = 0;
-
-  constructor(
-    file: FileHandle,
-    shape: BlockFileShape & { readonly sizeBytes?: number | undefined; readonly disk: DiskObserver },
-  ) {
-    this.#file = file;
-    this.#shape = shape;
-    this.#disk = shape.disk;
-    // Most objects are small, so allocate only the announced size.
-    const announcedBytes = fileBytesOf(shape.sizeBytes ?? runBytes, shape.blockBytes);
-    this.#buffer = Buffer.allocUnsafe(Math.min(announcedBytes, fullBufferBytes(shape.blockBytes)));
-    this.#seed = new BlockSeed(shape.contentId);
-  }
-
-  async add(piece: Uint8Array): Promise<void> {
-    for (let at = 0; at < piece.length;) {
-      const room = this.#shape.blockBytes - (this.#filled - this.#blockStart);
-      const part = piece.subarray(at, at + room);
-      this.#makeRoom(part.length + CRC_BYTES);
-      this.#buffer.set(part, this.#filled);
-      this.#filled += part.length;
-      at += part.length;
-      if (part.length === room) await this.#endBlock();
+  const { blockBytes, sizeBytes = runBytes, signal } = options;
+  const encoder = new BlockEncoder(options);
+  // Most objects are small, so take only the announced size.
+  const pages = Math.ceil(fileBytesOf(sizeBytes, blockBytes) / directAlignBytes) || 1;
+  const buffer = bufferPool.take(Math.min(pages * directAlignBytes, runBytes));
+  let filled = 0;
+  const add = async (parts: Iterable<Uint8Array>): Promise<void> => {
+    signal?.throwIfAborted();
+    for (let part of parts) {
+      while (part.length > buffer.length - filled) {
+        buffer.set(part.subarray(0, buffer.length - filled), filled);
+        part = part.subarray(buffer.length - filled);
+        await sink.append(buffer);
+        filled = 0;
+      }
+      buffer.set(part, filled);
+      filled += part.length;
     }
-    this.#contentBytes += piece.length;
-  }
-
-  async end(): Promise<number> {
-    if (this.#filled > this.#blockStart) await this.#endBlock();
-    await this.#flush();
-    return this.#contentBytes;
-  }
-
-  /** Enlarges the buffer if the body is longer than announced. */
-  #makeRoom(bytes: number): void {
-    if (this.#filled + bytes <= this.#buffer.length) return;
-    const full = Buffer.allocUnsafe(fullBufferBytes(this.#shape.blockBytes));
-    this.#buffer.copy(full, 0, 0, this.#filled);
-    this.#buffer = full;
-  }
-
-  async #endBlock(): Promise<void> {
-    const block = this.#buffer.subarray(this.#blockStart, this.#filled);
-    this.#buffer.writeUInt32LE(crc32c(block, this.#seed.of(this.#block)), this.#filled);
-    this.#block++;
-    this.#filled += CRC_BYTES;
-    this.#blockStart = this.#filled;
-    if (this.#filled + this.#shape.blockBytes + CRC_BYTES > this.#buffer.length) await this.#flush();
-  }
-
-  async #flush(): Promise<void> {
-    const bytes = this.#buffer.subarray(0, this.#filled);
-    if (bytes.length > 0)
-      await this.#disk.timed('write', () => writeFully(this.#file, bytes, this.#fileBytes));
-    this.#fileBytes += this.#filled;
-    this.#filled = 0;
-    this.#blockStart = 0;
+  };
+  try {
+    for await (const piece of body) await add(encoder.add(piece));
+    await add(encoder.end());
+    await sink.finish(buffer, filled);
+    return encoder.contentBytes;
+  } finally {
+    bufferPool.give(buffer.buffer);
   }
 }
 
-/** Returns the size of a buffer for whole blocks, about as big as one disk operation. */
-function fullBufferBytes(blockBytes: number): number {
+/** Puts a checksum after each block of content. */
+class BlockEncoder {
+  contentBytes = 0;
+  readonly #shape: BlockFileShape;
+  #crc = 0;
+
+  constructor(shape: BlockFileShape) {
+    this.#shape = shape;
+  }
+
+  *add(piece: Uint8Array): Generator<Uint8Array> {
+    const { blockBytes, format } = this.#shape;
+    for (let at = 0; at < piece.length;) {
+      const room = blockBytes - (this.contentBytes % blockBytes);
+      if (room === blockBytes) this.#crc = seedOf(this.#shape, this.contentBytes / blockBytes);
+      const part = piece.subarray(at, at + room);
+      this.#crc = crcOfFormat[format](part, this.#crc);
+      this.contentBytes += part.length;
+      at += part.length;
+      yield part;
+      if (part.length === room) yield this.#checksum();
+    }
+  }
+
+  end(): Uint8Array[] {
+    return this.contentBytes % this.#shape.blockBytes === 0 ? [] : [this.#checksum()];
+  }
+
+  #checksum(): Buffer {
+    const bytes = Buffer.allocUnsafe(CRC_BYTES);
+    bytes.writeUInt32LE(this.#crc);
+    return bytes;
+  }
+}
+
+/** A range of the content of one file. */
+export interface BlockRead {
+  readonly file: BlockFileShape & { readonly sizeBytes: number };
+  readonly range: ContentRange;
+  readonly disk: DiskObserver;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Returns the range of the file with the blocks that a read needs. */
+export function storedRange({ file: { blockBytes, sizeBytes }, range }: BlockRead): ContentRange {
   const stride = blockBytes + CRC_BYTES;
-  return Math.max(1, Math.floor(runBytes / stride)) * stride;
-}
-
-interface BlockRange {
-  readonly offset: number;
-  readonly lengthBytes: number;
-  readonly contentBytes: number;
+  const offset = Math.floor(range.offset / blockBytes) * stride;
+  const end = Math.ceil((range.offset + range.lengthBytes) / blockBytes) * stride;
+  return { offset, lengthBytes: Math.min(end, fileBytesOf(sizeBytes, blockBytes)) - offset };
 }
 
 /**
  * Yields the bytes of a range. Each block is verified first.
+ * @param source reads until the target is full or the file ends, and resolves with the number of bytes
  * @throws ContentDamagedError
  */
 export async function* readBlocks(
-  file: FileHandle,
-  shape: BlockFileShape,
-  range: BlockRange & { readonly signal?: AbortSignal | undefined; readonly disk: DiskObserver },
+  source: (target: Uint8Array, position: number) => Promise<number>,
+  read: BlockRead,
 ): AsyncGenerator<Uint8Array> {
-  const { blockBytes } = shape;
-  const { disk } = range;
-  const stride = blockBytes + CRC_BYTES;
-  const end = range.offset + range.lengthBytes;
-  const lastBlock = Math.ceil(end / blockBytes);
-  const blocksPerRun = Math.max(1, Math.floor(runBytes / stride));
-  const seed = new BlockSeed(shape.contentId);
-  const fileBytes = fileBytesOf(range.contentBytes, blockBytes);
-  for (let block = Math.floor(range.offset / blockBytes); block < lastBlock; block += blocksPerRun) {
-    range.signal?.throwIfAborted();
-    const from = block * stride;
-    const to = Math.min(Math.min(block + blocksPerRun, lastBlock) * stride, fileBytes);
-    const run = await disk.timed('read', () => readFully(file, from, to - from));
-    if (run === undefined) throw damage(disk, 'the content file is shorter than its content');
-    for (let i = 0; i * stride < run.length; i++) {
-      const stored = run.subarray(i * stride, Math.min((i + 1) * stride, run.length));
-      const content = verified(stored, seed.of(block + i));
-      if (content === undefined) throw damage(disk, 'a block of the content has a wrong checksum');
-      const start = (block + i) * blockBytes;
-      yield content.subarray(Math.max(0, range.offset - start), Math.min(content.length, end - start));
-    }
+  const stride = read.file.blockBytes + CRC_BYTES;
+  const stepBytes = Math.max(1, Math.floor(runBytes / stride)) * stride;
+  const { offset, lengthBytes } = storedRange(read);
+  const end = offset + lengthBytes;
+  for (let position = offset; position < end; position += stepBytes) {
+    read.signal?.throwIfAborted();
+    const bytes = bufferPool.take(Math.min(stepBytes, end - position));
+    const count = await read.disk.timed('read', () => source(bytes, position));
+    if (count < bytes.length) throw damage(read.disk, 'the content file is shorter than its content');
+    yield* verifyBlocks({ bytes, position }, read);
   }
 }
 
-/** Returns the content of a block, or undefined if its checksum is wrong. */
-function verified(stored: Buffer, seed: number): Buffer | undefined {
-  const content = stored.subarray(0, stored.length - CRC_BYTES);
-  return crc32c(content, seed) === stored.readUInt32LE(content.length) ? content : undefined;
+/**
+ * Verifies blocks in a buffer of the pool, and lends their part of the range as one chunk. Closing the gaps that the
+ * checksums leave costs less than a write to the socket for each block.
+ * @throws ContentDamagedError after it has yielded what is before the damaged block
+ */
+export async function* verifyBlocks(
+  { bytes, position }: { readonly bytes: Buffer; readonly position: number },
+  { file, range, disk, signal }: BlockRead,
+): AsyncGenerator<Uint8Array> {
+  signal?.throwIfAborted();
+  const stride = file.blockBytes + CRC_BYTES;
+  let goodBytes = 0;
+  let at = 0;
+  for (; at < bytes.length; at += stride) {
+    const end = Math.min(at + stride, bytes.length) - CRC_BYTES;
+    const crc = crcOfFormat[file.format](bytes.subarray(at, end), seedOf(file, (position + at) / stride));
+    if (crc !== bytes.readUInt32LE(end)) break;
+    if (at > 0) bytes.copyWithin(goodBytes, at, end);
+    goodBytes += end - at;
+  }
+  const isDamaged = at < bytes.length;
+  const from = range.offset - (position / stride) * file.blockBytes;
+  const chunk = bytes.subarray(Math.max(0, from), Math.min(goodBytes, from + range.lengthBytes));
+  if (chunk.length > 0) yield bufferPool.lend(chunk);
+  if (isDamaged) throw damage(disk, 'a block of the content has a wrong checksum');
 }
 
 /** Reports damage, and returns the error to throw. */
@@ -173,35 +177,10 @@ function damage(disk: DiskObserver, reason: string): ContentDamagedError {
   return new ContentDamagedError(reason);
 }
 
-/** Computes the start value for a block's CRC: the CRC over content ID and block number. */
-class BlockSeed {
-  readonly #idCrc: number;
-  readonly #number = Buffer.alloc(8);
-
-  constructor(contentId: Uint8Array) {
-    this.#idCrc = crc32c(contentId);
-  }
-
-  of(block: number): number {
-    this.#number.writeBigUInt64LE(BigInt(block));
-    return crc32c(this.#number, this.#idCrc);
-  }
-}
-
-async function writeFully(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
-  for (let at = 0; at < bytes.length;) {
-    const { bytesWritten } = await file.write(bytes, at, bytes.length - at, position + at);
-    at += bytesWritten;
-  }
-}
-
-/** Returns undefined if the file ends before. */
-async function readFully(file: FileHandle, position: number, length: number): Promise<Buffer | undefined> {
-  const buffer = Buffer.allocUnsafe(length);
-  for (let at = 0; at < length;) {
-    const { bytesRead } = await file.read(buffer, at, length - at, position + at);
-    if (bytesRead === 0) return undefined;
-    at += bytesRead;
-  }
-  return buffer;
+/** Returns the start value for a block's CRC: the CRC over content ID and block number. */
+function seedOf({ format, contentId }: BlockFileShape, block: number): number {
+  const bytes = Buffer.allocUnsafe(contentId.length + 8);
+  bytes.set(contentId);
+  bytes.writeBigUInt64LE(BigInt(block), contentId.length);
+  return crcOfFormat[format](bytes);
 }

@@ -162,6 +162,7 @@ export class FileAudit {
       write: (id, body, options) => data.write(id, body, options),
       read: (locator, options) => data.read(locator, options),
       remove: (locator) => data.remove(locator),
+      isInline: (locator) => data.isInline(locator),
       close: async () => {
         await this.close();
         await data.close();
@@ -188,8 +189,8 @@ export class FileAudit {
   async #follow(): Promise<void> {
     const { data, lineage } = this.#ports;
     const nowMs = performance.now();
-    if (nowMs - this.#raisedMs < raiseEveryMs || data.writes === this.#raisedWrites) return;
-    const { writes } = data;
+    if (nowMs - this.#raisedMs < raiseEveryMs || data.status.writes === this.#raisedWrites) return;
+    const { writes } = data.status;
     await lineage.compare([this.#store], { raise: true });
     this.#raisedMs = nowMs;
     this.#raisedWrites = writes;

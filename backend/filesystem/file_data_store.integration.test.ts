@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import fs from 'node:fs';
 import {
   mkdtemp,
-  open,
   readdir,
   readFile,
   rename,
@@ -10,15 +10,16 @@ import {
   stat,
   truncate,
   writeFile,
-  type FileHandle,
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { ContentDamagedError, type Locator } from '../data_store.ts';
-import { FileDataStore } from './file_data_store.ts';
+import { DiskStatus } from './disk_status.ts';
+import { ContentFiles, FileDataStore } from './file_data_store.ts';
 
 const run = promisify(execFile);
 const blockBytes = 4096;
@@ -30,6 +31,7 @@ beforeEach(async () => {
   data = await FileDataStore.open(directory, { blockBytes });
 });
 afterEach(async () => {
+ vi.restoreAllMocks();
   await data.close();
   await rm(directory, { recursive: true });
 });
@@ -56,14 +58,11 @@ async function contentFiles(): Promise<string[]> {
   return all.filter((name) => /[0-9a-f]{64}-\d+$/.test(name)).map((name) => join(directory, name));
 }
 
-async function fileHandlePrototype(): Promise<FileHandle> {
-  const probe = await open(join(directory, 'run'));
-  await probe.close();
-  return Object.getPrototypeOf(probe) as FileHandle;
-}
-
-function errorWith(code: string): Error {
-  return Object.assign(new Error(code), { code });
+/** Lets the next call of a function of `node:fs` fail. */
+function failOnce(name: 'write' | 'fsync' | 'fdatasync', code: string): void {
+  vi.spyOn(fs, name).mockImplementationOnce((...args: unknown[]) => {
+    (args.at(-1) as (error: Error) => void)(Object.assign(new Error(code), { code }));
+  });
 }
 
 describe('FileDataStore', () => {
@@ -123,7 +122,7 @@ describe('FileDataStore', () => {
 
   it('leaves nothing of a write that fails, nor of one that a crash cut off', async () => {
     async function* broken(): AsyncGenerator<Uint8Array> {
-      yield randomBytes(100_000);
+      yield randomBytes(2_000_000);
       throw new Error('gone');
     }
     await expect(data.write(new Uint8Array(32), broken(), {})).rejects.toThrow('gone');
@@ -187,22 +186,62 @@ describe('FileDataStore', () => {
     expect(await open()).toBeLessThanOrEqual(before + 1);
   });
 
-  it('writes no more after a failed sync, and goes on reading', async () => {
+  it.each(['fsync', 'fdatasync'] as const)('only reads after a failed %s, in all threads', async (call) => {
     const kept = await write(randomBytes(10));
-    const failing = vi.spyOn(await fileHandlePrototype(), 'datasync').mockRejectedValueOnce(errorWith('EIO'));
+    const other = new ContentFiles(data.directory, { status: new DiskStatus(data.status.memory) });
+failOnce(call, 'EIO');
     await expect(write(randomBytes(10))).rejects.toThrow('EIO');
-    failing.mockRestore();
+expect(other.status.failure?.message).toBe('EIO');
+await expect(other.write(randomBytes(32), once(randomBytes(10)), {})).rejects.toThrow('the disk failed');
     await expect(write(randomBytes(10))).rejects.toBeInstanceOf(UnavailableError);
     expect(await contentFiles()).toHaveLength(1);
     expect((await read(kept)).length).toBe(10);
   });
 
   it('refuses what a full disk does not take, and goes on when there is room again', async () => {
-    const failing = vi.spyOn(await fileHandlePrototype(), 'write').mockRejectedValueOnce(errorWith('ENOSPC'));
+    failOnce('write', 'ENOSPC');
     await expect(write(randomBytes(10))).rejects.toBeInstanceOf(UnavailableError);
-    failing.mockRestore();
+expect(await contentFiles()).toEqual([]);
     expect(await readdir(join(directory, 'tmp'))).toEqual([]);
     expect((await read(await write(randomBytes(10)))).length).toBe(10);
+  });
+
+  it('writes files that earlier releases can read into their stores, until inline content is turned on', async () => {
+    const content = randomBytes(10_000);
+    const locators = [await write(content)];
+    await rm(join(directory, 'format-2'));
+    for (const inlineBytes of [0, 100]) {
+      data = await FileDataStore.open(directory, { inlineBytes });
+      locators.push(await write(content));
+    }
+    expect(locators.map(([version]) => version)).toEqual([2, 1, 2]);
+    for (const locator of locators) expect((await read(locator)).equals(content)).toBe(true);
+  });
+
+  it('needs no file for inline content, and reads it after that is turned off', async () => {
+    data = await FileDataStore.open(directory, { inlineBytes: 100 });
+    const content = randomBytes(100);
+    const locator = await write(content);
+    expect(await contentFiles()).toEqual([]);
+    data = await FileDataStore.open(directory);
+    expect(await read(locator)).toEqual(content);
+  });
+
+  it('pads a large file with zeros for direct I/O, and does without once that is refused', async ({ skip }) => {
+    bufferPool.useSharedMemory();
+    skip(!data.directory.isLocal || bufferPool.offsetOf(bufferPool.take(2 ** 20)) === undefined);
+    const content = randomBytes(300 * blockBytes);
+    const padding = async (): Promise<Buffer> => {
+      const locator = await write(content);
+      expect((await read(locator)).equals(content)).toBe(true);
+      const stored = await readFile((await contentFiles())[0]!);
+      await data.remove(locator);
+      return stored.subarray(300 * (blockBytes + 4));
+    };
+    expect(await padding()).toEqual(Buffer.alloc(4096 - 300 * 4));
+    failOnce('write', 'EINVAL');
+    expect(await padding()).toHaveLength(0);
+    expect(await padding()).toHaveLength(0);
   });
 
   it('keeps the content to its owner', async () => {

@@ -1,8 +1,10 @@
-import { constants } from 'node:fs';
-import { mkdir, open, readdir, readFile, rename, unlink, type FileHandle } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { readdir, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import { unobserved, type DiskObserver } from '../../base/files/disk_observer.ts';
-import { replaceFile, syncDirectory } from '../../base/files/durable_files.ts';
+import type { File } from '../../base/files/file_system.ts';
+import { NodeFileSystem } from '../../base/files/node_file_system.ts';
+import { readCachedFile } from '../../base/native.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { openLineageFile } from './open_lineage_file.ts';
 import type { Operation } from '../../s3db/database.ts';
@@ -18,19 +20,21 @@ import {
 } from '../data_store.ts';
 import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
 import { OwnedStream } from '../../base/owned_stream.ts';
-import { defaultBlockBytes, readBlocks, writeBlocks } from './block_file.ts';
+import { inlineId, rangeWithin, readInline, writeInline } from '../distributed/inline_content.ts';
+import { defaultBlockBytes, readBlocks, storedRange, verifyBlocks, writeBlocks, type BlockFileShape, type BlockRead } from './block_file.ts';
+import { fanDirectories, prepareDirectory, type ContentDirectory } from './content_directory.ts';
 import type { DiskSpace } from './disk_space.ts';
-import { makeEmptyDirectory } from '../../base/files/durable_directories.ts';
-import { makePrivateDirectory } from '../../base/files/private_directory.ts';
+import { DiskStatus } from './disk_status.ts';
+import { NewFile, type NewFilePorts } from './new_file.ts';
 import { hasCode, isNoDescriptor, isNoSpace } from '../../base/files/system_errors.ts';
 
 type LineageFile = Awaited<ReturnType<typeof openLineageFile>>;
 
-const LOCATOR_VERSION = 1;
 const contentIdBytes = 32;
 /** Number of bytes of a body after which the free space is checked again. */
 const checkEveryBytes = 8 * 1024 * 1024;
-const fanDirectories = Array.from({ length: 256 }, (_, i) => i.toString(16).padStart(2, '0'));
+/** Maximum size of a read that is tried without the thread pool. Other requests wait while it copies. */
+const maxCachedReadBytes = 512 * 1024;
 
 /** Information in the name of a content file. */
 export interface StoredContent {
@@ -39,86 +43,45 @@ export interface StoredContent {
   readonly run: number;
 }
 
-interface Place extends StoredContent {
+interface Place extends StoredContent, BlockFileShape {
   readonly sizeBytes: number;
-  readonly blockBytes: number;
+}
+
+interface ContentFilesOptions {
+  readonly blockBytes?: number;
+  /** Content up to this size is stored in its locator. Default: 0. */
+  readonly inlineBytes?: number;
+  /** Refuses writes before the disk is full. */
+  readonly space?: DiskSpace;
+  readonly disk?: DiskObserver;
+  /** Must be the same for all threads that use the directory. */
+  readonly status?: DiskStatus;
 }
 
 /**
- * Stores content as files `<directory>/<xx>/<hex id>-<run>`, in which each block has a checksum. A file gets its name
- * only when it is complete and durable. Unfinished files are in `<directory>/tmp` and are deleted at the next start.
- * After a failed sync, the store refuses to write, because the state of the disk is then unknown.
+ * Stores content as files in which each block has a checksum, and small content inline; see FORMAT.md. Each thread has an
+ * instance of its own. After a failed sync, all refuse to write, because the state of the disk is then unknown.
  */
-export class FileDataStore implements DataStore {
-  readonly #directory: string;
-  readonly #run: number;
+export class ContentFiles implements DataStore {
+  readonly directory: ContentDirectory;
+  readonly status: DiskStatus;
   readonly #blockBytes: number;
-  readonly #lineage: LineageFile;
+  readonly #inlineBytes: number;
   readonly #space: DiskSpace | undefined;
   readonly #disk: DiskObserver;
-  #writes = 0;
-  #failure: Error | undefined;
+  readonly #fileSystem = new NodeFileSystem();
+  readonly #newFiles: NewFilePorts;
   #closed = false;
 
-  private constructor(
-    directory: string,
-    options: {
-      readonly run: number;
-      readonly blockBytes: number;
-      readonly lineage: LineageFile;
-      readonly space: DiskSpace | undefined;
-      readonly disk: DiskObserver;
-    },
-  ) {
-    this.#directory = directory;
-    this.#lineage = options.lineage;
-    this.#run = options.run;
+  constructor(directory: ContentDirectory, options: ContentFilesOptions) {
+    this.directory = directory;
+    this.status = options.status ?? new DiskStatus();
+    this.#blockBytes = options.blockBytes ?? defaultBlockBytes;
+    this.#inlineBytes = options.inlineBytes ?? 0;
     this.#space = options.space;
-    this.#disk = options.disk;
-    this.#blockBytes = options.blockBytes;
-  }
-
-  /**
-   * Opens the store. The caller must ensure that no other process has the directory open.
-   * @param options.space refuses writes before the disk is full
-   */
-  static async open(
-    directory: string,
-    options: { readonly blockBytes?: number; readonly space?: DiskSpace; readonly disk?: DiskObserver } = {},
-  ): Promise<FileDataStore> {
-    const absolute = resolve(directory);
-    await makePrivateDirectory(absolute);
-    await syncDirectory(dirname(absolute));
-    await makeEmptyDirectory(join(absolute, 'tmp'));
-    await makeFan(absolute);
-    const run = await countStart(absolute);
-    const lineage = await openLineageFile(absolute);
-    const { blockBytes = defaultBlockBytes, space, disk = unobserved } = options;
-    return new FileDataStore(absolute, { run, lineage, blockBytes, space, disk });
-  }
-
-  /** Error of the disk after which nothing is written any more; undefined while it works. */
-  get failure(): Error | undefined {
-    return this.#failure;
-  }
-
-  /** Number of writes since the start. */
-  get writes(): number {
-    return this.#writes;
-  }
-
-  /**
-   * Returns the directory's lineage mark, which is stored in `lineage.json`. With `change`, first replaces it if it
-   * equals `change.from`.
-   */
-  async mark(change?: MarkChange): Promise<LineageMark | undefined> {
-    return this.#lineage.mark(change);
-  }
-
-  /** Returns whether the store had no content before this start. */
-  async isEmpty(): Promise<boolean> {
-    for await (const _ of this.earlierContents()) return false;
-    return true;
+    this.#disk = options.disk ?? unobserved;
+    const { isLocal } = directory;
+    this.#newFiles = { disk: this.#disk, isLocal, hasDirectIo: isLocal, sync: (run) => this.#sync(run) };
   }
 
   async write(
@@ -128,16 +91,32 @@ export class FileDataStore implements DataStore {
   ): Promise<WrittenContent> {
     this.#assertUsable();
     if (id.length !== contentIdBytes) throw new RangeError(`a content id has 32 bytes, not ${id.length}`);
-    options.signal?.throwIfAborted();
+    const { sizeBytes, signal } = options;
+    signal?.throwIfAborted();
     await this.#space?.requireRoom();
-    const temporary = join(this.#directory, 'tmp', hexOf(id));
+    const rest = await writeInline(id, body, { sizeBytes, signal, inlineBytes: this.#inlineBytes });
+    if ('locator' in rest) return rest;
+    const isShort = sizeBytes !== undefined && sizeBytes < checkEveryBytes;
+    return this.#writeFile(id, isShort ? rest : this.#whileRoom(rest), options);
+  }
+
+  async #writeFile(
+    contentId: ContentId,
+    body: AsyncIterable<Uint8Array>,
+    options: WriteContentOptions,
+  ): Promise<WrittenContent> {
+    const { directory } = this;
+    // A release that can't read format 2 can't read inline content either.
+    const format = this.#inlineBytes > 0 ? 2 : directory.format;
+    const shape = { format, contentId, run: directory.run, blockBytes: this.#blockBytes };
+    const temporary = `${directory.path}/tmp/${hexOf(contentId)}`;
+    const file = new NewFile({ final: pathOf(directory, shape), temporary }, this.#newFiles);
     try {
-      const place = await this.#writeFile(temporary, this.#whileRoom(body), { id, ...options });
-      await this.#publish(temporary, place);
-      this.#writes += 1;
-      return { locator: encodePlace(place), sizeBytes: place.sizeBytes, conditions: [], operations: [] };
+      const sizeBytes = await writeBlocks(file, body, { ...options, ...shape });
+      this.status.count('writes');
+      return { locator: encodePlace({ ...shape, sizeBytes }), sizeBytes, conditions: [], operations: [] };
     } catch (error) {
-      await removeIfThere(temporary);
+      await file.discard();
       if (!isNoSpace(error)) throw error;
       throw this.#space?.refuse(error) ?? new UnavailableError('the disk is full', { cause: error });
     }
@@ -156,73 +135,43 @@ export class FileDataStore implements DataStore {
     }
   }
 
-  async read(locator: Locator, options: ReadContentOptions = {}): Promise<AsyncIterable<Uint8Array>> {
+  async read(locator: Locator, { range, signal }: ReadContentOptions = {}): Promise<AsyncIterable<Uint8Array>> {
     if (this.#closed) throw new UnavailableError('the data store is closed');
-    options.signal?.throwIfAborted();
+    signal?.throwIfAborted();
+    const inline = readInline(locator, range);
+    if (inline !== undefined) return inline;
     const place = decodePlace(locator);
-    const range = options.range ?? { offset: 0, lengthBytes: place.sizeBytes };
-    if (range.offset < 0 || range.lengthBytes < 0 || range.offset + range.lengthBytes > place.sizeBytes) {
-      throw new RangeError(
-        `range ${range.offset}+${range.lengthBytes} is not within ${place.sizeBytes} bytes of content`,
-      );
-    }
+    const read = { file: place, range: rangeWithin(place.sizeBytes, range), signal, disk: this.#disk };
+    const cached = this.#readCached(place, read);
+    if (cached !== undefined) return cached;
     const file = await this.#openForReading(place);
-    const blocks = readBlocks(file, place, {
-      ...range,
-      contentBytes: place.sizeBytes,
-      signal: options.signal,
-      disk: this.#disk,
-    });
+    const blocks = readBlocks((target, position) => file.read(target, position), read);
     return new OwnedStream(blocks, () => file.close());
   }
 
-  async remove(locator: Locator): Promise<readonly Operation[]> {
-    await removeIfThere(this.#pathOf(decodePlace(locator)));
-    return [];
-  }
-
-  /** Yields the content that was stored before this start, directory by directory. */
-  async *earlierContents(): AsyncIterable<StoredContent> {
-    for (const fan of fanDirectories) {
-      for (const name of await readdir(join(this.#directory, fan))) {
-        const stored = parseName(name);
-        if (stored !== undefined && stored.run < this.#run) yield stored;
-      }
+  /** Reads a short range at once. Returns undefined unless all of it is in the page cache. */
+  #readCached(place: Place, read: BlockRead): AsyncIterable<Uint8Array> | undefined {
+    const { offset: position, lengthBytes } = storedRange(read);
+    if (!this.directory.isLocal || lengthBytes > maxCachedReadBytes) return undefined;
+    const bytes = bufferPool.take(lengthBytes);
+    if (readCachedFile(pathOf(this.directory, place), bytes, position) === lengthBytes && lengthBytes > 0) {
+      return verifyBlocks({ bytes, position }, read);
     }
+    bufferPool.give(bytes.buffer);
+    return undefined;
   }
 
-  /** Removes content that no locator references. */
-  async removeStored(stored: StoredContent): Promise<void> {
-    await removeIfThere(this.#pathOf(stored));
+  isInline(locator: Locator): boolean {
+    return inlineId(locator) !== undefined;
+  }
+
+  async remove(locator: Locator): Promise<readonly Operation[]> {
+    if (!this.isInline(locator)) await removeIfThere(pathOf(this.directory, decodePlace(locator)));
+    return [];
   }
 
   async close(): Promise<void> {
     this.#closed = true;
-  }
-
-  async #writeFile(
-    path: string,
-    body: AsyncIterable<Uint8Array>,
-    options: WriteContentOptions & { readonly id: ContentId },
-  ): Promise<Place> {
-    const shape = { contentId: options.id, blockBytes: this.#blockBytes };
-    const file = await open(path, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, 0o600);
-    try {
-      const sizeBytes = await writeBlocks(file, body, { ...options, ...shape, disk: this.#disk });
-      await this.#sync(() => file.datasync());
-      return { ...shape, run: this.#run, sizeBytes };
-    } finally {
-      await file.close();
-    }
-  }
-
-  async #publish(temporary: string, place: Place): Promise<void> {
-    const path = this.#pathOf(place);
-    const directory = dirname(path);
-    await this.#sync(async () => {
-      await rename(temporary, path);
-      await syncDirectory(directory);
-    });
   }
 
   /**
@@ -234,14 +183,14 @@ export class FileDataStore implements DataStore {
       await this.#disk.timed('sync', write);
     } catch (error) {
       if (!isNoSpace(error) && !isNoDescriptor(error))
-        this.#failure = error instanceof Error ? error : new Error(String(error));
+        this.status.fail(error);
       throw error;
     }
   }
 
-  async #openForReading(place: Place): Promise<FileHandle> {
+  async #openForReading(place: Place): Promise<File> {
     try {
-      return await open(this.#pathOf(place), 'r');
+      return await this.#fileSystem.open(pathOf(this.directory, place), 'read');
     } catch (error) {
       if (!hasCode(error, 'ENOENT', 'ENOTDIR')) throw error;
       throw new ContentMissingError(`no file holds content ${hexOf(place.contentId)}`, { cause: error });
@@ -250,40 +199,62 @@ export class FileDataStore implements DataStore {
 
   #assertUsable(): void {
     if (this.#closed) throw new UnavailableError('the data store is closed');
-    if (this.#failure !== undefined) {
-      throw new UnavailableError('the disk failed; nothing is written until s3d is restarted', {
-        cause: this.#failure,
-      });
+    const cause = this.status.failure;
+    if (cause !== undefined) {
+      throw new UnavailableError('the disk failed; nothing is written until s3d is restarted', { cause });
+    }
+  }
+}
+
+/** The content files in the thread that owns their directory, with what the audit needs. */
+export class FileDataStore extends ContentFiles {
+  readonly #lineage: LineageFile;
+
+  private constructor(directory: ContentDirectory, options: ContentFilesOptions & { readonly lineage: LineageFile }) {
+    super(directory, options);
+    this.#lineage = options.lineage;
+  }
+
+  /** Opens the store. The caller must ensure that no other process has the directory open. */
+  static async open(path: string, options: ContentFilesOptions = {}): Promise<FileDataStore> {
+    const directory = await prepareDirectory(path);
+    return new FileDataStore(directory, { ...options, lineage: await openLineageFile(directory.path) });
+  }
+
+  /**
+   * Returns the directory's lineage mark, which is stored in `lineage.json`. With `change`, first replaces it if it
+   * equals `change.from`.
+   */
+  async mark(change?: MarkChange): Promise<LineageMark | undefined> {
+    return this.#lineage.mark(change);
+  }
+
+  /** Returns whether the store had no content before this start. */
+  async isEmpty(): Promise<boolean> {
+    for await (const _ of this.earlierContents()) return false;
+    return true;
+  }
+
+  /** Yields the content that was stored before this start, directory by directory. */
+  async *earlierContents(): AsyncIterable<StoredContent> {
+    for (const fan of fanDirectories) {
+      for (const name of await readdir(join(this.directory.path, fan))) {
+        const stored = parseName(name);
+        if (stored !== undefined && stored.run < this.directory.run) yield stored;
+      }
     }
   }
 
-  #pathOf(stored: StoredContent): string {
-    const name = hexOf(stored.contentId);
-    return join(this.#directory, name.slice(0, 2), `${name}-${stored.run}`);
+  /** Removes content that no locator references. */
+  async removeStored(stored: StoredContent): Promise<void> {
+    await removeIfThere(pathOf(this.directory, stored));
   }
+
 }
 
-/** Creates all 256 content directories at once, so that no write has to wait until a new directory is durable. */
-async function makeFan(directory: string): Promise<void> {
-  const there = new Set(await readdir(directory));
-  const missing = fanDirectories.filter((name) => !there.has(name));
-  if (missing.length === 0) return;
-  for (const name of missing) await mkdir(join(directory, name));
-  await syncDirectory(directory);
-}
-
-/** Counts the starts of the store. The number distinguishes files of earlier starts from those being written now. */
-async function countStart(directory: string): Promise<number> {
-  const path = join(directory, 'run');
-  let run = 1;
-  try {
-    run = Number.parseInt(await readFile(path, 'utf8'), 10) + 1;
-  } catch (error) {
-    if (!hasCode(error, 'ENOENT')) throw error;
-  }
-  if (!Number.isSafeInteger(run) || run < 1) throw new Error(`${path} doesn't hold a number`);
-  await replaceFile(path, { temporary: join(directory, 'tmp', 'run'), content: `${run}\n` });
-  return run;
+function pathOf(directory: ContentDirectory, stored: StoredContent): string {
+  const name = hexOf(stored.contentId);
+  return `${directory.path}/${name.slice(0, 2)}/${name}-${stored.run}`;
 }
 
 async function removeIfThere(path: string): Promise<void> {
@@ -294,13 +265,14 @@ async function removeIfThere(path: string): Promise<void> {
   }
 }
 
-function encodePlace(place: Place): Locator {
-  return encodeRecord(LOCATOR_VERSION, { ...place });
+function encodePlace({ format, ...fields }: Place): Locator {
+  return encodeRecord(format, fields);
 }
 
 function decodePlace(locator: Locator): Place {
-  const fields = decodeRecord(locator, { kind: 'file locator', newest: LOCATOR_VERSION });
+  const fields = decodeRecord(locator, { kind: 'file locator', newest: 2 });
   return {
+ format: fields.version === 1 ? 1 : 2,
     contentId: fields.bytes('contentId'),
     run: fields.integer('run'),
     sizeBytes: fields.integer('sizeBytes'),

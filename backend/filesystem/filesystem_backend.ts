@@ -32,6 +32,8 @@ export interface FilesystemBackendOptions extends Pick<
   readonly metadataPath?: string;
   /** Sizes of the metadata's caches. */
   readonly metadataMemory?: TablesMemory;
+  /** Objects up to this size are stored in the metadata instead of files. Default: 0. */
+  readonly inlineBytes?: number;
   /** Returns the maximum size of a new object. Absent or 0: only the limits of S3 apply. */
   readonly maxObjectBytes?: () => number;
   /** Interval between two garbage collections. Default: a tenth of `gcDelayMs`, from 5 s to a minute. */
@@ -110,7 +112,7 @@ export async function openAuditedBackend(
         ? undefined
         : new DiskSpace({ ...measuring, directory: metadataPath });
     const space = new DiskSpace({ ...measuring, directory, metadata });
-    const data = await FileDataStore.open(directory, { space, ...given({ disk: options.disk }) });
+    const data = await FileDataStore.open(directory, { space, ...given({ disk: options.disk, inlineBytes: options.inlineBytes }) });
     const { logger, clock = Date.now } = options;
     const lineage = new Lineage({ state, clock: { nowMs: clock }, randomBytes, logger });
     const audit = new FileAudit({ state, data, lineage, logger, clock });
@@ -155,7 +157,7 @@ export async function openAuditedBackend(
       ],
       space,
       failures: () =>
-        [state.failure, data.failure]
+        [state.failure, data.status.failure]
           .filter((failure) => failure !== undefined)
           .map((failure) => `the disk failed, restart s3d once it works again: ${failure.message}`),
     };

@@ -36,12 +36,12 @@ it('a power loss takes no acknowledged batch of the metadata', async () => {
   await found.close();
 });
 
-it('a power loss takes no content that was written', async () => {
+it.each([10_000, 2_000_000])('a power loss takes no content of %i bytes', async (sizeBytes) => {
   const [directory, left] = [join(base, 'data'), join(base, 'left')];
   await mkdir(directory);
   const loss = await PowerLoss.watch(directory);
   const data = await FileDataStore.open(directory);
-  const content = randomBytes(10_000);
+  const content = randomBytes(sizeBytes);
   let locator: Uint8Array;
   try {
     ({ locator } = await data.write(new Uint8Array(randomBytes(32)), bodyOf(content).stream, {}));

@@ -48,6 +48,7 @@ export async function startFilesystem(
     metadataPath: config.metadata.path,
     ...given({ disk: watchDisks(context) }),
     metadataMemory: metadataMemory(config),
+    inlineBytes: config.objects.inline,
     region: config.region,
     logger,
     buckets: config.buckets.map(({ name, pathname, public: open }) => ({

@@ -15,8 +15,8 @@ import { awsSdk } from '../harness/aws_sdk.ts';
 import { prepareRedis } from './redis_server.ts';
 
 const patience = { timeout: 60_000, interval: 200 };
-/** Adding its polynomial to a block doesn't change a CRC. Shard nodes use CRC-32, files use CRC-32C. */
-const polynomials = { shards: '410671db01', fs: 'f176ec0501' };
+/** Adding its polynomial to a block doesn't change a CRC. This is the one of CRC-32. */
+const polynomial = '410671db01';
 
 async function start(options: TestConfigOptions) {
   const config = await writeTestConfig(options);
@@ -71,10 +71,10 @@ async function find(directory: string, bytes: Buffer): Promise<{ path: string; a
 }
 
 /** Changes stored content on the disk so that the CRC of its block stays right. */
-async function falsify(basePath: string, folder: keyof typeof polynomials, content: Buffer): Promise<void> {
+async function falsify(basePath: string, folder: string, content: Buffer): Promise<void> {
   const { path, at } = (await find(join(basePath, folder), content.subarray(0, 32)))!;
   await using file = await open(path, 'r+');
-  const wrong = Buffer.from(polynomials[folder], 'hex').map((byte, i) => byte ^ content[i]!);
+  const wrong = Buffer.from(polynomial, 'hex').map((byte, i) => byte ^ content[i]!);
   await file.write(wrong, 0, wrong.length, at);
 }
 

@@ -1,6 +1,7 @@
-import { fstatSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
+import fs, { fstatSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { mkdir, open, writeFile, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 
 interface Entry {
   readonly inode: number;
@@ -11,7 +12,8 @@ type Sync = (this: FileHandle) => Promise<void>;
 
 /**
  * Shows what a power loss leaves of real files in the worst case: the contents of each file at its last sync, and the
- * entries of each directory at its last sync. It sees only syncs through `FileHandle`, and is meant for small trees.
+ * entries of each directory at its last sync. It sees only syncs through `FileHandle`, `fs.fsync` and `fs.fdatasync`, and
+ * is meant for small trees.
  */
 export class PowerLoss {
   /** Called after each sync, so that a test can `copy` what a power loss at that moment leaves. */
@@ -42,17 +44,20 @@ export class PowerLoss {
     await probe.close();
     const prototype = Object.getPrototypeOf(probe) as { sync: Sync; datasync: Sync };
     const { sync, datasync } = prototype;
+    const { fsync, fdatasync } = fs;
     const watched = (original: Sync): Sync =>
-      async function () {
-        // Data that is written during the sync may be lost.
-        const note = watch.#noteInode(fstatSync(this.fd).ino);
-        await original.call(this);
-        note();
-        await watch.afterSync();
+      function () {
+        return watch.#sync(this.fd, () => original.call(this));
       };
-    prototype.sync = watched(sync);
-    prototype.datasync = watched(datasync);
-    watch.#stop = () => Object.assign(prototype, { sync, datasync });
+    const watchedCall = (original: typeof fsync) => (descriptor: number, done: (error: unknown) => void) => {
+      watch.#sync(descriptor, () => promisify(original)(descriptor)).then(() => done(null), done);
+    };
+    Object.assign(prototype, { sync: watched(sync), datasync: watched(datasync) });
+    Object.assign(fs, { fsync: watchedCall(fsync), fdatasync: watchedCall(fdatasync) });
+    watch.#stop = () => {
+      Object.assign(prototype, { sync, datasync });
+      Object.assign(fs, { fsync, fdatasync });
+    };
     return watch;
   }
 
@@ -65,6 +70,14 @@ export class PowerLoss {
 
   stop(): void {
     this.#stop();
+  }
+
+  async #sync(descriptor: number, run: () => Promise<void>): Promise<void> {
+    // Data that is written during the sync may be lost.
+    const note = this.#noteInode(fstatSync(descriptor).ino);
+    await run();
+    note();
+    await this.afterSync();
   }
 
   async #copy(

@@ -31,7 +31,7 @@ export function singleHostText(top: Top): string {
   return [
     `# The config of s3d on this host. s3d reads it when it starts.
 ${topKeys(top, 'All data, certificates and secrets are below this folder. If you move the folder, change this line.')}`,
-    top.backend === 'distributed' ? oneFolderTables(top.port - 8443) : bucketExample,
+    top.backend === 'distributed' ? oneFolderTables(top.port - 8443) : `${inlineTable}\n${bucketExample}`,
     authTable(),
   ].join('\n');
 }
@@ -131,6 +131,11 @@ policy = [{ bucket = "*", actions = ["s3:*"] }]
 `;
 }
 
+const inlineTable = `# Objects up to this size are stored in the metadata, which is quicker. Its disk needs space for them.
+[objects]
+inline = "4KiB"
+`;
+
 const bucketExample = `# To serve a folder that exists as a bucket:
 # [[buckets]]
 # name = "downloads"
@@ -199,10 +204,7 @@ function storageTables({ data, parity }: Code): string {
 data = ${data}
 parity = ${parity}
 
-# Objects up to this size are stored in the metadata, which is quicker. The databases need disk space for them.
-[objects]
-inline = "4KiB"
-`;
+${inlineTable}`;
 }
 
 interface Member {

@@ -1,0 +1,72 @@
+import { mkdir, readdir, readFile, statfs } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { makeEmptyDirectory } from '../../base/files/durable_directories.ts';
+import { replaceFile, syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
+import { isThere } from '../../base/files/is_there.ts';
+import { makePrivateDirectory } from '../../base/files/private_directory.ts';
+import { hasCode } from '../../base/files/system_errors.ts';
+import type { FileFormat } from './block_file.ts';
+
+export const fanDirectories = Array.from({ length: 256 }, (_, i) => i.toString(16).padStart(2, '0'));
+
+/** Types of file systems, as statfs(2) of Linux reports them. */
+const localTypes = {
+  ext4: 0xef53,
+  xfs: 0x58465342,
+  btrfs: 0x9123683e,
+  f2fs: 0xf2f52010,
+  tmpfs: 0x01021994,
+  overlay: 0x794c7630,
+};
+
+/** The directory with the content files, ready for use. It can be sent to other threads. */
+export interface ContentDirectory {
+  readonly path: string;
+  /** Number of this start, counted from 1. */
+  readonly run: number;
+  /** Newest format that every release can read to which the store may be rolled back. */
+  readonly format: FileFormat;
+  /** Whether a file whose path is cached can be opened and closed without a wait. NFS and FUSE ask their server. */
+  readonly isLocal: boolean;
+}
+
+/** Creates the directory if necessary, deletes unfinished files, and counts the start. Nobody else may be using it. */
+export async function prepareDirectory(directory: string): Promise<ContentDirectory> {
+  const path = resolve(directory);
+  await makePrivateDirectory(path);
+  await syncDirectory(dirname(path));
+  await makeEmptyDirectory(join(path, 'tmp'));
+  await makeFan(path);
+  const formatMark = join(path, 'format-2');
+  if (!(await isThere(join(path, 'run')))) await writeSynced(formatMark, '');
+  return {
+    path,
+    run: await countStart(path),
+    format: (await isThere(formatMark)) ? 2 : 1,
+    isLocal: process.platform === 'linux' && Object.values(localTypes).includes((await statfs(path)).type),
+  };
+}
+
+/** Creates all 256 content directories at once, so that no write has to wait until a new directory is durable. */
+async function makeFan(directory: string): Promise<void> {
+  const there = new Set(await readdir(directory));
+  const missing = fanDirectories.filter((name) => !there.has(name));
+  if (missing.length === 0) return;
+  for (const name of missing) await mkdir(join(directory, name));
+  await syncDirectory(directory);
+}
+
+/** Counts the starts of the store. The number distinguishes files of earlier starts from those being written now. */
+async function countStart(directory: string): Promise<number> {
+  const path = join(directory, 'run');
+  let run = 1;
+  try {
+    run = Number.parseInt(await readFile(path, 'utf8'), 10) + 1;
+  } catch (error) {
+    if (!hasCode(error, 'ENOENT')) throw error;
+  }
+  if (!Number.isSafeInteger(run) || run < 1) throw new Error(`${path} doesn't hold a number`);
+  await replaceFile(path, { temporary: join(directory, 'tmp', 'run'), content: `${run}\n` });
+  return run;
+}
+
