@@ -42,6 +42,7 @@ export function checkFilesystemOptions(options: unknown): void {
     logger,
     metadataPath: text,
     metadataMemory: object,
+    inlineBytes: wholeNumber(0, 65_536),
     maxObjectBytes: callback,
     garbageIntervalMs: wholeNumber(1, 86_400_000),
     buckets: list,

@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { Engine } from '../backend/engine/engine.ts';
+import type { GlobalState } from '../backend/global_state.ts';
 import type { Calls } from '../base/threads/calls.ts';
 import { ProviderError } from '../iam/providers/errors.ts';
 import type { S3App } from '../s3/app.ts';
@@ -10,17 +11,17 @@ import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
 import type { S3Server } from '../s3/server.ts';
 import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
 import { ThreadStorage } from '../shards/thread_storage.ts';
-import { openDistributed } from './cluster/distributed.ts';
 import { hostOf } from './config/roles.ts';
 import { replicaThrough, type NearbyReplica } from './database/hosted_replica.ts';
 import { OwnDisks } from './disks/own_disks.ts';
+import type { JobBoard } from './gateway/job_board.ts';
 import { openPublicCertificates } from './gateway/public_certificates.ts';
 import { openQueryApi } from './gateway/query_api.ts';
 import { openUsers } from './gateway/runtime_users.ts';
 import { drainMs, openS3App, serveClients } from './gateway/s3_listener.ts';
 import { isAddedByGateways } from './metrics/meters.ts';
 import { sharedReading } from './metrics/reading.ts';
-import type { GatewayHostOffer, GatewayOffer } from './process/threads/offers.ts';
+import type { FilesystemAccess, GatewayHostOffer, GatewayOffer } from './process/threads/offers.ts';
 import { runThread, type RoleContext } from './process/threads/run_thread.ts';
 import type { NearbyNode } from './shard_host/own_node.ts';
 
@@ -43,19 +44,30 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
   };
   const nodes = { ids: roles.nodes.map(({ id }) => id), current: new Map<number, NearbyNode>() };
   const replicas = new Map<number, NearbyReplica>();
+  let filesystem: FilesystemAccess | undefined;
+  // Each thread compiles what it imports, so it loads only its own backend.
+  const openBackend = async (): Promise<{ backend: Engine; state: GlobalState; jobs: JobBoard }> => {
+    if (filesystem !== undefined) {
+      const { joinFilesystem } = await import('./gateway/filesystem.ts');
+      return joinFilesystem(context, { access: filesystem, registry: context.meters.registry });
+    }
+    const { openDistributed } = await import('./cluster/distributed.ts');
+    return openDistributed(context, {
+      disks: await OwnDisks.check(config, { nodes: [], dbs: [] }),
+      nodes,
+      databases: { ids: [...replicas.keys()], current: replicas },
+      metrics: context.meters.registry,
+    });
+  };
   let app: S3App | undefined;
   let server: S3Server | undefined;
   return {
     useNode: (id: number, port: MessagePort) =>
       void nodes.current.set(id, { store: new ThreadStorage(port) }),
     useReplica: (access) => void replicas.set(access.id, replicaThrough(access)),
+    useFilesystem: (access) => void (filesystem = access),
     open: async () => {
-      const { backend, state, jobs } = await openDistributed(context, {
-        disks: await OwnDisks.check(config, { nodes: [], dbs: [] }),
-        nodes,
-        databases: { ids: [...replicas.keys()], current: replicas },
-        metrics: context.meters.registry,
-      });
+      const { backend, state, jobs } = await openBackend();
       const identities = openUsers(context, state);
       app = openS3App(context, {
         backend,

@@ -1,7 +1,13 @@
 import { crc32c } from '@node-rs/crc32';
 import { decode, encode } from 'cborg';
 
-import { ContentDamagedError, type ContentId, type ContentRange, type Locator, type WrittenContent } from '../data_store.ts';
+import {
+  ContentDamagedError,
+  type ContentId,
+  type ContentRange,
+  type Locator,
+  type WrittenContent,
+} from '../data_store.ts';
 import { Interruptible, abortReason } from './waiting.ts';
 
 /**
@@ -21,7 +27,11 @@ export const sealBytes = 64;
 export async function writeInline(
   id: ContentId,
   body: AsyncIterable<Uint8Array>,
-  options: { readonly inlineBytes: number; readonly sizeBytes: number | undefined; readonly signal: AbortSignal | undefined },
+  options: {
+    readonly inlineBytes: number;
+    readonly sizeBytes: number | undefined;
+    readonly signal: AbortSignal | undefined;
+  },
 ): Promise<WrittenContent | AsyncIterable<Uint8Array>> {
   const { inlineBytes, sizeBytes = 0, signal } = options;
   const limitBytes = inlineBytes + sealBytes;
@@ -78,7 +88,6 @@ export function rangeWithin(
     `a range of ${lengthBytes} bytes from offset ${offset} is not within content of ${sizeBytes} bytes`,
   );
 }
-
 
 /**
  * Reads content that may be small. Returns all its bytes if there are at most `limitBytes`. Otherwise, returns a body

@@ -128,6 +128,8 @@ export interface EngineOptions {
    * for an engine beside another one in the same process.
    */
   readonly runsBackgroundJobs?: boolean;
+  /** Whether other engines serve the same store. Default: only on the distributed backend. */
+  readonly hasOtherGateways?: boolean;
   /** Called with each background job before it starts. */
   readonly onJob?: ((job: Job) => void) | undefined;
   /** Settings for the execution of lifecycle rules. */
@@ -164,8 +166,8 @@ export interface EncryptionOptions extends KeySources {
   readonly rotates?: boolean;
   /**
    * Time between the first use of a new key and the rotation of the old one. Every gateway must reload its keyring
-   * within this time, because afterwards it can't encrypt with the old key any more. Default: ten minutes, or none for
-   * the filesystem backend.
+   * within this time, because afterwards it can't encrypt with the old key any more. Default: ten minutes, or none
+   * without other gateways.
    */
   readonly rotationDelayMs?: number;
   /**
@@ -236,11 +238,12 @@ export async function openEngineAndContext(
   await checkKeys(context, options);
   for (const bucket of options.buckets ?? []) await ensureBucket(context, bucket);
   // Only the filesystem backend has buckets in its configuration. A cluster may have too many to read them at each start.
-  if (options.type === 'filesystem') await endPublicAccess(context, options.buckets ?? []);
+  if (options.type === 'filesystem' && options.runsBackgroundJobs !== false)
+    await endPublicAccess(context, options.buckets ?? []);
   // Only configured keys are rotated to, reloaded and reported.
   const keys = options.encryption?.readKeyring === undefined ? undefined : context.protection.keys;
   const delayMs =
-    options.encryption?.rotationDelayMs ?? (options.type === 'filesystem' ? 0 : defaultRotationDelayMs);
+    options.encryption?.rotationDelayMs ?? (hasOtherGateways(options) ? defaultRotationDelayMs : 0);
   const rotation = keys === undefined ? undefined : new KeyRotation(context, keys, { delayMs });
   const rotating = rotation === undefined || options.encryption?.rotates === false ? [] : [rotation];
   const more = (options.workers ?? []).map((open) => open(context));
@@ -252,10 +255,14 @@ export async function openEngineAndContext(
     worker.start();
   }
   // Also an engine without background jobs serves downloads, whose content another gateway's garbage worker must keep.
-  const reads = options.type === 'distributed' ? [new SharedReads(context)] : [];
+  const reads = hasOtherGateways(options) ? [new SharedReads(context)] : [];
   reads[0]?.start();
   const behind = { garbage, lifecycle, tiers, rotation, workers: [...workers, ...reads] };
   return { engine: new ObjectEngine(options.type, context, behind), context };
+}
+
+function hasOtherGateways(options: EngineOptions): boolean {
+  return options.hasOtherGateways ?? options.type === 'distributed';
 }
 
 async function openContext(
@@ -325,7 +332,7 @@ async function openContext(
     delayMs: options.gcDelayMs,
     readDelayMs: readGcDelayMs && (() => readGcDelayMs(state)),
     keepForBackupBytes: options.keepForBackupBytes,
-    hasOtherGateways: options.type === 'distributed',
+    hasOtherGateways: hasOtherGateways(options),
     isSpaceScarce: options.isSpaceScarce,
     leaseMs: options.garbageLeaseMs ?? defaultGarbageLeaseMs,
     ...given({ intervalMs: options.garbageIntervalMs }),

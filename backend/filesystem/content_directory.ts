@@ -69,4 +69,3 @@ async function countStart(directory: string): Promise<number> {
   await replaceFile(path, { temporary: join(directory, 'tmp', 'run'), content: `${run}\n` });
   return run;
 }
-

@@ -2,6 +2,7 @@ import type { Logger } from '../../base/logger.ts';
 import { diskOf, type Disk } from '../../base/files/free_space.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
+import { DiskStatus } from './disk_status.ts';
 
 /** Largest reserve, and the largest share of a small disk that it takes. */
 const reserve = { bytes: 128 * 1024 * 1024, share: 0.05 };
@@ -16,6 +17,8 @@ interface DiskSpaceOptions {
   readonly logger: Logger;
   /** Disk of the metadata, if it may be another one. New content is also refused when that is full. */
   readonly metadata?: DiskSpace | undefined;
+  /** Counts the refusals, together with those of other disks and threads. */
+  readonly status?: DiskStatus;
   readonly measure?: (directory: string) => Promise<Disk>;
   readonly monotonicMs?: () => number;
 }
@@ -33,25 +36,27 @@ export class DiskSpace {
   #last: { readonly atMs: number; readonly disk: Promise<Disk> } | undefined;
   #loggedMs = -Infinity;
   #isFull = false;
-  #refusals = 0;
+  readonly #status: DiskStatus;
 
   constructor({
     directory,
     logger,
     metadata,
+    status = metadata === undefined ? new DiskStatus() : metadata.#status,
     measure = diskOf,
     monotonicMs = () => performance.now(),
   }: DiskSpaceOptions) {
     this.#directory = directory;
     this.#logger = logger;
     this.#metadata = metadata;
+    this.#status = status;
     this.#measure = measure;
     this.#monotonicMs = monotonicMs;
   }
 
   /** Number of writes that were refused since the start because the disk was full. */
   get refusals(): number {
-    return this.#refusals + (this.#metadata?.refusals ?? 0);
+    return this.#status.refusals;
   }
 
   /** @throws UnavailableError if only the reserve is left */
@@ -79,12 +84,12 @@ export class DiskSpace {
 
   /** Counts and logs a write that found no space, and returns the error for its caller. */
   refuse(cause: unknown, disk?: Disk): UnavailableError {
-    this.#refusals += 1;
+    this.#status.count('refusals');
     const nowMs = this.#monotonicMs();
     if (nowMs - this.#loggedMs >= logAgainMs) {
       this.#loggedMs = nowMs;
       this.#logger.error(
-        { err: cause, directory: this.#directory, ...disk, refusals: this.#refusals },
+        { err: cause, directory: this.#directory, ...disk, refusals: this.refusals },
         'the disk is full: new content is refused with 503 until there is space; add space, or delete objects',
       );
     }

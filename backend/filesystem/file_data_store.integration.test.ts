@@ -1,16 +1,7 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
-import {
-  mkdtemp,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  stat,
-  truncate,
-  writeFile,
-} from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -31,7 +22,7 @@ beforeEach(async () => {
   data = await FileDataStore.open(directory, { blockBytes });
 });
 afterEach(async () => {
- vi.restoreAllMocks();
+  vi.restoreAllMocks();
   await data.close();
   await rm(directory, { recursive: true });
 });
@@ -189,10 +180,10 @@ describe('FileDataStore', () => {
   it.each(['fsync', 'fdatasync'] as const)('only reads after a failed %s, in all threads', async (call) => {
     const kept = await write(randomBytes(10));
     const other = new ContentFiles(data.directory, { status: new DiskStatus(data.status.memory) });
-failOnce(call, 'EIO');
+    failOnce(call, 'EIO');
     await expect(write(randomBytes(10))).rejects.toThrow('EIO');
-expect(other.status.failure?.message).toBe('EIO');
-await expect(other.write(randomBytes(32), once(randomBytes(10)), {})).rejects.toThrow('the disk failed');
+    expect(other.status.failure?.message).toBe('EIO');
+    await expect(other.write(randomBytes(32), once(randomBytes(10)), {})).rejects.toThrow('the disk failed');
     await expect(write(randomBytes(10))).rejects.toBeInstanceOf(UnavailableError);
     expect(await contentFiles()).toHaveLength(1);
     expect((await read(kept)).length).toBe(10);
@@ -201,7 +192,7 @@ await expect(other.write(randomBytes(32), once(randomBytes(10)), {})).rejects.to
   it('refuses what a full disk does not take, and goes on when there is room again', async () => {
     failOnce('write', 'ENOSPC');
     await expect(write(randomBytes(10))).rejects.toBeInstanceOf(UnavailableError);
-expect(await contentFiles()).toEqual([]);
+    expect(await contentFiles()).toEqual([]);
     expect(await readdir(join(directory, 'tmp'))).toEqual([]);
     expect((await read(await write(randomBytes(10)))).length).toBe(10);
   });
@@ -227,7 +218,9 @@ expect(await contentFiles()).toEqual([]);
     expect(await read(locator)).toEqual(content);
   });
 
-  it('pads a large file with zeros for direct I/O, and does without once that is refused', async ({ skip }) => {
+  it('pads a large file with zeros for direct I/O, and does without once that is refused', async ({
+    skip,
+  }) => {
     bufferPool.useSharedMemory();
     skip(!data.directory.isLocal || bufferPool.offsetOf(bufferPool.take(2 ** 20)) === undefined);
     const content = randomBytes(300 * blockBytes);

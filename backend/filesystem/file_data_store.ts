@@ -1,10 +1,8 @@
 import { readdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { bufferPool } from '../../base/buffer_pool.ts';
 import { unobserved, type DiskObserver } from '../../base/files/disk_observer.ts';
 import type { File } from '../../base/files/file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
-import { readCachedFile } from '../../base/native.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { openLineageFile } from './open_lineage_file.ts';
 import type { Operation } from '../../s3db/database.ts';
@@ -21,7 +19,7 @@ import {
 import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
 import { OwnedStream } from '../../base/owned_stream.ts';
 import { inlineId, rangeWithin, readInline, writeInline } from '../distributed/inline_content.ts';
-import { defaultBlockBytes, readBlocks, storedRange, verifyBlocks, writeBlocks, type BlockFileShape, type BlockRead } from './block_file.ts';
+import { defaultBlockBytes, readBlocks, writeBlocks, type BlockFileShape } from './block_file.ts';
 import { fanDirectories, prepareDirectory, type ContentDirectory } from './content_directory.ts';
 import type { DiskSpace } from './disk_space.ts';
 import { DiskStatus } from './disk_status.ts';
@@ -33,8 +31,6 @@ type LineageFile = Awaited<ReturnType<typeof openLineageFile>>;
 const contentIdBytes = 32;
 /** Number of bytes of a body after which the free space is checked again. */
 const checkEveryBytes = 8 * 1024 * 1024;
-/** Maximum size of a read that is tried without the thread pool. Other requests wait while it copies. */
-const maxCachedReadBytes = 512 * 1024;
 
 /** Information in the name of a content file. */
 export interface StoredContent {
@@ -135,30 +131,19 @@ export class ContentFiles implements DataStore {
     }
   }
 
-  async read(locator: Locator, { range, signal }: ReadContentOptions = {}): Promise<AsyncIterable<Uint8Array>> {
+  async read(
+    locator: Locator,
+    { range, signal }: ReadContentOptions = {},
+  ): Promise<AsyncIterable<Uint8Array>> {
     if (this.#closed) throw new UnavailableError('the data store is closed');
     signal?.throwIfAborted();
     const inline = readInline(locator, range);
     if (inline !== undefined) return inline;
     const place = decodePlace(locator);
     const read = { file: place, range: rangeWithin(place.sizeBytes, range), signal, disk: this.#disk };
-    const cached = this.#readCached(place, read);
-    if (cached !== undefined) return cached;
     const file = await this.#openForReading(place);
     const blocks = readBlocks((target, position) => file.read(target, position), read);
     return new OwnedStream(blocks, () => file.close());
-  }
-
-  /** Reads a short range at once. Returns undefined unless all of it is in the page cache. */
-  #readCached(place: Place, read: BlockRead): AsyncIterable<Uint8Array> | undefined {
-    const { offset: position, lengthBytes } = storedRange(read);
-    if (!this.directory.isLocal || lengthBytes > maxCachedReadBytes) return undefined;
-    const bytes = bufferPool.take(lengthBytes);
-    if (readCachedFile(pathOf(this.directory, place), bytes, position) === lengthBytes && lengthBytes > 0) {
-      return verifyBlocks({ bytes, position }, read);
-    }
-    bufferPool.give(bytes.buffer);
-    return undefined;
   }
 
   isInline(locator: Locator): boolean {
@@ -182,8 +167,7 @@ export class ContentFiles implements DataStore {
     try {
       await this.#disk.timed('sync', write);
     } catch (error) {
-      if (!isNoSpace(error) && !isNoDescriptor(error))
-        this.status.fail(error);
+      if (!isNoSpace(error) && !isNoDescriptor(error)) this.status.fail(error);
       throw error;
     }
   }
@@ -210,7 +194,10 @@ export class ContentFiles implements DataStore {
 export class FileDataStore extends ContentFiles {
   readonly #lineage: LineageFile;
 
-  private constructor(directory: ContentDirectory, options: ContentFilesOptions & { readonly lineage: LineageFile }) {
+  private constructor(
+    directory: ContentDirectory,
+    options: ContentFilesOptions & { readonly lineage: LineageFile },
+  ) {
     super(directory, options);
     this.#lineage = options.lineage;
   }
@@ -249,7 +236,6 @@ export class FileDataStore extends ContentFiles {
   async removeStored(stored: StoredContent): Promise<void> {
     await removeIfThere(pathOf(this.directory, stored));
   }
-
 }
 
 function pathOf(directory: ContentDirectory, stored: StoredContent): string {
@@ -272,7 +258,7 @@ function encodePlace({ format, ...fields }: Place): Locator {
 function decodePlace(locator: Locator): Place {
   const fields = decodeRecord(locator, { kind: 'file locator', newest: 2 });
   return {
- format: fields.version === 1 ? 1 : 2,
+    format: fields.version === 1 ? 1 : 2,
     contentId: fields.bytes('contentId'),
     run: fields.integer('run'),
     sizeBytes: fields.integer('sizeBytes'),

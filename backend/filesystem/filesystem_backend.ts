@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { TablesMemory } from '../../s3db/tables/level_tables.ts';
 import type { Owner } from '../backend.ts';
 import type { EngineContext } from '../engine/context.ts';
-import { openEngineAndContext, type Engine, type EngineOptions } from '../engine/engine.ts';
+import { openEngine, openEngineAndContext, type Engine, type EngineOptions } from '../engine/engine.ts';
 import type { ConfiguredBucket } from '../engine/buckets/buckets.ts';
 import type { LifecycleOptions } from '../engine/background/lifecycle_worker.ts';
 import type { GlobalState } from '../global_state.ts';
@@ -14,7 +14,9 @@ import { LocalState } from './local_state.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import type { Disk } from '../../base/files/free_space.ts';
 import { DiskSpace } from './disk_space.ts';
-import { FileDataStore } from './file_data_store.ts';
+import type { ContentDirectory } from './content_directory.ts';
+import { DiskStatus } from './disk_status.ts';
+import { ContentFiles, FileDataStore } from './file_data_store.ts';
 import { FileAudit } from './file_audit.ts';
 import { metadataReclaim } from './metadata_reclaim.ts';
 import { ServedBuckets } from './served_buckets.ts';
@@ -65,6 +67,19 @@ export interface FilesystemBackendOptions extends Pick<
   readonly workers?: EngineOptions['workers'];
 }
 
+/** Options of the backend in a server. */
+export interface ServerOptions
+  extends FilesystemBackendOptions, Pick<EngineOptions, 'onJob' | 'hasOtherGateways'> {
+  readonly disk?: DiskObserver;
+}
+
+/** What another thread needs to use the content files. */
+export interface SharedFiles {
+  readonly directory: ContentDirectory;
+  /** Memory of the `DiskStatus`. */
+  readonly status: SharedArrayBuffer;
+}
+
 /** Bucket from `[[buckets]]` in the configuration. */
 export interface FilesystemBucket extends ConfiguredBucket {
   readonly name: string;
@@ -84,13 +99,14 @@ export async function openFilesystemBackend(options: FilesystemBackendOptions): 
 
 /** Opens the filesystem backend, together with what operators need: the audit of the content files, and warnings. */
 export async function openAuditedBackend(
-  options: FilesystemBackendOptions & Pick<EngineOptions, 'onJob'> & { readonly disk?: DiskObserver },
+  options: ServerOptions,
   ports: { readonly measureDisk?: (directory: string) => Promise<Disk> } = {},
 ): Promise<{
   readonly engine: Engine;
   readonly audit: Pick<FileAudit, 'approve' | 'resume'>;
   /** Metadata of the backend. The engine owns it and closes it. */
   readonly state: GlobalState;
+  readonly files: SharedFiles;
   /** Returns the buckets whose directories are missing, and whether the disk is full, one per line. */
   readonly warnings: () => Promise<readonly string[]>;
   /** Free space of the disk with the content. */
@@ -98,49 +114,38 @@ export async function openAuditedBackend(
   /** Returns the errors of the disk because of which writes are refused, one per line. */
   readonly failures: () => readonly string[];
 }> {
-  const { metadataPath = options.basePath } = options;
+  const { metadataPath = options.basePath, inlineBytes = 0 } = options;
   const state = await LocalState.open(join(metadataPath, 'state'), {
     logger: options.logger,
     ...given({ memory: options.metadataMemory }),
   });
   const closing: (() => Promise<void>)[] = [() => state.close()];
   try {
-    const directory = join(options.basePath, 'fs');
-    const measuring = { logger: options.logger, ...given({ measure: ports.measureDisk }) };
-    const metadata =
-      metadataPath === options.basePath
-        ? undefined
-        : new DiskSpace({ ...measuring, directory: metadataPath });
-    const space = new DiskSpace({ ...measuring, directory, metadata });
-    const data = await FileDataStore.open(directory, { space, ...given({ disk: options.disk, inlineBytes: options.inlineBytes }) });
+    const disks = watchDisks(options, { status: new DiskStatus(), ...given({ measure: ports.measureDisk }) });
+    const { space, metadata, status } = disks;
+    const data = await FileDataStore.open(join(options.basePath, 'fs'), { ...options, space, status });
     const { logger, clock = Date.now } = options;
     const lineage = new Lineage({ state, clock: { nowMs: clock }, randomBytes, logger });
     const audit = new FileAudit({ state, data, lineage, logger, clock });
     await audit.prepare();
     let isOpen = false;
     const { engine, context } = await openEngineAndContext({
-      type: 'filesystem',
+      ...engineOptions(options),
       state,
       data: audit.guarding(data),
-      region: options.region,
-      logger: options.logger,
-      gcDelayMs: options.gcDelayMs ?? defaultGcDelayMs,
-      ...given({ garbageIntervalMs: options.garbageIntervalMs, maxObjectBytes: options.maxObjectBytes }),
-      ...given({ readGcDelayMs: options.readGcDelayMs, remotes: options.remotes }),
-      isSpaceScarce: (kind) => (kind === 'content' ? space : (metadata ?? space)).isScarce(),
+      isSpaceScarce: (kind) => (kind === 'content' ? space : metadata).isScarce(),
       // The start must work on a full disk, also if the config has new buckets.
-      requireMetadataRoom: async () => (isOpen ? (metadata ?? space).requireMetadataRoom() : undefined),
+      requireMetadataRoom: async () => (isOpen ? metadata.requireMetadataRoom() : undefined),
       buckets: options.buckets ?? [],
-      storageClasses: options.storageClasses ?? [],
-      ...given({ encryption: options.encryption, compression: compressionOf(options) }),
-      ...given({ cache: options.cache, verifyObjects: options.verifyObjects }),
-      onJob: options.onJob,
-      observers: options.observers ?? [],
       workers: [
         ...(options.workers ?? []),
-        () => metadataReclaim(state, { disk: metadata ?? space, isOwnDisk: metadata !== undefined, logger }),
+        () =>
+          metadataReclaim(state, {
+            disk: metadata,
+            mayFillDisk: metadata !== space || inlineBytes > 0,
+            logger,
+          }),
       ],
-      ...given({ clock: options.clock, lifecycle: options.lifecycle }),
     });
     closing[0] = () => engine.close();
     const trees = await openTrees(context, options.buckets ?? []);
@@ -151,13 +156,14 @@ export async function openAuditedBackend(
       engine: trees.size === 0 ? engine : new ServedBuckets(engine, context, trees),
       audit,
       state,
+      files: { directory: data.directory, status: status.memory },
       warnings: async () => [
         ...(await space.warnings()),
         ...[...trees.values()].flatMap(({ warning }) => warning ?? []),
       ],
       space,
       failures: () =>
-        [state.failure, data.status.failure]
+        [state.failure, status.failure]
           .filter((failure) => failure !== undefined)
           .map((failure) => `the disk failed, restart s3d once it works again: ${failure.message}`),
     };
@@ -165,6 +171,54 @@ export async function openAuditedBackend(
     for (const close of closing) await close();
     throw error;
   }
+}
+
+/**
+ * Opens an engine in another thread than the one that has opened the backend, which must have `hasOtherGateways`. It
+ * reads and writes content files itself, and runs no background jobs. The audit needs no word of its writes, because it
+ * looks only at the files of earlier starts.
+ */
+export function openThreadEngine(
+  options: Omit<ServerOptions, 'buckets'>,
+  { state, files }: { readonly state: GlobalState; readonly files: SharedFiles },
+): Promise<Engine> {
+  const { space, metadata, status } = watchDisks(options, { status: new DiskStatus(files.status) });
+  return openEngine({
+    ...engineOptions(options),
+    state,
+    data: new ContentFiles(files.directory, { ...options, space, status }),
+    requireMetadataRoom: () => metadata.requireMetadataRoom(),
+    hasOtherGateways: true,
+    runsBackgroundJobs: false,
+  });
+}
+
+/** Returns the free space for content and for metadata, which is one object if they have one directory. */
+function watchDisks(
+  { basePath, metadataPath = basePath, logger }: FilesystemBackendOptions,
+  ports: { readonly status: DiskStatus; readonly measure?: (directory: string) => Promise<Disk> },
+): { readonly space: DiskSpace; readonly metadata: DiskSpace; readonly status: DiskStatus } {
+  const metadata =
+    metadataPath === basePath ? undefined : new DiskSpace({ ...ports, logger, directory: metadataPath });
+  const space = new DiskSpace({ ...ports, logger, directory: join(basePath, 'fs'), metadata });
+  return { space, metadata: metadata ?? space, status: ports.status };
+}
+
+/** Returns the options that the engines of all threads have in common. */
+function engineOptions(options: ServerOptions): Omit<EngineOptions, 'state' | 'data'> {
+  return {
+    type: 'filesystem',
+    region: options.region,
+    logger: options.logger,
+    gcDelayMs: options.gcDelayMs ?? defaultGcDelayMs,
+    ...given({ garbageIntervalMs: options.garbageIntervalMs, maxObjectBytes: options.maxObjectBytes }),
+    ...given({ readGcDelayMs: options.readGcDelayMs, remotes: options.remotes }),
+    ...given({ storageClasses: options.storageClasses, hasOtherGateways: options.hasOtherGateways }),
+    ...given({ encryption: options.encryption, compression: compressionOf(options) }),
+    ...given({ cache: options.cache, verifyObjects: options.verifyObjects }),
+    ...given({ onJob: options.onJob, observers: options.observers, workers: options.workers }),
+    ...given({ clock: options.clock, lifecycle: options.lifecycle }),
+  };
 }
 
 function compressionOf(options: FilesystemBackendOptions): EngineOptions['compression'] {

@@ -9,22 +9,22 @@ const checkMs = 1000;
 const reserveBytes = 128 * 1024 * 1024;
 
 /**
- * Returns the worker that compacts deleted ranges of rows. If the metadata has a disk of its own, it also frees the space
- * of all deleted rows when that is nearly full. No file of content is removed there, so nothing else makes room.
+ * Returns the worker that compacts deleted ranges of rows. The metadata may fill a disk if that is its own, or if it has
+ * inline content. Then the worker also frees the space of all deleted rows when the disk is nearly full.
  */
 export function metadataReclaim(
   state: LocalState,
   {
     disk,
-    isOwnDisk,
+    mayFillDisk,
     logger,
-  }: { readonly disk: DiskSpace; readonly isOwnDisk: boolean; readonly logger: Logger },
+  }: { readonly disk: DiskSpace; readonly mayFillDisk: boolean; readonly logger: Logger },
 ): EngineWorker {
   const closing = new AbortController();
   const reclaim = new SpaceReclaim({
     space: async () => ({ freeBytes: await disk.freeBytes(), reserveBytes }),
     deletions: () => state.deletions,
-    compact: isOwnDisk ? (isWanted) => state.compact(isWanted) : undefined,
+    compact: mayFillDisk ? (isWanted) => state.compact(isWanted) : undefined,
     compactDeleted: (isWanted) => state.compactDeleted(isWanted),
     signal: closing.signal,
     logger,

@@ -47,8 +47,12 @@ export function checkConsistency(config: Config): void {
 
   checkContentSettings(config, report);
 
-  if (config.gateways > 1 && config.backend === 'filesystem')
-    report('gateways', `the filesystem backend has only one; leave it out`);
+  const served = config.buckets.find(({ pathname }) => pathname !== undefined);
+  if (config.gateways > 1 && config.backend === 'filesystem' && served !== undefined)
+    report(
+      'gateways',
+      `bucket '${served.name}' has a pathname, which only one thread can serve; leave it out`,
+    );
 
   if (config.repair.rate === 0 && config.backend === 'distributed')
     report('repair.rate', 'expected a rate above 0');

@@ -6,13 +6,22 @@ import { opendir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Registry } from 'prom-client';
 import type { Owner } from '../../backend/backend.ts';
-import { openAuditedBackend } from '../../backend/filesystem/filesystem_backend.ts';
+import { newPort } from '../../base/threads/calls.ts';
+import { serveDatabase } from '../../s3db/client/thread_database.ts';
+import type { Engine } from '../../backend/engine/engine.ts';
+import { ThreadState } from '../../backend/filesystem/thread_state.ts';
+import {
+  openAuditedBackend,
+  openThreadEngine,
+  type ServerOptions,
+} from '../../backend/filesystem/filesystem_backend.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import type { Config } from '../config/config.ts';
 import { metadataMemory } from '../config/metadata.ts';
 import { readGcDelayMs } from '../config/stored_values.ts';
 import type { ProcessContext } from '../process/context.ts';
+import type { FilesystemAccess } from '../process/threads/offers.ts';
 import type { AuditControl } from '../../admin/cluster/cluster_control.ts';
 import { nothingToRepair, type ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { readWarnings, refuseWhileHalted, viewAudit } from '../../admin/cluster/audit_view.ts';
@@ -44,36 +53,24 @@ export async function startFilesystem(
   let remotes: RemoteControl | undefined;
   const opened = openAuditedBackend({
     onJob: jobs.add,
-    basePath: config.base_path,
-    metadataPath: config.metadata.path,
+    ...backendOptions(context),
     ...given({ disk: watchDisks(context) }),
+    hasOtherGateways: context.threads !== undefined,
     metadataMemory: metadataMemory(config),
-    inlineBytes: config.objects.inline,
-    region: config.region,
-    logger,
     buckets: config.buckets.map(({ name, pathname, public: open }) => ({
       name,
       owner: firstOwner(config),
       public: open,
       ...given({ pathname }),
     })),
-    gcDelayMs: config.gc.delay,
-    readGcDelayMs: (state) => readGcDelayMs(config, state),
-    ...given({ garbageIntervalMs: config.gc.interval }),
-    maxObjectBytes: () => context.settings.current.objects.max_object_size,
-    lifecycle: { debugDayMs: config.lifecycle.debug_day, transitionRate: config.lifecycle.transition_rate },
-    storageClasses: config.storage_classes.map(({ name }) => name),
-    clock,
     remotes: (state) => {
       remotes = openRemotes(context, state);
       return remotes.stored;
     },
     ...observing,
-    ...protectionOptions(context),
-    ...contentOptions(context),
   });
   const backend = await openWithKeys(context, async () => (await opened).engine);
-  const { audit, state: metadata, warnings, failures, space } = await opened;
+  const { audit, state: metadata, warnings, failures, space, files } = await opened;
   filesystemMetrics(registry, {
     directory: config.base_path,
     refusals: () => space.refusals,
@@ -108,7 +105,61 @@ export async function startFilesystem(
     remotes,
     storedSettings: await StoredSettings.open(context, metadata),
     control: auditControl(audit, metadata),
+    shareStorage: (thread) => {
+      thread.tell('useFilesystem', {
+        files,
+        metadata: newPort((port) => serveDatabase(port, metadata)),
+        users: newPort((port) => serveDatabase(port, state)),
+      });
+    },
   });
+}
+
+/** Opens the backend in a gateway thread. `state` is the database of the users. */
+export async function joinFilesystem(
+  context: ProcessContext,
+  { access, registry }: { readonly access: FilesystemAccess; readonly registry: Registry },
+): Promise<{ readonly backend: Engine; readonly state: GlobalState; readonly jobs: JobBoard }> {
+  const { config, shutdown, logger, meters } = context;
+  const metadata = new ThreadState(access.metadata);
+  const jobs = new JobBoard(logger);
+  const options = {
+    ...backendOptions(context),
+    ...given({ disk: meters?.disks.watch('content', config.base_path) }),
+    ...changeObservers(context, { logger, registry, holder: 'gateway', jobs }).observing,
+    remotes: () => openRemotes(context, metadata).stored,
+  };
+  const backend = await openWithKeys(context, () =>
+    openThreadEngine(options, { state: metadata, files: access.files }),
+  );
+  shutdown.add('filesystem backend', () => backend.close());
+  jobs.follow(metadata);
+  shutdown.add('orders for jobs', () => jobs.close());
+  superviseContent(context, { backend, registry });
+  const state = new ThreadState(access.users);
+  shutdown.add('users', () => state.close());
+  return { backend, state, jobs };
+}
+
+/** Returns the options that are the same in all threads. */
+function backendOptions(context: ProcessContext): ServerOptions {
+  const { config, logger, clock } = context;
+  return {
+    basePath: config.base_path,
+    metadataPath: config.metadata.path,
+    inlineBytes: config.objects.inline,
+    region: config.region,
+    logger,
+    gcDelayMs: config.gc.delay,
+    readGcDelayMs: (state) => readGcDelayMs(config, state),
+    ...given({ garbageIntervalMs: config.gc.interval }),
+    maxObjectBytes: () => context.settings.current.objects.max_object_size,
+    lifecycle: { debugDayMs: config.lifecycle.debug_day, transitionRate: config.lifecycle.transition_rate },
+    storageClasses: config.storage_classes.map(({ name }) => name),
+    clock,
+    ...protectionOptions(context),
+    ...contentOptions(context),
+  };
 }
 
 /** Adds the directories of the backend to the metrics. Returns the observer for the one with the content. */

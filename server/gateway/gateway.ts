@@ -63,7 +63,7 @@ export async function startGateway(
     readonly remotes: RemoteControl | undefined;
     readonly jobs: JobBoard;
     readonly storedSettings: StoredSettings;
-    readonly shareStorage?: GatewayHost['shareStorage'];
+    readonly shareStorage: GatewayHost['shareStorage'];
   },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;

@@ -261,10 +261,10 @@ function configText(backend: Backend, { sealed }: { readonly sealed: boolean }):
     for (const name of otherAlgorithms)
       lines.push(`[[compression.rules]]\nbucket = "${name}"\nalgorithm = "${name}"`);
   }
+  lines.push('[objects]\ninline = "1KiB"');
   if (backend === 'filesystem') lines.push('[[buckets]]\nname = "served"\npathname = "served/"');
   else {
     lines.push(
-      '[objects]\ninline = "1KiB"',
       '[rs]\ndata = 1\nparity = 1',
       '[[db]]\nid = 1\nhost = "127.0.0.1"\nport = 11021\nraft_port = 11031\npath = "db/"',
       'access_key_id = "compatibility-db"\nsecret_access_key = "made-for-the-compatibility-test"',

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
 import type { Providers } from '../../../iam/providers/providers.ts';
+import type { SharedFiles } from '../../../backend/filesystem/filesystem_backend.ts';
 import type { HealthCheck } from '../../../s3/middleware/minio_api.ts';
 import type { RequestObservation } from '../../../s3/observe.ts';
 import type { Config } from '../../config/config.ts';
@@ -61,10 +62,18 @@ export interface ReplicaAccess {
   readonly standing: Int32Array;
 }
 
+/** What a thread needs to use the filesystem backend of the main thread. The ports lead to its two databases. */
+export interface FilesystemAccess {
+  readonly files: SharedFiles;
+  readonly metadata: MessagePort;
+  readonly users: MessagePort;
+}
+
 export interface GatewayOffer {
   /** Passes on a shard node of this process that has entered service. It leaves by closing the port. */
   useNode(id: number, port: MessagePort): void;
   useReplica(access: ReplicaAccess): void;
+  useFilesystem(access: FilesystemAccess): void;
   open(): Promise<void>;
   listen(place: { readonly counts: Int32Array; readonly position: number }): Promise<void>;
   adopt(socket: Socket): void;

@@ -19,7 +19,7 @@ export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword'> {
   readonly metrics: S3Metrics;
   readonly health: Health;
   /** Gives a new thread its connections to the storage of this process. */
-  readonly shareStorage: ((thread: Calls<GatewayOffer>) => void) | undefined;
+  readonly shareStorage: (thread: Calls<GatewayOffer>) => void;
 }
 
 /**
@@ -80,7 +80,7 @@ export class Threads implements SharedByThreads {
         offer: this.#offerTo(position, host),
       });
       this.#gateways.push(thread);
-      host.shareStorage?.(thread.calls);
+      host.shareStorage(thread.calls);
     }
     const close = (): Promise<void> => stopAll(this.#gateways);
     // If the start fails from here on, they must end before the storage does.
