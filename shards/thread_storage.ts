@@ -17,6 +17,9 @@ interface Offer extends Omit<ShardStorage, 'background'>, Omit<BackgroundStorage
   readonly backgroundGet: BackgroundStorage['get'];
 }
 
+/** A gateway asks only for what it has memory for, so a read seldom needs to wait for it. */
+const readWindowBytes = 8 * 1024 * 1024;
+
 const errors = [
   ...Object.values(logErrors),
   ...[IndexDamagedError, ShardDamagedError, ShardInvalidError, ShardNotFoundError],
@@ -41,7 +44,7 @@ export function serveStorage(port: MessagePort, store: ShardStorage): Pick<Calls
     getMany: (...args) => background.getMany(...args),
     putMany: (...args) => background.putMany(...args),
   };
-  return new Calls(port, { offer, handsOverBytes: true });
+  return new Calls(port, { offer, windowBytes: readWindowBytes, handsOverBytes: true });
 }
 
 export class ThreadStorage implements ShardStorage {

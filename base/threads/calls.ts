@@ -2,7 +2,7 @@ import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { bufferPool } from '../buffer_pool.ts';
 import { errorOf, fieldsOf, type ErrorFields, type ErrorKinds } from './errors.ts';
 import { StreamReader, StreamSender } from './streams.ts';
-import { Packer, unpack } from './values.ts';
+import { Packer, unpack, type StreamName } from './values.ts';
 
 /** An object of functions that one thread offers to another. */
 export type Functions<Offer> = Record<keyof Offer, (...args: never[]) => unknown>;
@@ -48,6 +48,8 @@ interface CallsOptions {
    * their owner may reuse them. The pool loses the blocks that are under way when the port closes.
    */
   readonly handsOverBytes?: boolean;
+  /** A stream that this side sends waits while this many bytes are unread. Default 512 KiB. */
+  readonly windowBytes?: number;
   /** Makes the error for calls and streams that end with the port. Default: a PortClosedError. */
   readonly closedError?: () => Error;
   readonly onClose?: () => void;
@@ -100,7 +102,7 @@ export class Calls<Other extends Functions<Other> = object> {
     const answer = Promise.withResolvers<unknown>();
     this.#waiting.set(id, answer);
     const result = answer.promise as Promise<Awaited<ReturnType<Other[Name]>>>;
-    const signal: unknown = args.at(-1);
+    const signal: unknown = (args as unknown[]).at(-1);
     if (!(signal instanceof AbortSignal)) return result;
     const abort = (): void => this.#send([kinds.abort, id, fieldsOf(signal.reason)]);
     if (signal.aborted) abort();
@@ -197,8 +199,8 @@ export class Calls<Other extends Functions<Other> = object> {
     const around = {
       gathered,
       errors,
-      stream: (streamId: number): StreamReader => {
-        const stream = this.#readStream(streamId);
+      stream: (streamName: StreamName): StreamReader => {
+        const stream = this.#readStream(streamName);
         streams.push(stream);
         return stream;
       },
@@ -218,9 +220,10 @@ export class Calls<Other extends Functions<Other> = object> {
     }
   }
 
-  #sendStream(source: AsyncIterable<Uint8Array>): number {
+  #sendStream(source: AsyncIterable<Uint8Array>): StreamName {
+    const { windowBytes = 512 * 1024 } = this.#options;
     const id = ++this.#lastId;
-    const sender = new StreamSender();
+    const sender = new StreamSender(windowBytes);
     this.#senders.set(id, sender);
     if (this.#isClosed) sender.cancel();
     const end = (item: Item): void => {
@@ -233,11 +236,12 @@ export class Calls<Other extends Functions<Other> = object> {
         () => end([kinds.end, id]),
         (error: unknown) => end([kinds.end, id, fieldsOf(error)]),
       );
-    return id;
+    return [id, windowBytes];
   }
 
-  readonly #readStream = (id: number): StreamReader => {
+  readonly #readStream = ([id, windowBytes]: StreamName): StreamReader => {
     const reader = new StreamReader({
+      windowBytes,
       wasRead: (bytes) => this.#send([kinds.read, id, bytes]),
       cancel: () => {
         this.#readers.delete(id);

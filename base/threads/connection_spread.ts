@@ -38,7 +38,7 @@ export class ConnectionSpread {
     const { counts, position } = sharer;
     this.#server = server;
     this.#sharer = sharer;
-    this.#listeners = server.listeners('connection') as ((socket: Socket) => void)[];
+    this.#listeners = server.listeners('connection');
     server.once('listening', () => Atomics.sub(counts, position, absent));
     server.removeAllListeners('connection').on('connection', (socket: Socket) => {
       const seen = [...counts];

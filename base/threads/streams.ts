@@ -2,15 +2,18 @@
 import { bufferPool } from '../buffer_pool.ts';
 import { withTimeout } from '../waiting.ts';
 
-/** The sender waits while this many bytes are unread. A small stream thus needs no answer from its reader. */
-const windowBytes = 512 * 1024;
 /** Time after which the sender gives up a stream that is neither read nor closed. */
 const unreadMs = 600_000;
 
 export class StreamSender {
+  readonly #windowBytes: number;
   #unreadBytes = 0;
   #isCancelled = false;
   #wake: (() => void) | undefined;
+
+  constructor(windowBytes: number) {
+    this.#windowBytes = windowBytes;
+  }
 
   /** Passes the chunks to `send` until the end, or until the reader cancels. */
   async run(source: AsyncIterable<Uint8Array>, send: (chunk: Uint8Array) => void): Promise<void> {
@@ -19,7 +22,7 @@ export class StreamSender {
         this.#unreadBytes += chunk.length;
         send(chunk);
       }
-      while (this.#unreadBytes >= windowBytes && !this.#isCancelled) await this.#change();
+      while (this.#unreadBytes >= this.#windowBytes && !this.#isCancelled) await this.#change();
       if (this.#isCancelled) return;
     }
   }
@@ -44,8 +47,9 @@ export class StreamSender {
   }
 }
 
-/** Messages of a reader to the sender. */
+/** The sender, as a reader sees it. */
 interface ToSender {
+  readonly windowBytes: number;
   readonly wasRead: (bytes: number) => void;
   readonly cancel: () => void;
 }
@@ -74,7 +78,7 @@ export class StreamReader implements AsyncIterableIterator<Uint8Array> {
       return { done: true, value: undefined };
     }
     this.#unreportedBytes += chunk.length;
-    if (this.#end === undefined && this.#unreportedBytes >= windowBytes / 2) {
+    if (this.#end === undefined && this.#unreportedBytes >= this.#sender.windowBytes / 2) {
       this.#sender.wasRead(this.#unreportedBytes);
       this.#unreportedBytes = 0;
     }

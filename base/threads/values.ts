@@ -18,13 +18,15 @@ const tags = {
   shared: 7,
 } as const;
 
+export type StreamName = readonly [id: number, windowBytes: number];
+
 type Tagged =
   | readonly [typeof tags.array, readonly unknown[]]
   | readonly [typeof tags.gathered, offset: number, length: number]
   | readonly [typeof tags.bytes, ArrayBuffer]
   | readonly [typeof tags.shared, SharedChunk]
   | readonly [typeof tags.error, ErrorFields]
-  | readonly [typeof tags.stream, id: number]
+  | readonly [typeof tags.stream, StreamName]
   | readonly [typeof tags.signal]
   | readonly [typeof tags.cloned, unknown];
 
@@ -33,13 +35,13 @@ const gatheredBytes = 64 * 1024;
 
 /** Packs the values of one message after another. */
 export class Packer {
-  readonly #sendStream: (stream: AsyncIterable<Uint8Array>) => number;
+  readonly #sendStream: (stream: AsyncIterable<Uint8Array>) => StreamName;
   readonly #handsOverBytes: boolean;
   readonly #gathered = new Uint8Array(gatheredBytes);
   #usedBytes = 0;
   #moved: Transferable[] = [];
 
-  constructor(sendStream: (stream: AsyncIterable<Uint8Array>) => number, handsOverBytes: boolean) {
+  constructor(sendStream: (stream: AsyncIterable<Uint8Array>) => StreamName, handsOverBytes: boolean) {
     this.#handsOverBytes = handsOverBytes;
     this.#sendStream = sendStream;
   }
@@ -95,7 +97,7 @@ export class Packer {
 export interface Surroundings {
   readonly gathered: ArrayBuffer | undefined;
   readonly errors: ErrorKinds;
-  readonly stream: (id: number) => AsyncIterable<Uint8Array>;
+  readonly stream: (name: StreamName) => AsyncIterable<Uint8Array>;
   readonly signal?: () => AbortSignal;
 }
 

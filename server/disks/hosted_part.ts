@@ -42,7 +42,7 @@ export async function openHosted<Offer extends Functions<Offer>>(
     if (!isClean) throw new Error('a part of it did not close');
   });
   await calls.call('open', { role, id, isNew, isEssential });
-  return calls as unknown as Calls<Offer>;
+  return calls;
 }
 
 /**

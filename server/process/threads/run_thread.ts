@@ -74,5 +74,5 @@ export async function runThread<Main extends Functions<Main> = object>(role: Rol
     errors: role.errors ?? [],
     onClose: () => process.exit(),
   });
-  Object.assign(offer, role.offer(context, main as unknown as Calls<Main>));
+  Object.assign(offer, role.offer(context, main));
 }

@@ -59,7 +59,7 @@ export class Thread<Offer extends Functions<Offer>> {
 
   /** Calls to the functions of this kind of thread. */
   get calls(): Calls<Offer> {
-    return this.#calls as unknown as Calls<Offer>;
+    return this.#calls;
   }
 
   useSettings({ current, ignored }: Settings): Promise<void> {
