@@ -102,6 +102,11 @@ export class DiskSpace {
     return disk.freeBytes < pressure * reserveOf(disk);
   }
 
+  /** Returns whether the metadata may take content. Its compactions need room, more than the reserve of a small disk. */
+  async hasInlineRoom(): Promise<boolean> {
+    return (await (this.#metadata ?? this).freeBytes()) >= 2 * reserve.bytes;
+  }
+
   async freeBytes(): Promise<number> {
     return (await this.#current()).freeBytes;
   }

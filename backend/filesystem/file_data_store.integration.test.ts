@@ -7,8 +7,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { bufferPool } from '../../base/buffer_pool.ts';
+import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { ContentDamagedError, type Locator } from '../data_store.ts';
+import { DiskSpace } from './disk_space.ts';
 import { DiskStatus } from './disk_status.ts';
 import { ContentFiles, FileDataStore } from './file_data_store.ts';
 
@@ -216,6 +218,14 @@ describe('FileDataStore', () => {
     expect(await contentFiles()).toEqual([]);
     data = await FileDataStore.open(directory);
     expect(await read(locator)).toEqual(content);
+  });
+
+  it('writes small content to files while the disk of the metadata is nearly full', async () => {
+    const measure = async () => ({ freeBytes: 200e6, sizeBytes: 1e9 });
+    const metadata = new DiskSpace({ directory, logger: quietLogger, measure });
+    const space = new DiskSpace({ directory, logger: quietLogger, metadata });
+    data = await FileDataStore.open(directory, { inlineBytes: 100, space });
+    expect(data.isInline(await write(randomBytes(10)))).toBe(false);
   });
 
   it('pads a large file with zeros for direct I/O, and does without once that is refused', async ({

@@ -90,7 +90,8 @@ export class ContentFiles implements DataStore {
     const { sizeBytes, signal } = options;
     signal?.throwIfAborted();
     await this.#space?.requireRoom();
-    const rest = await writeInline(id, body, { sizeBytes, signal, inlineBytes: this.#inlineBytes });
+    const inlineBytes = (await this.#space?.hasInlineRoom()) === false ? 0 : this.#inlineBytes;
+    const rest = await writeInline(id, body, { sizeBytes, signal, inlineBytes });
     if ('locator' in rest) return rest;
     const isShort = sizeBytes !== undefined && sizeBytes < checkEveryBytes;
     return this.#writeFile(id, isShort ? rest : this.#whileRoom(rest), options);
