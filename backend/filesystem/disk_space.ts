@@ -10,6 +10,9 @@ const reserve = { bytes: 128 * 1024 * 1024, share: 0.05 };
 const pressure = 4;
 /** Maximum age of a measurement. */
 const freshMs = 500;
+const pageBytes = 4096;
+/** A measurement also expires after writes of so many pages: a fast disk would fill its reserve within `freshMs`. */
+const freshPages = 512;
 const logAgainMs = 60_000;
 
 interface DiskSpaceOptions {
@@ -33,7 +36,7 @@ export class DiskSpace {
   readonly #metadata: DiskSpace | undefined;
   readonly #measure: (directory: string) => Promise<Disk>;
   readonly #monotonicMs: () => number;
-  #last: { readonly atMs: number; readonly disk: Promise<Disk> } | undefined;
+  #last: { readonly atMs: number; readonly pages: number; readonly disk: Promise<Disk> } | undefined;
   #loggedMs = -Infinity;
   #isFull = false;
   readonly #status: DiskStatus;
@@ -59,8 +62,12 @@ export class DiskSpace {
     return this.#status.refusals;
   }
 
-  /** @throws UnavailableError if only the reserve is left */
-  async requireRoom(): Promise<void> {
+  /**
+   * Checks the free space before a write of `sizeBytes`.
+   * @throws UnavailableError if only the reserve is left
+   */
+  async requireRoom(sizeBytes = 0): Promise<void> {
+    this.#status.count('pages', Math.ceil(sizeBytes / pageBytes));
     await this.#metadata?.requireRoom();
     const disk = await this.#current();
     if (disk.freeBytes < reserveOf(disk)) {
@@ -122,8 +129,13 @@ export class DiskSpace {
 
   #current(): Promise<Disk> {
     const nowMs = this.#monotonicMs();
-    if (this.#last === undefined || nowMs - this.#last.atMs > freshMs) {
-      this.#last = { atMs: nowMs, disk: this.#measure(this.#directory) };
+    const { pages } = this.#status;
+    if (
+      this.#last === undefined ||
+      Math.abs(pages - this.#last.pages) > freshPages ||
+      nowMs - this.#last.atMs > freshMs
+    ) {
+      this.#last = { atMs: nowMs, pages, disk: this.#measure(this.#directory) };
     }
     return this.#last.disk;
   }

@@ -1,5 +1,5 @@
-const slots = { writes: 0, refusals: 1, hasFailed: 2, messageBytes: 3 };
-const slotCount = 4;
+const slots = { writes: 0, refusals: 1, hasFailed: 2, messageBytes: 3, pages: 4 };
+const slotCount = 5;
 const maxMessageBytes = 1024;
 
 /** What happened to the writes of content since the start. It lies in shared memory, so all threads see it at once. */
@@ -25,14 +25,19 @@ export class DiskStatus {
     return Atomics.load(this.#slots, slots.refusals);
   }
 
+  /** Number of pages of the disk that writes have asked for, modulo 2^32. */
+  get pages(): number {
+    return Atomics.load(this.#slots, slots.pages);
+  }
+
   /** Error of the disk after which nothing is written any more; undefined while it works. */
   get failure(): Error | undefined {
     if (Atomics.load(this.#slots, slots.hasFailed) === 0) return undefined;
     return new Error(this.#message.toString('utf8', 0, Atomics.load(this.#slots, slots.messageBytes)));
   }
 
-  count(what: 'writes' | 'refusals'): void {
-    Atomics.add(this.#slots, slots[what], 1);
+  count(what: 'writes' | 'refusals' | 'pages', amount = 1): void {
+    Atomics.add(this.#slots, slots[what], amount);
   }
 
   /** Notes that the disk has failed. The first error is kept. */

@@ -228,6 +228,18 @@ describe('FileDataStore', () => {
     expect(data.isInline(await write(randomBytes(10)))).toBe(false);
   });
 
+  it('notices without a delay that another thread has filled the disk', async () => {
+    let freeBytes = 1e9;
+    const measure = async () => ({ freeBytes, sizeBytes: 1e9 });
+    const ports = { directory, logger: quietLogger, measure, monotonicMs: () => 0, status: data.status };
+    const other = new DiskSpace(ports);
+    await other.requireRoom();
+    data = await FileDataStore.open(directory, { space: new DiskSpace(ports) });
+    await write(randomBytes(3_000_000));
+    freeBytes = 0;
+    await expect(other.requireRoom()).rejects.toThrow('the disk is full');
+  });
+
   it('pads a large file with zeros for direct I/O, and does without once that is refused', async ({
     skip,
   }) => {

@@ -29,8 +29,6 @@ import { hasCode, isNoDescriptor, isNoSpace } from '../../base/files/system_erro
 type LineageFile = Awaited<ReturnType<typeof openLineageFile>>;
 
 const contentIdBytes = 32;
-/** Number of bytes of a body after which the free space is checked again. */
-const checkEveryBytes = 8 * 1024 * 1024;
 
 /** Information in the name of a content file. */
 export interface StoredContent {
@@ -77,7 +75,13 @@ export class ContentFiles implements DataStore {
     this.#space = options.space;
     this.#disk = options.disk ?? unobserved;
     const { isLocal } = directory;
-    this.#newFiles = { disk: this.#disk, isLocal, hasDirectIo: isLocal, sync: (run) => this.#sync(run) };
+    this.#newFiles = {
+      disk: this.#disk,
+      space: this.#space,
+      isLocal,
+      hasDirectIo: isLocal,
+      sync: (run) => this.#sync(run),
+    };
   }
 
   async write(
@@ -92,9 +96,7 @@ export class ContentFiles implements DataStore {
     await this.#space?.requireRoom();
     const inlineBytes = (await this.#space?.hasInlineRoom()) === false ? 0 : this.#inlineBytes;
     const rest = await writeInline(id, body, { sizeBytes, signal, inlineBytes });
-    if ('locator' in rest) return rest;
-    const isShort = sizeBytes !== undefined && sizeBytes < checkEveryBytes;
-    return this.#writeFile(id, isShort ? rest : this.#whileRoom(rest), options);
+    return 'locator' in rest ? rest : this.#writeFile(id, rest, options);
   }
 
   async #writeFile(
@@ -116,19 +118,6 @@ export class ContentFiles implements DataStore {
       await file.discard();
       if (!isNoSpace(error)) throw error;
       throw this.#space?.refuse(error) ?? new UnavailableError('the disk is full', { cause: error });
-    }
-  }
-
-  /** Passes the body on until the disk is full. */
-  async *#whileRoom(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    let sinceCheckBytes = 0;
-    for await (const piece of body) {
-      sinceCheckBytes += piece.length;
-      if (sinceCheckBytes >= checkEveryBytes) {
-        sinceCheckBytes = 0;
-        await this.#space?.requireRoom();
-      }
-      yield piece;
     }
   }
 

@@ -6,12 +6,14 @@ import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { syncDirectory } from '../../base/files/durable_files.ts';
 import { hasCode } from '../../base/files/system_errors.ts';
 import type { BlockSink } from './block_file.ts';
+import type { DiskSpace } from './disk_space.ts';
 
 const { O_WRONLY, O_CREAT, O_EXCL, O_DIRECT } = fs.constants;
 
 /** What the new files of one directory have in common. */
 export interface NewFilePorts {
   readonly disk: DiskObserver;
+  readonly space: DiskSpace | undefined;
   /** See `ContentDirectory`. */
   readonly isLocal: boolean;
   /** Becomes false when the file system refuses direct I/O. */
@@ -84,6 +86,7 @@ export class NewFile implements BlockSink {
 
   /** Appends bytes, and returns the descriptor through which they went. */
   async #write(path: string, bytes: Buffer): Promise<number> {
+    await this.#ports.space?.requireRoom(bytes.length);
     const descriptor = await this.#ports.disk.timed('write', async () => {
       try {
         return await this.#writeFully(path, bytes);
