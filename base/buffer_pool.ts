@@ -38,6 +38,8 @@ export class BufferPool {
   #free: WeakRef<FreeMemory> | undefined;
   /** For memory that is lent: the number of its bytes that haven't been sent yet. */
   readonly #unsent = new WeakMap<ArrayBufferLike, number>();
+  /** Lent memory that a library has allocated. */
+  readonly #foreign = new WeakSet<ArrayBufferLike>();
   #allocatedBytes = 0;
   #maxFreeBytes = maxFreeBytes;
   #shared: SharedMemory | undefined;
@@ -94,7 +96,8 @@ export class BufferPool {
     if (!(memory instanceof ArrayBuffer) || memory.byteLength === 0) return;
     const reference = this.#references.get(memory);
     if (reference === undefined) {
-      this.#keepPrivate(memory);
+      if (this.#foreign.has(memory)) memory.transfer(0);
+      else this.#keepPrivate(memory);
       return;
     }
     memory.transfer(0);
@@ -133,6 +136,13 @@ export class BufferPool {
   lend(chunk: Uint8Array): Uint8Array {
     if (chunk.buffer.byteLength >= stepBytes) this.#unsent.set(chunk.buffer, chunk.length);
     return chunk;
+  }
+
+  /** Like `lend`, for a chunk that has a library's memory to itself. In the end that memory is freed instead of kept. */
+  lendForeign(chunk: Uint8Array): void {
+    if (chunk.length !== chunk.buffer.byteLength) return;
+    this.#foreign.add(chunk.buffer);
+    this.#unsent.set(chunk.buffer, chunk.length);
   }
 
   /** Notes that the last reader of a stream is done with these bytes. Does nothing unless they were lent. */

@@ -90,7 +90,7 @@ function getHandler(storage: () => Pick<ShardStorage, 'get'>): Handler {
   return typed(async (call) => {
     const { key, range } = decodeGet(call.header);
     const { stat, body } = await storage().get(key, range);
-    return { header: encodeStat(stat), body: typedBody(body) };
+    return { header: encodeStat(stat), body: await withFirstChunk(typedBody(body)) };
   });
 }
 
@@ -102,6 +102,18 @@ function typed(handler: Handler): Handler {
     } catch (error) {
       throw toRemote(error);
     }
+  };
+}
+
+/**
+ * Waits for the first chunk of a body, so that it leaves in one message with the response's header. If it can't be read,
+ * the error stays one of the body.
+ */
+async function withFirstChunk(body: AsyncGenerator<Uint8Array, void>): Promise<AsyncIterable<Uint8Array>> {
+  const ahead = [body.next()];
+  await Promise.allSettled(ahead);
+  return {
+    [Symbol.asyncIterator]: () => ({ next: () => ahead.pop() ?? body.next(), return: () => body.return() }),
   };
 }
 

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import type { TransportError } from './errors.ts';
-import { initialWindowBytes } from './limits.ts';
+import { initialWindowBytes, overdraftBytes } from './limits.ts';
 
 /**
  * Flow-control credit (number of bytes that senders may send) that all incoming bodies share, in addition to the
@@ -106,6 +106,7 @@ export class BodyReader implements AsyncIterable<Uint8Array>, AsyncIterator<Uint
   #joined = false;
   #left = false;
   #released = false;
+  #isEnding = false;
   #ended = false;
   #error: TransportError | undefined;
   #returned = false;
@@ -114,6 +115,12 @@ export class BodyReader implements AsyncIterable<Uint8Array>, AsyncIterator<Uint
 
   constructor(options: BodyReaderOptions) {
     this.#options = options;
+  }
+
+  /** Notes that the last frame has begun to arrive. It may exceed the credit a little, and the sender needs no more. */
+  expectEnd(): void {
+    if (!this.#isEnding) this.#outstandingBytes += overdraftBytes;
+    this.#isEnding = true;
   }
 
   /** Adds received data. Returns false if the sender has sent more than it was granted, or something after the end. */
@@ -224,6 +231,7 @@ export class BodyReader implements AsyncIterable<Uint8Array>, AsyncIterator<Uint
   }
 
   #grant(): void {
+    if (this.#isEnding) return;
     const { budget, windowBytes } = this.#options;
     if (!this.#joined) {
       this.#joined = true;

@@ -57,7 +57,9 @@ export class BodySender implements DataSource {
       if (!this.#sourceEnded) return undefined;
       return this.#last(empty);
     }
-    const size = Math.min(first.length, maxBytes, this.#credit);
+    const isLast = this.#sourceEnded && this.#chunks.length === 1 && first.length <= maxBytes;
+    const fits = isLast && first.length <= this.#credit + this.#options.writer.overdraftBytes;
+    const size = fits ? first.length : Math.min(first.length, maxBytes, this.#credit);
     if (size === 0) return undefined;
     this.#credit -= size;
     this.#queuedBytes -= size;

@@ -119,6 +119,10 @@ export class ClientLane implements LaneRole {
     }
   }
 
+  onLastFrame(id: number): void {
+    this.#calls.get(id)?.onLastFrame();
+  }
+
   onData(id: number, part: Buffer, last: boolean): void {
     this.#known(id);
     // If the call was cancelled, ignore its data: the server does not know yet.
@@ -288,6 +292,10 @@ class ClientCall implements Due {
     });
     this.#reader = reader;
     settle.resolve({ header, body: reader });
+  }
+
+  onLastFrame(): void {
+    this.#reader?.expectEnd();
   }
 
   onData(part: Buffer, last: boolean): void {

@@ -2,46 +2,63 @@ import { sweepMs } from './limits.ts';
 
 /** An operation that must make progress before a deadline. */
 export interface Due {
-  /** Deadline, by `performance.now()`. */
+  /** Deadline, by `performance.now()`. It may only be moved to a later time. */
   dueMs: number;
   onDue(): void;
 }
 
+/** Longest time between two checks. Timers can't hold every deadline that a caller may give. */
+const longestWaitMs = 60_000;
+
 /**
- * Checks the deadlines of all active operations every 20 ms, because one timer per call would cost more than the calls.
- * The timer runs only while there are deadlines.
+ * Checks the deadlines of all active operations with one timer, because one for each call would cost more than the calls.
+ * It fires at the earliest deadline, so calls that end in time hardly ever wake the process.
  */
 export class Deadlines {
   readonly #dues = new Set<Due>();
   #timer: NodeJS.Timeout | undefined;
+  #sweepAtMs = Infinity;
 
   add(due: Due): void {
     this.#dues.add(due);
-    this.#timer ??= setInterval(() => this.#sweep(), sweepMs);
+    this.#sweepBy(due.dueMs);
+    this.#timer?.ref();
   }
 
   delete(due: Due): void {
     this.#dues.delete(due);
+    if (this.#dues.size === 0) this.#timer?.unref();
   }
 
   /** Drops all deadlines and stops the timer at once. */
   close(): void {
     this.#dues.clear();
-    clearInterval(this.#timer);
-    this.#timer = undefined;
+    clearTimeout(this.#timer);
+    this.#sweepAtMs = Infinity;
+  }
+
+  #sweepBy(dueMs: number): void {
+    if (dueMs + sweepMs >= this.#sweepAtMs) return;
+    const nowMs = performance.now();
+    const waitMs = Math.min(Math.max(Math.ceil(dueMs - nowMs), sweepMs), longestWaitMs);
+    clearTimeout(this.#timer);
+    this.#sweepAtMs = nowMs + waitMs;
+    this.#timer = setTimeout(() => this.#sweep(), waitMs);
   }
 
   #sweep(): void {
-    if (this.#dues.size === 0) {
-      this.close();
-      return;
-    }
-    const now = performance.now();
+    this.#sweepAtMs = Infinity;
+    const nowMs = performance.now();
+    let earliestMs = Infinity;
     for (const due of this.#dues) {
-      if (due.dueMs > now) continue;
-      this.#dues.delete(due);
+      if (due.dueMs > nowMs) {
+        earliestMs = Math.min(earliestMs, due.dueMs);
+        continue;
+      }
+      this.delete(due);
       due.onDue();
     }
+    if (this.#dues.size > 0) this.#sweepBy(earliestMs);
   }
 }
 

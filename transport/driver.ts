@@ -126,6 +126,8 @@ export interface ByteStream {
    * the TLS session, or the hash of a pinned certificate. Undefined if the driver has no TLS, or its library offers neither.
    */
   readonly binding?: Uint8Array | undefined;
+  /** Whether each received chunk has memory of its own, which the receiver may free. */
+  readonly givesChunks?: boolean;
   /** Starts the delivery of data. Must be called once; data that arrives earlier is kept until then. */
   start(events: ByteStreamEvents): void;
   /**

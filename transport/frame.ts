@@ -11,6 +11,7 @@
  *  01 HELLO      client  magic "s3dL", version (16), lane (8), client nonce (32 bytes),
  *                        cluster id, own id, other's id, each as length (8) and ASCII
  *  02 CHALLENGE  server  server nonce (32 bytes)
+ *                        OVERDRAFT on either: this side accepts a last DATA frame that exceeds its credit
  *  03 PROOF      client  HMAC (32 bytes)
  *  04 ACCEPT     server  HMAC (32 bytes)
  *
@@ -68,6 +69,8 @@ export const flagEnd = 0x01;
 export const flagRemote = 0x02;
 /** Marks a PONG that carries a part of a request's trace context; see trace_context.ts. */
 export const flagTrace = 0x04;
+/** On HELLO and CHALLENGE. Versions before 0.8.0 neither set nor read it. */
+export const flagOverdraft = 0x08;
 
 /** Kind of traffic on a lane. Small requests never wait behind bulk requests, and Raft messages wait behind neither. */
 export type LaneKind = 'small' | 'bulk' | 'raft';
@@ -124,6 +127,8 @@ function maxLength(type: number, kind: LaneKind | undefined): number {
 }
 
 interface FrameEvents {
+  /** Called before the first part of a body's last DATA frame. */
+  onLastFrame?(id: number): void;
   /** Called for each complete frame except DATA. `payload` may be a view of a larger buffer. */
   onFrame(type: number, flags: number, id: number, payload: Buffer): void;
   /** Called for each part of a DATA frame as soon as it arrives. `last` is true at the end of the body. */
@@ -210,6 +215,7 @@ export class FrameParser {
     this.#flags = from[offset + 1] ?? 0;
     this.#id = from.readUInt16BE(offset + 2) * 0x1_0000_0000 + from.readUInt32BE(offset + 4);
     this.#left = length;
+    if (type === frameType.data && (this.#flags & flagEnd) !== 0) this.#events.onLastFrame?.(this.#id);
   }
 
   #payload(chunk: Buffer, offset: number): number {

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
+import { bufferPool } from '../base/buffer_pool.ts';
 import type { ByteStream } from './driver.ts';
 import { TransportError, messageOf, type TransportErrorCode } from './errors.ts';
 import {
@@ -7,6 +8,7 @@ import {
   type LaneKind,
   decodeNamed,
   encodeError,
+  flagOverdraft,
   flagTrace,
   frameHeaderBytes,
   frameType,
@@ -28,6 +30,7 @@ import {
   heartbeatPaddingBytes,
   maxDataBytes,
   maxSmallDataBytes,
+  overdraftBytes,
 } from './limits.ts';
 import type { PeerId } from './transport.ts';
 
@@ -38,6 +41,8 @@ export interface LaneRole {
    * handles the other frames, such as PING. Throwing a TransportError `protocol` ends the lane.
    */
   onFrame(type: number, flags: number, id: number, payload: Buffer): void;
+  /** Called before the first part of a body's last DATA frame. */
+  onLastFrame?(id: number): void;
   onData(id: number, part: Buffer, last: boolean): void;
   /** Called for each part of the trace context of a request that follows. */
   onTraceContext?(id: number, piece: Buffer): void;
@@ -81,6 +86,13 @@ export class Lane {
   #heardMs = performance.now();
   /** Time of the last PONG. Undefined except on the server's side of an open lane. */
   #answeredMs: number | undefined;
+  /**
+   * Whether received chunks are freed as soon as the readers of their bodies are done with them. The garbage collector
+   * would let tens of megabytes pile up, and then collect the whole heap.
+   */
+  #lendsChunks = false;
+  /** Number of bytes in the current chunk that belong to bodies. */
+  #bodyBytes = 0;
 
   private constructor(stream: ByteStream, handshake: Handshake) {
     this.#stream = stream;
@@ -90,8 +102,13 @@ export class Lane {
       onOverflow: () => this.destroy(new TransportError('overloaded', "the other side doesn't read")),
     });
     this.#parser = new FrameParser({
-      onFrame: (type, flags, id, payload) => this.#onFrame(type, flags, id, payload),
-      onData: (id, part, last) => this.#role.onData(id, part, last),
+      onFrame: (type, flags, id, payload) =>
+        this.#onFrame(type, flags, id, this.#lendsChunks ? Buffer.from(payload) : payload),
+      onLastFrame: (id) => this.#role.onLastFrame?.(id),
+      onData: (id, part, last) => {
+        this.#bodyBytes += part.length;
+        this.#role.onData(id, part, last);
+      },
     });
     stream.start({
       onData: (chunk) => this.#onChunk(chunk),
@@ -124,7 +141,7 @@ export class Lane {
       from: options.self,
       to: options.peer,
     });
-    lane.writer.frame(frameType.hello, {}, hello);
+    lane.writer.frame(frameType.hello, { flags: flagOverdraft }, hello);
     return lane.#guard(async () => {
       const challenge = await handshake.next(frameType.challenge);
       if (challenge.length !== nonceBytes) throw new TransportError('protocol', 'a broken CHALLENGE');
@@ -162,7 +179,7 @@ export class Lane {
         );
       }
       const challenge = randomBytes(nonceBytes);
-      lane.writer.frame(frameType.challenge, {}, challenge);
+      lane.writer.frame(frameType.challenge, { flags: flagOverdraft }, challenge);
       const opening = { secret: identity.secret, hello: payload, challenge };
       const expected = prove('client', opening);
       handshake.onLast((proof) => {
@@ -272,6 +289,7 @@ export class Lane {
 
   #authenticated(kind: LaneKind): void {
     this.#parser.authenticated(kind);
+    this.#lendsChunks = kind === 'bulk' && this.#stream.givesChunks === true;
     this.writer.maxDataBytes = kind === 'bulk' ? maxDataBytes : maxSmallDataBytes;
   }
 
@@ -279,7 +297,8 @@ export class Lane {
     if (this.#closed !== undefined) return;
     this.#heardMs = performance.now();
     try {
-      this.#parser.push(chunk);
+      if (this.#lendsChunks) this.#parseLent(chunk);
+      else this.#parser.push(chunk);
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;
       this.#handshake?.fail(error);
@@ -290,12 +309,23 @@ export class Lane {
       this.#pong(noToken);
   }
 
+  #parseLent(chunk: Buffer): void {
+    this.#bodyBytes = 0;
+    this.#parser.push(chunk);
+    // Readers get their parts through promises, so none of them is done yet.
+    bufferPool.lendForeign(chunk);
+    // All other bytes have been copied. Only their number matters to the pool.
+    bufferPool.sent(chunk.subarray(this.#bodyBytes));
+  }
+
   #pong(token: Buffer): void {
     if (this.#answeredMs !== undefined) this.#answeredMs = this.#heardMs;
     this.writer.frame(frameType.pong, {}, token);
   }
 
   #onFrame(type: number, flags: number, id: number, payload: Buffer): void {
+    if (this.#handshake !== undefined && (flags & flagOverdraft) !== 0)
+      this.writer.overdraftBytes = overdraftBytes;
     switch (type) {
       case frameType.ping:
         this.#pong(payload);

@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { bufferPool } from '../base/buffer_pool.ts';
 import type { ByteStream } from './driver.ts';
 import { flagEnd, frameHeaderBytes, frameType, writeFrameHeader } from './frame.ts';
 import { maxQueuedControlBytes } from './limits.ts';
@@ -29,6 +30,8 @@ interface LaneWriterOptions {
  * the waiting data is limited: control frames to `maxQueuedControlBytes`, bodies to one frame.
  */
 export class LaneWriter {
+  /** Number of bytes by which the other side lets the last frame of a body exceed its credit. */
+  overdraftBytes = 0;
   readonly #stream: ByteStream;
   readonly #onOverflow: () => void;
   #maxDataBytes = 0;
@@ -195,6 +198,8 @@ export class LaneWriter {
       length: piece.chunk.length,
     });
     this.#append(piece.chunk);
+    // The stream sees only the copy, so it can't return these bytes.
+    if (piece.chunk.length < copyBelowBytes) bufferPool.sent(piece.chunk);
     return true;
   }
 }

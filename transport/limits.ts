@@ -29,6 +29,8 @@ export const maxWaitingCalls = 8192;
 
 /** Number of body bytes that may be sent before any credit is granted. */
 export const initialWindowBytes = 64 * kib;
+/** Number of bytes by which the last frame of a body may exceed its credit, if the receiver has allowed that. */
+export const overdraftBytes = 64 * kib;
 /**
  * Flow-control window of one body, on the bulk lane and on other lanes: maximum number of bytes that are under way or
  * buffered.
@@ -95,7 +97,7 @@ export const connectBackoff = { firstMs: 50, maxMs: 1000 };
 export const firstUpgradeMs = 15_000;
 export const lastUpgradeMs = 600_000;
 
-/** Interval for checking deadlines. */
+/** Shortest time between two checks of deadlines. */
 export const sweepMs = 20;
 /** How long a closing server waits for handlers that were told to stop. */
 export const closeGraceMs = 2000;

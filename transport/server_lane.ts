@@ -82,6 +82,10 @@ export class ServerLane implements LaneRole {
     return oldest === undefined ? 0 : performance.now() - oldest.startMs;
   }
 
+  onLastFrame(id: number): void {
+    this.#calls.get(id)?.onLastFrame();
+  }
+
   onData(id: number, part: Buffer, last: boolean): void {
     this.#known(id);
     // If the call has ended, ignore its data: the client does not know yet.
@@ -250,6 +254,10 @@ class ServerCall implements IncomingCall, Due {
     void this.#run(handler);
   }
 
+  onLastFrame(): void {
+    this.#reader?.expectEnd();
+  }
+
   onData(part: Buffer, last: boolean): void {
     if (this.#reader === undefined) throw new TransportError('protocol', 'a body after its end');
     if (!this.#reader.push(part, last)) throw new TransportError('protocol', 'more body than was granted');
@@ -339,7 +347,9 @@ class ServerCall implements IncomingCall, Due {
     this.#over = how;
     endSpans(this.#spans, how === 'done' ? undefined : spanEndOf(how));
     this.#lane.deadlines.delete(this);
-    this.#reader?.fail(how === 'done' ? new TransportError('cancelled', 'the call is over') : how);
+    // An error's stack trace is too expensive to be made for every call.
+    if (this.#reader?.finished === false)
+      this.#reader.fail(how === 'done' ? new TransportError('cancelled', 'the call is over') : how);
     this.#sender?.stop();
     this.#sender = undefined;
     if (how !== 'done') this.#abort?.abort(how);

@@ -42,6 +42,7 @@ export class DuplexByteStream implements ByteStream {
       if (!this.#closed) events.onDrain();
     });
     this.#duplex.on('end', () => this.destroy());
+    this.#duplex.resume();
   }
 
   write(chunk: Uint8Array): boolean {

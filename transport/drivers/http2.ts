@@ -11,7 +11,6 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { AddressInfo } from 'node:net';
-import type { Duplex } from 'node:stream';
 import { formatAddress } from '../../base/address.ts';
 import { bufferPool } from '../../base/buffer_pool.ts';
 import { connectAny } from '../connect_any.ts';
@@ -134,10 +133,8 @@ export async function listenHttp2(
 export class Http2ByteStream extends DuplexByteStream {
   readonly #stream: Http2Stream;
 
-  /** @param wrapper a library's stream around `stream`, through which everything but the writes goes */
-  constructor(stream: Http2Stream, wrapper?: { readonly duplex: Duplex; readonly abort: () => void }) {
-    const abort = wrapper?.abort ?? (() => stream.close(constants.NGHTTP2_CANCEL));
-    super(wrapper?.duplex ?? stream, abort, bindingOf(stream));
+  constructor(stream: Http2Stream) {
+    super(stream, () => stream.close(constants.NGHTTP2_CANCEL), bindingOf(stream));
     this.#stream = stream;
   }
 

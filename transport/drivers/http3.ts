@@ -1,4 +1,4 @@
-import type { Http2Stream } from 'node:http2';
+import type { ServerHttp2Stream } from 'node:http2';
 import { given } from '../../base/given.ts';
 import type * as Http3 from '@currentspace/http3';
 import { formatAddress } from '../../base/address.ts';
@@ -19,7 +19,6 @@ import type {
 import { TransportError, messageOf } from '../errors.ts';
 import { closeGraceMs, mib, receiveBudgetBytes } from '../limits.ts';
 import { listenAny, requireFreePort } from '../listen_any.ts';
-import { DuplexByteStream } from './duplex.ts';
 import {
   checkServerTls,
   http2ConnectionWindowBytes,
@@ -33,6 +32,7 @@ import {
   requireServerTls,
 } from './http.ts';
 import { Http2ByteStream } from './http2.ts';
+import { QuicByteStream } from './quic_stream.ts';
 
 /**
  * HTTP/3 over QUIC (Cloudflare's quiche). The library is loaded on first use, because it has no binary for some
@@ -148,6 +148,8 @@ class Http3Listener implements Listener {
     });
     const http2 = session._h2Session;
     if (http2 !== null) {
+      // The library ignores `metricsIntervalMs` for HTTP/2, and would wake the process each second for each connection.
+      session._stopMetricsEmitter();
       http2.setTimeout(idleMs, () => http2.destroy());
       if ('setLocalWindowSize' in http2 && typeof http2.setLocalWindowSize === 'function') {
         http2.setLocalWindowSize(http2ConnectionWindowBytes);
@@ -180,13 +182,13 @@ class Http3Listener implements Listener {
       setTimeout(drop, answerMs).unref();
       return;
     }
+    const origin = { address: session?.remoteAddress ?? '', drop };
+    if ('_h2Stream' in stream) {
+      this.#accept(answerOverHttp2(stream, stream._h2Stream as ServerHttp2Stream), origin);
+      return;
+    }
     stream.respond({ ':status': '200' });
-    const abort = (): void => stream.close(session === undefined ? 0 : requestCancelled);
-    const bytes =
-      '_h2Stream' in stream
-        ? new Http2ByteStream(stream._h2Stream as Http2Stream, { duplex: stream, abort })
-        : new DuplexByteStream(stream, abort);
-    this.#accept(bytes, { address: session?.remoteAddress ?? '', drop });
+    this.#accept(new QuicByteStream(stream, () => stream.close(requestCancelled)), origin);
   }
 
   #settle(closing: Promise<void>): void {
@@ -228,6 +230,17 @@ class Http3Listener implements Listener {
       server.close((error) => (error === undefined ? resolve() : reject(error))).catch(reject);
     });
   }
+}
+
+/**
+ * Answers a lane's request past the library's wrapper. That would copy each chunk and pass it through a second stream. It
+ * would also announce trailers, with which Node.js can abort the process when the stream is reset.
+ */
+function answerOverHttp2(wrapper: Http3.ServerHttp3Stream, stream: ServerHttp2Stream): ByteStream {
+  if (!stream.closed && !stream.destroyed) stream.respond({ ':status': 200 });
+  stream.pause().removeAllListeners('data');
+  wrapper.on('error', (error: Error) => stream.destroy(error));
+  return new Http2ByteStream(stream);
 }
 
 function listening(server: Http3.Http3SecureServer, port: number, host: string): Promise<void> {
@@ -317,7 +330,7 @@ class Http3Connection implements Connection {
       ':scheme': 'https',
       ':authority': 's3d',
     });
-    return new DuplexByteStream(stream, () => stream.close(requestCancelled));
+    return new QuicByteStream(stream, () => stream.close(requestCancelled));
   }
 
   onLost(listener: (error: Error) => void): void {

@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { bufferPool } from '../../../base/buffer_pool.ts';
 import type { Handlers } from '../../../transport/transport.ts';
 
 const piece = Buffer.alloc(1024 * 1024, 7);
@@ -8,7 +9,10 @@ export const benchHandlers: Handlers = {
     ping: (call) => Promise.resolve({ header: call.header }),
     sink: async (call) => {
       let bytes = 0;
-      for await (const chunk of call.body) bytes += chunk.length;
+      for await (const chunk of call.body) {
+        bytes += chunk.length;
+        bufferPool.sent(chunk);
+      }
       return { header: Buffer.from(String(bytes)) };
     },
     source: (call) => Promise.resolve({ body: source(Number(Buffer.from(call.header).toString())) }),
