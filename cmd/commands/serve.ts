@@ -33,6 +33,8 @@ import { openTracer } from '../../server/process/tracing/open_tracer.ts';
 import { openLogger } from '../../server/process/logger.ts';
 import { processMeters, type Meters } from '../../server/metrics/meters.ts';
 import { chooseRoles, isLoopback } from '../../server/config/roles.ts';
+import { thisMachine } from '../../server/config/machine.ts';
+import { oneThread, threadPlan } from '../../server/config/threads.ts';
 
 /** Maximum time to close all parts. It includes the time for running requests to finish. */
 const closeMs = 30_000;
@@ -52,10 +54,8 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   requireMovedMetadata(config, roles);
   const disks = await OwnDisks.check(config, roles);
   const unused = requireUsedTables(config, roles);
-  const plan = {
-    gateways: roles.gateway && !flags.shardsOnly ? config.gateways : 1,
-    diskThreads: roles.nodes.length,
-  };
+  const machine = thisMachine();
+  const plan = flags.shardsOnly ? oneThread : threadPlan(config, roles, machine);
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: plan.gateways > 1, history: log });
   for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);

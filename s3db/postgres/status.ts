@@ -16,9 +16,10 @@ export type ServerStatus = { readonly address: string } & (
       readonly role: 'primary' | 'standby';
       readonly product: string;
       readonly facts: ServerFacts;
-      /** Bytes of the write-ahead log that the server has written or applied. Only PostgreSQL has this, and `sizeBytes`. */
+      /** Bytes of the write-ahead log that the server has written or applied. Only PostgreSQL has this and the next two. */
       readonly positionBytes?: number;
       readonly sizeBytes?: number;
+      readonly maxConnections?: number;
       /** Whether commits wait for standbys that aren't connected. */
       readonly isBlocked?: boolean;
       /** Reasons why writes can be lost or can't succeed, one line each. */
@@ -30,7 +31,7 @@ export type ServerStatus = { readonly address: string } & (
 
 const details = `select case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - '0/0'::pg_lsn,
   pg_total_relation_size(to_regclass('s3d_rows')), current_setting('fsync'), current_setting('synchronous_standby_names'),
-  to_json(array(select application_name from pg_stat_replication))`;
+  to_json(array(select application_name from pg_stat_replication)), current_setting('max_connections')`;
 
 /** A snapshot is old after this time, or after this many transactions: most users can't see when those of others began. */
 const oldSnapshot = { minutes: 10, transactions: 100_000 };
@@ -60,7 +61,9 @@ async function statusOf(
     const role = facts.isWritable ? 'primary' : 'standby';
     const status = { address, role, product: facts.dialect.product, facts } as const;
     if (!facts.dialect.isPostgres) return { ...status, risks: [] };
-    const [[[position, size, fsync, setting, names] = []] = []] = await session.run([details]);
+    const [[[position, size, fsync, setting, names, maxConnections] = []] = []] = await session.run([
+      details,
+    ]);
     const { needed, present } = countStandbys(setting ?? '', JSON.parse(names ?? '[]') as string[]);
     const isAsynchronous = role === 'primary' && login.url.hosts.length > 1 && needed === 0;
     const isBlocked = role === 'primary' && present < needed;
@@ -80,6 +83,7 @@ async function statusOf(
       ...status,
       positionBytes: Number(position),
       sizeBytes: Number(size),
+      maxConnections: Number(maxConnections),
       isBlocked,
       risks,
       oldSnapshots,

@@ -48,7 +48,7 @@ export function checkConsistency(config: Config): void {
   checkContentSettings(config, report);
 
   const served = config.buckets.find(({ pathname }) => pathname !== undefined);
-  if (config.gateways > 1 && config.backend === 'filesystem' && served !== undefined)
+  if ((config.gateways ?? 1) > 1 && config.backend === 'filesystem' && served !== undefined)
     report(
       'gateways',
       `bucket '${served.name}' has a pathname, which only one thread can serve; leave it out`,

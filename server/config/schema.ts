@@ -75,7 +75,15 @@ export const configSchema = z.strictObject({
   region: name.default('us-east-1').describe('Region that clients must sign for'),
   host: name.default('127.0.0.1').describe('Name or IP address of the gateway'),
   port: port.max(64_535).default(8443).describe('Port of S3; the admin listener is 1000 above'),
-  gateways: z.int().min(1).max(64).default(1).describe('Threads that serve S3 (distributed, on Linux)'),
+  gateways: z
+    .int()
+    .min(1)
+    .max(64)
+    .optional()
+    .describe('Threads that serve S3, on Linux. Default: by cores and memory'),
+  memory: sizeOrZero('256MiB', '64TiB')
+    .default(0)
+    .describe('Budget of each process; 0 is the limit of its cgroup or machine'),
   tls: tlsSchema,
   bind: bindSchema,
   proxy: proxySchema,

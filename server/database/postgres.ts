@@ -9,11 +9,14 @@ import { postgresLogin } from '../config/postgres.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { ConnectedDatabase } from './databases.ts';
+import { gatewaysWithin } from '../config/threads.ts';
 
 /** Time for which the state of the servers is reused. Each reading costs them a new process. */
 const statusMs = 5000;
 /** Readiness probes ask for warnings. So these are reused for long, and wait only briefly for a server. */
 const warningTimes = { reusedMs: 60_000, waitMs: 300 };
+/** PostgreSQL's default, which is assumed if no server tells its own. */
+const usualMaxConnections = 100;
 
 /**
  * Connects to the metadata in PostgreSQL.
@@ -40,6 +43,7 @@ export async function connectPostgres(
     if (status.role !== 'down')
       for (const risk of status.risks) logger.warn({ server: status.address }, risk);
   }
+  fitGatewayThreads(context, await statuses());
   const read = async (): Promise<DatabaseView[]> =>
     (await statuses()).map((status, at) => ({ id: at + 1, ...viewOf(status, database.isDiskFull) }));
   // Each server is asked by itself, so that a silent standby doesn't hide the answer of the primary.
@@ -55,6 +59,21 @@ export async function connectPostgres(
     return (await Promise.all(answers().map((answer) => withTimeout(answer, limit)))).flat();
   };
   return Object.assign(database, { status: { read }, warnings, replicas: () => [] });
+}
+
+/** Lowers the default number of gateway threads, so that all processes of the cluster find connections. */
+function fitGatewayThreads(context: ProcessContext, statuses: readonly ServerStatus[]): void {
+  const { config, threads, logger } = context;
+  if (threads === undefined || config.gateways !== undefined) return;
+  const limits = statuses.flatMap((status) => (status.role === 'down' ? [] : (status.maxConnections ?? [])));
+  const maxConnections = limits.length === 0 ? usualMaxConnections : Math.min(...limits);
+  const gateways = gatewaysWithin(maxConnections, context);
+  if (gateways >= threads.gateways) return;
+  threads.gateways = gateways;
+  logger.info(
+    { gateways, maxConnections },
+    "fewer threads serve S3 than the cores allow; raise PostgreSQL's max_connections for more",
+  );
 }
 
 function viewOf({ role }: ServerStatus, isFull: boolean): Omit<DatabaseView, 'id'> {

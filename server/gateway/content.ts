@@ -14,7 +14,7 @@ export function contentOptions(
   const redis = { url: cache.redis_url, timeoutMs: cache.redis_timeout, secret: context.identity.secret };
   return {
     cache: {
-      sizeBytes: cacheBytesPerThread(config),
+      sizeBytes: cacheBytesPerThread(config, context),
       ttlMs: cache.ttl,
       maxEntryBytes: cache.max_entry_size,
       locationBytes: cache.location_size,
@@ -35,7 +35,7 @@ export function superviseContent(
 ): void {
   context.settings.onChange((config) =>
     backend.content.configure({
-      cacheBytes: cacheBytesPerThread(config),
+      cacheBytes: cacheBytesPerThread(config, context),
       cacheTtlMs: config.cache.ttl,
       ...given({ locationTtlMs: locationTtlMs(config) }),
       verifyObjects: config.integrity.verify_objects,
@@ -53,8 +53,8 @@ function locationTtlMs({ backend, cache, gc }: Config): number | undefined {
   return cache.location_ttl ?? (backend === 'distributed' ? gc.delay / 2 : undefined);
 }
 
-function cacheBytesPerThread({ cache, gateways }: Config): number {
-  return Math.floor(cache.size / gateways);
+function cacheBytesPerThread({ cache }: Config, { threads, mainThread }: ProcessContext): number {
+  return Math.floor(cache.size / ((threads ?? mainThread)?.gateways ?? 1));
 }
 
 const counters = [

@@ -205,7 +205,9 @@ export async function startGateway(
   if (context.flags.shardsOnly) return { url: adminUrl, lines: [`admin ${adminUrl}`] };
 
   await declared.start({ s3: app, directory, state, view: served.view });
-  const server = await (threads?.serveClients({
+  // PostgreSQL may have connections only for the main thread.
+  const gatewayThreads = threads?.gateways === 1 ? undefined : threads;
+  const server = await (gatewayThreads?.serveClients({
     metrics,
     health,
     shareStorage: served.shareStorage,

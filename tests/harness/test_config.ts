@@ -37,6 +37,8 @@ export const otherKeys = {
   secretAccessKey: 'test-secret-key-of-another-account',
 };
 export const testRegion = 'eu-central-1';
+/** Line of a config that makes the threads of a test the same on every machine. */
+export const testGateways = `gateways = ${process.env['S3D_TEST_GATEWAYS'] ?? 1}`;
 
 /** Writes a config with two accounts into a temporary directory. Its ports are free loopback ports. */
 export async function writeTestConfig(options: TestConfigOptions): Promise<TestConfig> {
@@ -56,6 +58,7 @@ export async function writeTestConfig(options: TestConfigOptions): Promise<TestC
     'host = "127.0.0.1"',
     `port = ${base}`,
     `base_path = "${basePath}"`,
+    /^gateways\b|\bpathname\b/m.test(`${options.top ?? ''}\n${options.extra ?? ''}`) ? '' : testGateways,
     options.top ?? '',
     `[rs]\ndata = ${rs.data}\nparity = ${rs.parity}`,
     ...databases,

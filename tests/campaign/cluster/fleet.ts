@@ -4,6 +4,7 @@ import { s3dOutput } from '../../harness/run_s3d.ts';
 import type { Place, Tolerance } from './protection.ts';
 import { S3Caller, type S3Answer } from '../../harness/s3_caller.ts';
 import { CampaignCluster, dbKeys, region, type Replica } from '../campaign_cluster.ts';
+import { testGateways } from '../../harness/test_config.ts';
 
 const keys = {
   accessKeyId: 'AKIACAMPAIGN00000001',
@@ -139,6 +140,7 @@ export abstract class Fleet extends CampaignCluster {
     tables: readonly string[],
   ): string {
     return `version = "1.0"
+${testGateways}
 region = "${region}"
 backend = "distributed"
 host = "${this.options.network.address(own.host)}"
