@@ -111,7 +111,8 @@ export class DiskSpace {
 
   /** Returns whether the metadata may take content. Its compactions need room, more than the reserve of a small disk. */
   async hasInlineRoom(): Promise<boolean> {
-    return (await (this.#metadata ?? this).freeBytes()) >= 2 * reserve.bytes;
+    const disk = await (this.#metadata ?? this).#current();
+    return reserveOf(disk) === reserve.bytes && disk.freeBytes >= pressure * reserve.bytes;
   }
 
   async freeBytes(): Promise<number> {

@@ -220,8 +220,11 @@ describe('FileDataStore', () => {
     expect(await read(locator)).toEqual(content);
   });
 
-  it('writes small content to files while the disk of the metadata is nearly full', async () => {
-    const measure = async () => ({ freeBytes: 200e6, sizeBytes: 1e9 });
+  it.each([
+    { freeBytes: 200e6, sizeBytes: 1e12 },
+    { freeBytes: 1e9, sizeBytes: 1e9 },
+  ])('stores nothing inline if the disk of the metadata has %o', async (disk) => {
+    const measure = async () => disk;
     const metadata = new DiskSpace({ directory, logger: quietLogger, measure });
     const space = new DiskSpace({ directory, logger: quietLogger, metadata });
     data = await FileDataStore.open(directory, { inlineBytes: 100, space });
