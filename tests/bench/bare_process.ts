@@ -8,14 +8,23 @@ export interface BareFiles {
   readonly cert: string;
   readonly key: string;
   readonly log: string;
+  /** JSON file with `StoreOptions`. Without it, the server stores nothing. */
+  readonly store?: string;
 }
 
 /** Starts `bare_server.ts` in its own process. */
-export function startBareServer({ cert, key, log }: BareFiles): Promise<ServerProcess> {
+export function startBareServer({ cert, key, log, store }: BareFiles): Promise<ServerProcess> {
   return ServerProcess.start({
     name: 'the bare server',
     command: process.execPath,
-    args: [program, cert, key],
+    // The option is that of bin/s3d.
+    args: [
+      '--external-memory-accounted-in-global-limit',
+      program,
+      cert,
+      key,
+      ...(store === undefined ? [] : [store]),
+    ],
     logFile: log,
   });
 }

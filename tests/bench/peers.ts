@@ -52,7 +52,7 @@ function comparisonsOf(mode: Mode): Comparison[] {
     turns: [{ name: `${column}, ${mode}`, start }, theirs],
   });
   const s3d = compare('s3d', () => startS3d(mode, { settings }));
-  return floor ? [s3d, compare('bare', () => startBare())] : [s3d];
+  return floor ? [s3d, compare('bare', () => startBare(mode))] : [s3d];
 }
 
 const comparisons = chosenKeys(values.mode, modes).flatMap(comparisonsOf);
