@@ -24,6 +24,8 @@ import { findResource } from './middleware/resource.ts';
 import type { S3Metrics } from './observe.ts';
 import { selectOperation } from './routes.ts';
 import { serveWebsite } from './website/serve.ts';
+import { memoryReserver, reserveForRequest } from './middleware/reserve_memory.ts';
+import type { TransferMemory } from './transfer_memory.ts';
 
 export interface S3AppOptions {
   readonly backend: Backend;
@@ -51,6 +53,8 @@ export interface S3AppOptions {
   readonly requestLog?: () => RequestLogSettings;
   /** Limits that differ from `defaultLimits`. */
   readonly limits?: Partial<S3Limits>;
+  /** Limits the memory of uploads and downloads. Default: only their number is limited. */
+  readonly transferMemory?: TransferMemory | undefined;
   /** Records every answered request in the access log of its bucket. Absent: no access logs are written. */
   readonly accessLog?: RequestLog | undefined;
   /** Shows requests to operators, and traces them. Default: nobody does. */
@@ -131,8 +135,13 @@ export function createS3App(options: S3AppOptions): S3App {
           }));
     exchange.operation = operation.name;
     sampleBodies(exchange, services.requestLog());
-    const call = callOf(exchange, services);
+    const reserveMemory = memoryReserver(exchange, {
+      memory: options.transferMemory,
+      outgoing: c.env.outgoing,
+    });
+    const call = callOf(exchange, { services, reserveMemory });
     await refuseBeforeBody(call);
+    await reserveForRequest(exchange, call);
     return answerer.answer(c, await operation.handle(call));
   });
   app.onError((error, c) => answerer.answerError(c, error));
@@ -140,7 +149,10 @@ export function createS3App(options: S3AppOptions): S3App {
 }
 
 /** Combines what the middlewares found into one complete `Call`. */
-function callOf(exchange: Exchange, services: Services): Call {
+function callOf(
+  exchange: Exchange,
+  { services, reserveMemory }: Pick<Call, 'services' | 'reserveMemory'>,
+): Call {
   const { resource, query, caller, payload, takeSlot, operation } = exchange;
   if (
     operation === undefined ||
@@ -169,6 +181,7 @@ function callOf(exchange: Exchange, services: Services): Call {
     body: exchange.body,
     access: exchange.access,
     takeSlot,
+    reserveMemory,
     signal: exchange.signal,
   };
 }

@@ -19,6 +19,7 @@ import type { S3Limits } from './limits.ts';
 import type { RequestLogSettings } from './log_settings.ts';
 import type { S3Metrics } from './observe.ts';
 import type { Resource } from './resource.ts';
+import type { Direction } from './transfer_memory.ts';
 
 /** Everything that operations need and that is the same for all requests. */
 export interface Services {
@@ -98,6 +99,11 @@ export interface Call {
    * @throws S3Error SlowDown
    */
   readonly takeSlot: (caller: Caller) => void;
+  /**
+   * Reserves memory for content of this size until the answer is sent, unless the request has some already.
+   * @returns a promise if the request must wait, which may reject with SlowDown
+   */
+  readonly reserveMemory: (direction: Direction, sizeBytes: number) => Promise<void> | undefined;
   /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
 }

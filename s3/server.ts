@@ -58,6 +58,8 @@ export interface ServerLimits {
   readonly socketIdleMs: number;
   /** Maximum size of all headers of one request. */
   readonly maxHeaderBytes: number;
+  /** Bytes of a body that are buffered before the handler reads them. */
+  readonly bodyBufferBytes: number;
 }
 
 const defaultServerLimits: ServerLimits = {
@@ -66,6 +68,7 @@ const defaultServerLimits: ServerLimits = {
   keepAliveTimeoutMs: 65_000,
   socketIdleMs: 330_000,
   maxHeaderBytes: 16 * 1024,
+  bodyBufferBytes: 256 * 1024,
 };
 
 export interface S3Server {
@@ -81,8 +84,6 @@ export interface S3Server {
   reloadCertificates(tls: TlsIdentity): void;
 }
 
-/** Bytes of a body that are buffered before the handler reads them. */
-const bodyHighWaterMarkBytes = 256 * 1024;
 /** Protocols that TLS clients may choose. Health checks of load balancers may offer only HTTP/1.0. */
 export const tlsProtocols = ['http/1.1', 'http/1.0'];
 /** Interval at which idle connections are closed while the server stops. */
@@ -141,7 +142,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
     requestTimeout: 0,
     keepAliveTimeout: limits.keepAliveTimeoutMs,
     connectionsCheckingInterval: Math.min(5_000, Math.max(50, limits.headersTimeoutMs / 4)),
-    highWaterMark: bodyHighWaterMarkBytes,
+    highWaterMark: limits.bodyBufferBytes,
     noDelay: true,
   };
   const { tls } = options;

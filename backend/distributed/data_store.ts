@@ -57,9 +57,9 @@ export interface DistributedDataStoreOptions {
   readonly holder: string;
   readonly timing?: Partial<Timing>;
   /** Memory for shards of running writes that are not durable yet (default 512 MiB). */
-  readonly writeMemoryBytes?: number;
+  readonly writeMemoryBytes?: number | undefined;
   /** Memory for content that running reads have fetched ahead (default 256 MiB). */
-  readonly readAheadBytes?: number;
+  readonly readAheadBytes?: number | undefined;
   /** Returns the version of the member set that `nodes` is based on. */
   readonly membersVersion?: () => number;
   /** Reads the members row and updates `nodes` and `membersVersion`. */

@@ -157,7 +157,13 @@ export interface ObjectPart {
 /** Range header: `start` alone reads to the end, `suffix` reads that many last bytes. */
 export type RangeRequest = { readonly start: number; readonly end?: number } | { readonly suffix: number };
 
-export type GetObjectRequest = HeadObjectRequest;
+export interface GetObjectRequest extends HeadObjectRequest {
+  /**
+   * Called with the size of the answer before content is read. If it returns a promise, the read waits for that, and fails
+   * if it rejects. It may be called again afterwards, and must then return undefined.
+   */
+  readonly admit?: (sizeBytes: number) => Promise<void> | undefined;
+}
 
 export interface ObjectHead {
   readonly key: string;

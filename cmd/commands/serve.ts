@@ -23,7 +23,6 @@ import type { Flags } from '../../server/config/flags.ts';
 import { expiryMetric, watchExpiry } from '../../server/certificates/expiry.ts';
 import { openIdentity } from '../../server/certificates/cluster_identity.ts';
 import { Threads } from '../../server/process/threads/threads.ts';
-import { releaseIdleMemory } from '../../server/process/idle_memory.ts';
 import { Reloads } from '../../server/process/reloads.ts';
 import { SharedThread } from '../../shards/store/disk_pace.ts';
 import { exitWithin, Shutdown } from '../../server/process/shutdown.ts';
@@ -35,6 +34,9 @@ import { processMeters, type Meters } from '../../server/metrics/meters.ts';
 import { chooseRoles, isLoopback } from '../../server/config/roles.ts';
 import { thisMachine } from '../../server/config/machine.ts';
 import { oneThread, threadPlan } from '../../server/config/threads.ts';
+import { memoryPlan } from '../../server/config/memory.ts';
+import { budgetMetric } from '../../server/metrics/memory.ts';
+import { keepMemoryBudget } from '../../server/process/memory_pressure.ts';
 
 /** Maximum time to close all parts. It includes the time for running requests to finish. */
 const closeMs = 30_000;
@@ -56,10 +58,17 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   const unused = requireUsedTables(config, roles);
   const machine = thisMachine();
   const plan = flags.shardsOnly ? oneThread : threadPlan(config, roles, machine);
+  const memory = memoryPlan(config, { roles, threads: plan, machine });
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: plan.gateways > 1, history: log });
   for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);
   if (unused !== undefined) logger.warn({ backend: config.backend }, unused);
+  if (memory.fixedBytes > memory.budgetBytes) {
+    logger.warn(
+      { budgetBytes: memory.budgetBytes, neededBytes: memory.fixedBytes },
+      "threads and caches need more than the memory budget; lower 'gateways' or the sizes of the caches",
+    );
+  }
   if (flags.oldVariables.length > 0) {
     logger.info(
       { variables: flags.oldVariables },
@@ -70,7 +79,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   const ending = Promise.withResolvers<Error | NodeJS.Signals>();
   const reloads = new Reloads(logger);
   const stopSignals = watchSignals(ending.resolve, logger);
-  const stopReleasing = releaseIdleMemory();
+  const stopReleasing = keepMemoryBudget(memory);
   const ballast = new Ballast(() => dataDirectories(config, disks), logger);
   // A disk may have failed because it is full.
   disks.beforeReopening = () => ballast.drop(disks.directories.map(({ path }) => path));
@@ -81,8 +90,10 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
       await ballast.drop();
       const tracer = await openTracer({ config, roles, logger, shutdown });
       const meters = await processMeters(config);
+      budgetMetric(meters.registry, memory.budgetBytes);
       const ofThread: ProcessContext = {
         meters,
+        memory,
         flags,
         config,
         settings: new Settings(config),

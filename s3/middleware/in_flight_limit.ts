@@ -33,10 +33,7 @@ export function inFlightLimit(options: InFlightLimitOptions): MiddlewareHandler<
   let anonymous = 0;
 
   function takeSlot({ onSettled, remoteAddress }: Exchange, caller: Caller | undefined): void {
-    const key =
-      caller?.kind === 'signed'
-        ? (caller.credential.temporary?.origin ?? caller.credential.accessKeyId)
-        : undefined;
+    const key = countedKey(caller);
     const mayUseReserve = key !== undefined && ofKeys.of(key) < fewRequests;
     if (inFlight >= (mayUseReserve ? max + reserve : max)) throw new S3Error('SlowDown');
     if (key !== undefined) {
@@ -63,8 +60,14 @@ export function inFlightLimit(options: InFlightLimitOptions): MiddlewareHandler<
   };
 }
 
+/** Returns the access key that a request counts for. Temporary credentials count for their origin. */
+export function countedKey(caller: Caller | undefined): string | undefined {
+  if (caller?.kind !== 'signed') return undefined;
+  return caller.credential.temporary?.origin ?? caller.credential.accessKeyId;
+}
+
 /** Returns whether the request is the upload of a form, which takes its slot after its signature was checked. */
-function isForm({ method, resource, query, caller }: Exchange): boolean {
+export function isForm({ method, resource, query, caller }: Exchange): boolean {
   return (
     method === 'POST' &&
     resource?.level === 'bucket' &&

@@ -1,5 +1,11 @@
 import { given } from '../../base/given.ts';
-import type { Authorize, HeadObjectRequest, ObjectHead, ObjectRead } from '../../backend/backend.ts';
+import type {
+  Authorize,
+  GetObjectRequest,
+  HeadObjectRequest,
+  ObjectHead,
+  ObjectRead,
+} from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { controlsAccess, isPermitted, readingObject } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
@@ -32,13 +38,14 @@ export async function readObject<T extends ObjectHead>(
   const customerKey = await refusedToTheAuthorized(call, of, () => readerKey(call));
   let found: Parameters<Authorize> | undefined;
   const object = await readingObject(call, actions, async (authorize) => {
-    const request: HeadObjectRequest = {
+    const request: GetObjectRequest = {
       bucket: call.bucket,
       key: call.key,
       authorize: (...seen) => {
         authorize(...seen);
         found = seen;
       },
+      admit: (sizeBytes) => call.reserveMemory('download', sizeBytes),
       controlsAccess: controlsAccess(call),
       signal: call.signal,
       ...given({ versionId: version, partNumber: part, customerKey, preconditions }),

@@ -112,6 +112,8 @@ export async function openDistributed(
   const data = await DistributedDataStore.open({
     inlineBytes: config.objects.inline,
     stripeBytes: () => settings.current.objects.chunk_size,
+    writeMemoryBytes: context.memory?.ofThread.writeBytes,
+    readAheadBytes: context.memory?.ofThread.readAheadBytes,
     rs: config.rs,
     storageClasses: new Map(config.storage_classes.map(({ name, data, parity }) => [name, { data, parity }])),
     nodes: () => nodes.members,

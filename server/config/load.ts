@@ -11,6 +11,7 @@ import { tlsSettings, withBindFlag } from './network.ts';
 import { expandRanges } from './ranges.ts';
 import { configSchema, type ConfigFile } from './schema.ts';
 import { unexpandedPath } from './unexpanded_paths.ts';
+import { withFittedCaches } from './cache_sizes.ts';
 
 /** Settings that flags can override. */
 export interface Overrides {
@@ -37,7 +38,7 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
     const problems = describeIssues(result.error.issues, raw, pathInFile);
     throw new UsageError(problems.map((problem) => `${file}: ${problem}`).join('\n'));
   }
-  const data = result.data;
+  const data = withFittedCaches(result.data, raw);
   const basePath = resolve(overrides.basePath ?? data.base_path);
   const below = (path: string): string => (isAbsolute(path) ? path : resolve(basePath, path));
   const metadataPath = below(data.metadata.path);

@@ -16,6 +16,7 @@ import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import type { JobBoard } from './job_board.ts';
 import { notificationTypes } from './notifications.ts';
+import { openTransferMemory } from './transfer_memory.ts';
 
 /** Maximum time for running requests to finish when the process stops. */
 export const drainMs = 20_000;
@@ -69,6 +70,7 @@ export function openS3App(
     health,
     queryApi: gateway.queryApi,
     accessLog,
+    transferMemory: openTransferMemory(context),
     watcher: context.diagnostics?.requests,
     requestLog: () => {
       const { requests: level, rules, body_size: bodyBytes } = context.settings.current.logging;
@@ -97,7 +99,7 @@ export async function serveClients(
     listenAny({ host: config.host, bind: config.bind, port }, async (host) => {
       // Another process of this user could otherwise share the port as well, and would get a part of the connections.
       if (gateway.sharer?.position === 0) await requireFreePort(port, host);
-      return serveS3({ ...gateway, host, port, tls, proxy, logger });
+      return serveS3({ ...gateway, host, port, tls, proxy, logger, limits: context.memory?.ofThread ?? {} });
     }),
   );
   if (config.tls) context.onReload('S3 listener', async () => server.reloadCertificates(await certificate()));

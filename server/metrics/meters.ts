@@ -39,7 +39,9 @@ export function threadMeters(thread: string, scrape: () => Promise<string>): Met
  * second instead, and the main thread alone reads the state of the cluster.
  */
 export function isAddedByGateways(name: string): boolean {
-  return /^s3d_(?:thread|transport|access_log|disk_(?:operation|errors|damage)|postgres)_/.test(name);
+  return /^s3d_(?:thread|transport|transfers|access_log|disk_(?:operation|errors|damage)|postgres)_/.test(
+    name,
+  );
 }
 
 function metersOf(registry: ProcessRegistry): Meters {

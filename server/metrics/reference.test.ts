@@ -15,6 +15,7 @@ import { processMeters } from './meters.ts';
 import { withStandardNames } from './registry.ts';
 import { adminLoginMetric, s3Metrics } from './requests.ts';
 import { shardStoreMetrics } from './shard_stores.ts';
+import { budgetMetric, transferMetrics } from './memory.ts';
 
 interface Described {
   readonly name: string;
@@ -33,6 +34,7 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
   Gateways: (registry) => {
     s3Metrics(registry);
     adminLoginMetric(registry);
+    transferMetrics(registry, { stats: unread });
     quotaParts({ registry, holder: '' });
     contentMetrics(registry, unread);
     metadataMetrics(registry, { state: { scan: unread, exists: unread }, gcDelayMs: 0, clock: unread });
@@ -75,6 +77,7 @@ function table(title: string, registry: Registry): string {
 test.runIf(process.platform === 'linux')('the reference of the metrics is up to date', async () => {
   const { registry: common } = await processMeters({ backend: 'filesystem' } as Config);
   expiryMetric(common, unread);
+  budgetMetric(common, 0);
   const tables = Object.entries(sections).map(([title, register]) => {
     const registry = new Registry();
     register(registry);

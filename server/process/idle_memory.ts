@@ -32,7 +32,7 @@ const thisProcess: Ports = {
  * @returns a function that stops this
  */
 export function releaseIdleMemory(
-  collect: () => void = fullCollection(),
+  collect: () => void = fullCollection('last-resort'),
   ports: Ports = thisProcess,
 ): () => void {
   let lastCpuMs = ports.cpuMs();
@@ -53,9 +53,9 @@ export function releaseIdleMemory(
 }
 
 /** Returns a function that collects the whole heap and gives free memory back to the system. */
-function fullCollection(): () => void {
+export function fullCollection(flavor: 'regular' | 'last-resort'): () => void {
   // This is the only way to trigger a collection in a running process. Only the new context gets the function `gc`.
   setFlagsFromString('--expose-gc');
   const gc = runInNewContext('gc') as (options: object) => void;
-  return () => gc({ type: 'major', flavor: 'last-resort' });
+  return () => gc({ type: 'major', flavor });
 }

@@ -9,6 +9,7 @@ import type { ProcessDiagnostics } from './diagnostics/process_diagnostics.ts';
 import type { Meters } from '../metrics/meters.ts';
 import type { Shutdown } from './shutdown.ts';
 import type { Roles } from '../config/roles.ts';
+import type { MemoryPlan } from '../config/memory.ts';
 
 /** Config, identity and services that all parts of a thread share. */
 export interface ThreadContext {
@@ -33,6 +34,8 @@ export interface ThreadContext {
   readonly fatal: (error: Error) => void;
   /** Registers a function that runs on SIGHUP, never twice at the same time. */
   readonly onReload: (name: string, reload: () => Promise<void>) => void;
+  /** Absent if s3d runs as a library or for a single command. */
+  readonly memory?: MemoryPlan | undefined;
   /** Metrics of this thread. Absent if s3d runs as a library or for a single command. */
   readonly meters?: Meters;
   /** Tells the shard nodes of this thread about its clients. Absent: each node knows only its own. */

@@ -52,6 +52,12 @@ export async function openObject(
   for (let attempt = 1; ; attempt++) {
     const found = await findObject(context, request, checkPreconditions);
     const range = found.head.range ?? { start: 0, end: found.head.sizeBytes - 1 };
+    const admitted = request.admit?.(rangeBytes(range));
+    if (admitted !== undefined) {
+      await admitted;
+      // The object may have been replaced meanwhile.
+      continue;
+    }
     try {
       const body = await openContent(context, found.content, {
         range: rangeBytes(range) === 0 ? undefined : range,

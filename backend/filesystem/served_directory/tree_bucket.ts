@@ -117,6 +117,10 @@ export class TreeBucket {
   async getObject(request: api.GetObjectRequest): Promise<api.ObjectRead> {
     const { file, head, stamp } = await this.#openForRead(request);
     const range = head.range ?? { start: 0, end: head.sizeBytes - 1 };
+    await request.admit?.(range.end - range.start + 1)?.catch(async (error: unknown) => {
+      await file.close();
+      throw error;
+    });
     const bytes = readFile(file, { ...range, stamp, signal: request.signal });
     return { ...head, body: new OwnedStream(bytes, () => file.close()) };
   }

@@ -135,6 +135,7 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   }
   call.access.form = { key, caller };
   call.takeSlot(caller);
+  await call.reserveMemory('upload', Number(call.headers.get('content-length') ?? Infinity));
   const posted: Call = { ...call, key, caller, headers: objectHeaders(call.headers, fields) };
   const stored = await storeObject(posted, () => formBody(posted, { stream: file.body, ...range }));
   return answer(posted, fields, stored);

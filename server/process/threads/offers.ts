@@ -10,6 +10,7 @@ import type { Config } from '../../config/config.ts';
 import type { Flags } from '../../config/flags.ts';
 import type { Roles } from '../../config/roles.ts';
 import type { Family } from '../../metrics/registry.ts';
+import type { MemoryPlan } from '../../config/memory.ts';
 
 export interface SharedByThreads {
   /** Number of changes to identities, in memory that all threads share. */
@@ -24,6 +25,7 @@ export interface ThreadStart {
   readonly name: string;
   readonly config: Config;
   readonly flags: Flags;
+  readonly memory: MemoryPlan | undefined;
   readonly roles: Roles;
   readonly shared: SharedByThreads;
   /** Port for the calls to and from the main thread. */

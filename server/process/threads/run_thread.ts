@@ -8,7 +8,7 @@ import type { ProcessContext } from '../context.ts';
 import { LogHistory } from '../diagnostics/log_history.ts';
 import { ProcessDiagnostics } from '../diagnostics/process_diagnostics.ts';
 import { answerMainThread } from '../diagnostics/thread_link.ts';
-import { releaseIdleMemory } from '../idle_memory.ts';
+import { keepMemoryBudget } from '../memory_pressure.ts';
 import { openLogger } from '../logger.ts';
 import { Reloads } from '../reloads.ts';
 import { Shutdown } from '../shutdown.ts';
@@ -31,7 +31,7 @@ interface Role<Main extends Functions<Main>> {
 
 /** Opens the log, the metrics and the settings of a thread beside the main one, and obeys the main thread. */
 export async function runThread<Main extends Functions<Main> = object>(role: Role<Main>): Promise<void> {
-  const { name, config, flags, roles, shared, port, diagnosticsPort } = workerData as ThreadStart;
+  const { name, config, flags, memory, roles, shared, port, diagnosticsPort } = workerData as ThreadStart;
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: true, history: log });
   const shutdown = new Shutdown(logger);
@@ -39,10 +39,11 @@ export async function runThread<Main extends Functions<Main> = object>(role: Rol
   const tracer = await openTracer({ config, roles, logger, shutdown });
   const diagnostics = new ProcessDiagnostics({ config, log, tracer });
   if (diagnosticsPort !== undefined) answerMainThread(diagnosticsPort, diagnostics);
-  releaseIdleMemory();
+  if (memory !== undefined) keepMemoryBudget(memory);
   const context: RoleContext = {
     meters: threadMeters(name, () => main.call('scrape')),
     flags,
+    memory,
     config,
     settings: new Settings(config),
     roles,

@@ -42,6 +42,7 @@ export class Thread<Offer extends Functions<Offer>> {
         name,
         config,
         flags,
+        memory: context.memory,
         roles,
         shared,
         port,

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { ClientRequest, IncomingMessage } from 'node:http';
@@ -11,7 +12,11 @@ const bytesPerSecond = 16 * 1024;
 /** Larger than the buffers of a connection, so that the server has to wait for its reader. */
 const downloadBytes = 16 * 1024 * 1024;
 const uploadBytes = 4 * 1024 * 1024;
-const connectPauseMs = 50;
+/** Size of the start of an upload that is sent at once, so that the server's buffers for it are full early. */
+const headBytes = 1472 * 1024;
+/** Hexadecimal digits, which compression halves. */
+const content = Buffer.from(randomBytes(downloadBytes / 2).toString('hex'));
+const retryPauseMs = 5000;
 
 /** Clients of the second account, which upload or download large objects at 16 KiB a second, again and again. */
 export class SlowClients {
@@ -22,15 +27,15 @@ export class SlowClients {
   readonly #running: Promise<void>[] = [];
   #stopped = false;
 
-  constructor(store: RunningStore) {
+  constructor(store: Pick<RunningStore, 'urls' | 'caFile'>) {
     this.#url = new URL(store.urls[0] ?? '');
     this.#agent = new Agent({ keepAlive: true, ca: readFileSync(store.caFile) });
   }
 
   /** Starts the clients one after the other. Every second one uploads. */
-  async start(count: number): Promise<void> {
+  async start(count: number, connectPauseMs = 50): Promise<void> {
     (await answerOf(this.#open('PUT', '', 0).end())).resume();
-    (await answerOf(this.#open('PUT', '/source', downloadBytes).end(Buffer.alloc(downloadBytes)))).resume();
+    (await answerOf(this.#open('PUT', '/source', downloadBytes).end(content))).resume();
     for (let i = 0; i < count; i++) {
       this.#running.push(this.#repeat(() => (i % 2 === 0 ? this.#download() : this.#upload(`/${i}`))));
       await sleep(connectPauseMs);
@@ -49,7 +54,7 @@ export class SlowClients {
         () => (this.finished += 1),
         (error: unknown) => {
           if (!this.#stopped) this.failures.push(String(error));
-          return sleep(1000);
+          return sleep(retryPauseMs);
         },
       );
     }
@@ -63,8 +68,9 @@ export class SlowClients {
   async #upload(key: string): Promise<void> {
     const upload = this.#open('PUT', key, uploadBytes);
     const send = async (): Promise<void> => {
-      const piece = Buffer.alloc(4 * bytesPerSecond);
-      for (let sent = 0; sent < uploadBytes && !upload.destroyed; sent += piece.length) {
+      const piece = content.subarray(0, 4 * bytesPerSecond);
+      upload.write(content.subarray(0, headBytes));
+      for (let sent = headBytes; sent < uploadBytes && !upload.destroyed; sent += piece.length) {
         await sleep((1000 * piece.length) / bytesPerSecond);
         upload.write(piece);
       }

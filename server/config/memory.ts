@@ -1,0 +1,61 @@
+import type { Config } from './config.ts';
+import type { Machine } from './machine.ts';
+import type { Roles } from './roles.ts';
+import { memoryBudget, memoryOfThreads, type ThreadPlan } from './threads.ts';
+
+const kib = 1024;
+const mib = 1024 * kib;
+/** Shares of the memory that threads and caches leave. The rest is for connections, waiting requests and garbage. */
+const shares = { transfers: 0.35, writes: 0.08, readAhead: 0.08 };
+/** Share of the budget that is divided like that even if the config's threads and caches leave less. */
+const leastSpareShare = 1 / 8;
+
+/** The memory budget of a process, and how it is divided. */
+export interface MemoryPlan {
+  readonly budgetBytes: number;
+  /** What threads and caches need. */
+  readonly fixedBytes: number;
+  /** Limit of the buffer pool, which all threads share. */
+  readonly poolBytes: number;
+  /** Limits of each thread that serves requests. Connections are spread evenly, so the threads need no common counts. */
+  readonly ofThread: {
+    readonly transferBytes: number;
+    readonly writeBytes: number;
+    readonly readAheadBytes: number;
+    readonly maxConnections: number;
+    readonly bodyBufferBytes: number;
+  };
+}
+
+export function memoryPlan(
+  config: Config,
+  {
+    roles,
+    threads,
+    machine,
+  }: { readonly roles: Roles; readonly threads: ThreadPlan; readonly machine: Machine },
+): MemoryPlan {
+  const budgetBytes = memoryBudget(config, roles, machine);
+  // The main thread keeps a share for the console and the background jobs.
+  const serving = threads.gateways === 1 ? 1 : threads.gateways + 1;
+  const { cache, metadata } = config;
+  const databases = config.backend === 'filesystem' ? 1 : roles.dbs.length;
+  const fixedBytes =
+    memoryOfThreads(threads, roles) +
+    databases * (metadata.block_cache + metadata.row_cache) +
+    (roles.gateway ? cache.size + serving * cache.location_size : 0);
+  const spareBytes = Math.max(budgetBytes - fixedBytes, leastSpareShare * budgetBytes);
+  const part = (share: number): number => Math.floor((share * spareBytes) / serving);
+  return {
+    budgetBytes,
+    fixedBytes,
+    poolBytes: Math.floor(spareBytes * (shares.transfers + shares.writes + shares.readAhead)),
+    ofThread: {
+      transferBytes: part(shares.transfers),
+      writeBytes: Math.min(512 * mib, part(shares.writes)),
+      readAheadBytes: Math.min(256 * mib, part(shares.readAhead)),
+      maxConnections: Math.min(4096, Math.floor(budgetBytes / (320 * kib) / threads.gateways)),
+      bodyBufferBytes: budgetBytes < 1024 * mib ? 64 * kib : 256 * kib,
+    },
+  };
+}
