@@ -9,6 +9,8 @@ const threadBytes = { main: 224 * mib, gateway: 130 * mib, storage: 80 * mib };
 const threadShare = 0.5;
 /** All gateway threads use the same database thread, and each has its own connections to all other processes. */
 const maxDefaultGateways = 16;
+/** Connections that a cluster's default threads may open to one shard node, which accepts about 1,300. */
+const maxNodeConnections = 1000;
 const postgresConnectionsOfThread = 6;
 /** Share of PostgreSQL's connections that the default threads may take. The rest is for operators, backups and new hosts. */
 const postgresShare = 0.75;
@@ -35,8 +37,14 @@ export function threadPlan(config: Config, roles: Roles, machine: Machine): Thre
   const cores = Math.floor(machine.cores / processesOnHost(config, roles));
   const servesDirectory = config.buckets.some(({ pathname }) => pathname !== undefined);
   if (!machine.isLinux || cores <= 2 || servesDirectory) return oneThread;
+  // The main thread has two connections, one of them for repair.
+  const connections = Math.floor(maxNodeConnections / gatewayProcesses(config, roles)) - 2;
   // Disks and metadata need about a quarter of the CPU time.
-  for (let gateways = Math.min(maxDefaultGateways, Math.floor(cores * 0.75)); gateways > 1; gateways -= 1) {
+  for (
+    let gateways = Math.min(maxDefaultGateways, connections, Math.floor(cores * 0.75));
+    gateways > 1;
+    gateways -= 1
+  ) {
     if (fits(withDisks(gateways))) return withDisks(gateways);
   }
   return oneThread;
@@ -67,7 +75,7 @@ export function gatewaysWithin(
 
 /** Counts the gateway processes of the cluster, assuming that the others are started like this one. */
 function gatewayProcesses({ nodes }: Config, roles: Roles): number {
-  if (roles.isWholeStore) return 1;
+  if (roles.isWholeStore || roles.nodes.length === 0) return 1;
   return roles.nodes.length > 1 ? new Set(nodes.map(({ host }) => host)).size : nodes.length;
 }
 
