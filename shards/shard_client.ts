@@ -19,7 +19,9 @@ import type {
 } from './shard_storage.ts';
 import { joinPieces, splitBody } from './batch_bodies.ts';
 import { bySingleCalls } from './single_calls.ts';
+import { joinChunks } from '../transport/bodies.ts';
 import { TransportError } from '../transport/errors.ts';
+import { initialWindowBytes, overdraftBytes } from '../transport/limits.ts';
 import { fromRemote } from './remote_errors.ts';
 import {
   decodeFound,
@@ -68,6 +70,8 @@ const backgroundTransfers: ReadonlySet<string> = new Set([
 
 /** Maximum size of bodies that are sent on the lane for small requests. Larger ones use the lane `bulk`. */
 const smallBodyBytes = 64 * 1024;
+/** Maximum size of a body that needs no credit, if its end is known when it is sent. */
+const oneMessageBytes = initialWindowBytes + overdraftBytes;
 
 /**
  * Client for another node's shard store. Errors of the store and its log arrive with their class and code; errors of
@@ -140,7 +144,7 @@ export class ShardClient implements ShardStorage {
     const { shard, options, body, signal } = put;
     const header = encodePut(shard, options);
     const source = new PutSource(body);
-    const small = await source.readAhead(smallBodyBytes);
+    const small = (await source.readAhead(oneMessageBytes)) <= smallBodyBytes;
     try {
       const response = await this.#call(
         method,
@@ -317,19 +321,22 @@ class PutSource implements AsyncIterable<Uint8Array>, AsyncIterator<Uint8Array, 
     return this.#failure;
   }
 
-  /** Reads ahead. Returns true if the body has at most `limitBytes` bytes. */
-  async readAhead(limitBytes: number): Promise<boolean> {
+  /** Reads ahead until the body ends or exceeds `limitBytes`. Returns the number of bytes read. */
+  async readAhead(limitBytes: number): Promise<number> {
     let bytes = 0;
     while (bytes <= limitBytes) {
       const step = await this.#iterator.next();
       if (step.done === true) {
         this.#ended = true;
-        return true;
+        // Only a single frame may exceed the credit, and a shard's padding is a chunk of its own.
+        if (bytes > initialWindowBytes && this.#ahead.length > 1)
+          this.#ahead = [joinChunks(this.#ahead, bytes)];
+        break;
       }
       bytes += step.value.length;
       this.#ahead.push(step.value);
     }
-    return false;
+    return bytes;
   }
 
   [Symbol.asyncIterator](): this {

@@ -191,7 +191,8 @@ export class BodyReader implements AsyncIterable<Uint8Array>, AsyncIterator<Uint
       return Promise.resolve({ done: true, value: undefined });
     }
     if (this.#waiting !== undefined) return Promise.reject(new TypeError('a body has one reader at a time'));
-    this.#grant();
+    // Before its first bytes, a body has the initial window, and may well end within it.
+    if (this.#joined) this.#grant();
     return new Promise((resolve, reject) => (this.#waiting = { resolve, reject }));
   }
 

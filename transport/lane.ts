@@ -298,7 +298,7 @@ export class Lane {
     this.#heardMs = performance.now();
     try {
       if (this.#lendsChunks) this.#parseLent(chunk);
-      else this.#parser.push(chunk);
+      else this.#parser.push(this.#stream.givesChunks === true ? copyAndFree(chunk) : chunk);
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;
       this.#handshake?.fail(error);
@@ -363,6 +363,14 @@ export class Lane {
     this.#roundTrips.clear();
     this.#role.onClosed(error);
   }
+}
+
+/** A chunk of the HTTP/3 library holds on to a large buffer, however few bytes it has. */
+function copyAndFree(chunk: Buffer): Buffer {
+  const copy = Buffer.from(chunk);
+  bufferPool.lendForeign(chunk);
+  bufferPool.sent(chunk);
+  return copy;
 }
 
 /** Converts the code that the other side ended the lane with. Unexpected codes count as a violation of the protocol. */

@@ -1,5 +1,6 @@
 import type { Duplex } from 'node:stream';
 import { bufferPool } from '../../base/buffer_pool.ts';
+import { joinChunks } from '../bodies.ts';
 import { kib } from '../limits.ts';
 import { DuplexByteStream } from './duplex.ts';
 
@@ -47,15 +48,4 @@ export class QuicByteStream extends DuplexByteStream {
       if (!error) bufferPool.sent(bytes);
     });
   }
-}
-
-function joinChunks(chunks: readonly Uint8Array[], sizeBytes: number): Uint8Array {
-  const joined = bufferPool.take(sizeBytes);
-  let offset = 0;
-  for (const chunk of chunks) {
-    joined.set(chunk, offset);
-    offset += chunk.length;
-    bufferPool.sent(chunk);
-  }
-  return bufferPool.lend(joined);
 }
