@@ -1,4 +1,5 @@
 /** Program of a thread that serves S3; see `process/threads/threads.ts`. */
+import { flushCompileCache } from 'node:module';
 import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { Engine } from '../backend/engine/engine.ts';
@@ -68,6 +69,8 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
     useFilesystem: (access) => void (filesystem = access),
     open: async () => {
       const { backend, state, jobs } = await openBackend();
+      // Frees this thread's copy of the compiler's cache.
+      flushCompileCache();
       const identities = openUsers(context, state);
       app = openS3App(context, {
         backend,

@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
 import { formatAddress } from '../../base/address.ts';
 import { bufferPool } from '../../base/buffer_pool.ts';
@@ -112,6 +113,8 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
       };
       const context = { ...ofThread, threads: plan.gateways > 1 ? new Threads(ofThread, plan) : undefined };
       const addresses = await start(context, { disks, metrics: meters.registry });
+      // Node.js would keep a copy of the compiler's cache in memory until the exit: 13 MiB in a gateway.
+      flushCompileCache();
       const stopWatching = watchExpiry(context.identity.used, context);
       shutdown.add('certificate watch', async () => stopWatching());
       return addresses;
