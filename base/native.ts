@@ -1,105 +1,113 @@
-/** The only module that uses the experimental `node:ffi`. Every caller also works without it. */
-import { readFileSync } from 'node:fs';
-import { release } from 'node:os';
+/**
+ * The only module that uses `node:ffi`, which is experimental. Its calls save CPU time and memory, and every caller works
+ * without them: on Node.js 24, on other systems than Linux with glibc, and with `S3D_NATIVE=off`.
+ */
+import { constants } from 'node:fs';
 
-/** Calls that Node's stable modules lack. A wrong address ends the process, or worse. */
 export interface Native {
   addressOf(bytes: Uint8Array): bigint;
-  /** Returns a detachable buffer over memory that it doesn't own. */
+  /** Returns a buffer over memory that it doesn't own. */
   view(address: bigint, lengthBytes: number): ArrayBuffer;
-  /** Gives whole pages back to the system. Their content is undefined afterwards. */
+  /** Gives whole pages back to the system. They read as zeros afterwards. */
   discard(address: bigint, lengthBytes: number): void;
-  /**
-   * Fills `target` from the page cache, on this thread. Returns false if it can't, for whatever reason: the caller then
-   * reads in the ordinary way, which also reports errors. The file must be open with O_NOATIME, because an update of
-   * the access time can wait for the file system's journal.
-   */
+  /** Prepares a file for `readCached`: a new access time would have to wait for the disk. Returns whether that worked. */
+  keepAccessTime(descriptor: number): boolean;
+  /** Fills `target` if the page cache has all its bytes. After false, an ordinary read gets them, or the reason. */
   readCached(descriptor: number, target: Uint8Array, position: number): boolean;
-}
-
-interface Ffi {
-  getRawPointer(bytes: ArrayBufferView): bigint;
-  toArrayBuffer(address: bigint, lengthBytes: number, copies: boolean): ArrayBuffer;
-  dlopen(path: null, signatures: object): { readonly functions: Libc };
-}
-
-interface Libc {
-  madvise(address: bigint, lengthBytes: bigint, advice: number): number;
-  getpagesize(): number;
-  /** Takes the number of a system call and six arguments. Not every C library has a function for each call. */
-  syscall(...words: bigint[]): number;
+  /** Opens, reads and closes a file of a local file system, if its path is cached too. */
+  readCachedFile(path: string, target: Uint8Array, position: number): boolean;
+  /** Gives the free memory of the C library's heap back to the system. */
+  trimHeap(): void;
+  /** Sets a parameter of mallopt(3). */
+  tuneHeap(parameter: number, value: number): void;
 }
 
 const signatures = {
-  madvise: { arguments: ['pointer', 'u64', 'i32'], return: 'i32' },
+  close: { arguments: ['i32'], return: 'i32' },
+  fcntl: { arguments: ['i32', 'i32', 'i32'], return: 'i32' },
   getpagesize: { arguments: [], return: 'i32' },
-  syscall: { arguments: Array<string>(7).fill('u64'), return: 'i32' },
+  madvise: { arguments: ['pointer', 'u64', 'i32'], return: 'i32' },
+  malloc_trim: { arguments: ['u64'], return: 'i32' },
+  mallopt: { arguments: ['i32', 'i32'], return: 'i32' },
+  preadv2: { arguments: ['i32', 'pointer', 'i32', 'i64', 'i32'], return: 'i32' },
+  syscall: { arguments: ['i64', 'i32', 'pointer', 'pointer', 'u64'], return: 'i32' },
 };
 
-const MADV_DONTNEED = 4;
-const RWF_NOWAIT = 8n;
-const SYS_CACHESTAT = 451n;
-const SYS_PREADV2 = process.arch === 'x64' ? 327n : 286n;
+type Libc = Record<
+  keyof typeof signatures,
+  (...args: (number | bigint | string | ArrayBufferView)[]) => number
+>;
 
-/** Undefined unless this is Linux on x64 or arm64 and Node has `node:ffi`, and with `S3D_NATIVE=off`. */
+interface Ffi {
+  dlopen(name: string, wanted: typeof signatures): { readonly functions: Libc };
+  getRawPointer(bytes: Uint8Array): bigint;
+  toArrayBuffer(address: bigint, lengthBytes: number, copies: boolean): ArrayBuffer;
+}
+
+// These are the same on x64 and arm64.
+const SYS_OPENAT2 = 437n;
+const SYS_CACHESTAT = 451n;
+const AT_FDCWD = -100;
+const F_SETFL = 4;
+const MADV_DONTNEED = 4;
+const O_CLOEXEC = 0o2000000;
+const RESOLVE_CACHED = 0x20n;
+const RWF_NOWAIT = 8;
+
 export const native: Native | undefined = load();
 
 function load(): Native | undefined {
-  if (process.platform !== 'linux' || !['x64', 'arm64'].includes(process.arch)) return undefined;
-  if (process.env['S3D_NATIVE'] === 'off') return undefined;
-  try {
-    const ffi = importQuietly();
-    if (ffi === undefined) return undefined;
-    const library = ffi.dlopen(null, signatures);
-    return {
-      addressOf: (bytes) => ffi.getRawPointer(bytes),
-      view: (address, lengthBytes) => ffi.toArrayBuffer(address, lengthBytes, false),
-      discard(address, lengthBytes) {
-        library.functions.madvise(address, BigInt(lengthBytes), MADV_DONTNEED);
-      },
-      readCached: cachedReader(ffi, library.functions),
-    };
-  } catch {
-    // Another version of the module may refuse these calls, and so does Node's permission model.
-    return undefined;
-  }
-}
-
-/** Loads the module without its ExperimentalWarning, on which users of s3d cannot act. */
-function importQuietly(): Ffi | undefined {
+  const isKnown = process.platform === 'linux' && ['x64', 'arm64'].includes(process.arch);
+  if (!isKnown || process.env['S3D_NATIVE'] === 'off') return undefined;
+  // A program that uses s3d as a library hasn't chosen this module, so it shouldn't be warned of it.
   const emitWarning: unknown = Reflect.get(process, 'emitWarning');
   process.emitWarning = () => undefined;
   try {
-    return process.getBuiltinModule('node:ffi') as unknown as Ffi | undefined;
+    const ffi = process.getBuiltinModule('node:ffi') as unknown as Ffi | undefined;
+    return ffi && callsOf(ffi, ffi.dlopen('libc.so.6', signatures).functions);
+  } catch {
+    // The C library is another one, or the module is forbidden or has changed. Callers do without it in any case.
+    return undefined;
   } finally {
     Reflect.set(process, 'emitWarning', emitWarning);
   }
 }
 
-function cachedReader(ffi: Ffi, libc: Libc): Native['readCached'] {
-  // Despite RWF_NOWAIT, recent kernels submit the reads of missing pages, which blocks if the disk's queue is full.
-  // So cachestat(2) goes first where it exists. A seccomp filter may end the process for so new a call.
-  const hasCachestat = release().localeCompare('6.5', 'en', { numeric: true }) >= 0;
-  if (hasCachestat && !readFileSync('/proc/self/status', 'latin1').includes('Seccomp:\t0'))
-    return () => false;
-
+function callsOf(ffi: Ffi, libc: Libc): Native {
   const pageBytes = libc.getpagesize();
-  // Two words for a `struct cachestat_range` or `struct iovec`, then five for a `struct cachestat`.
-  const words = new BigUint64Array(new ArrayBuffer(7 * 8));
-  const input = ffi.getRawPointer(words);
-  const output = input + 16n;
-  return (descriptor, target, position) => {
-    if (target.length === 0 || position < 0) return false;
-    const file = BigInt(descriptor);
-    const offset = BigInt(position);
-    words[0] = offset;
-    words[1] = BigInt(target.length);
-    if (hasCachestat) {
-      const pages = Math.ceil(((position % pageBytes) + target.length) / pageBytes);
-      if (libc.syscall(SYS_CACHESTAT, file, input, output, 0n, 0n, 0n) !== 0) return false;
-      if (Number(words[2]) < pages) return false;
-    }
-    words[0] = ffi.getRawPointer(target);
-    return libc.syscall(SYS_PREADV2, file, input, 1n, offset, 0n, RWF_NOWAIT) === target.length;
+  const struct = (fields: number): BigUint64Array => new BigUint64Array(new ArrayBuffer(8 * fields));
+  const [vector, range, cached, how] = [struct(2), struct(2), struct(5), struct(3)];
+  how.set([BigInt(constants.O_RDONLY | constants.O_NOATIME | O_CLOEXEC), 0n, RESOLVE_CACHED]);
+
+  /** Newer kernels start to fetch missing pages despite RWF_NOWAIT, which can wait for the disk. They have cachestat. */
+  const lacksPages = (descriptor: number, position: number, lengthBytes: number): boolean => {
+    range[0] = BigInt(position);
+    range[1] = BigInt(lengthBytes);
+    const pages = Math.ceil((position + lengthBytes) / pageBytes) - Math.floor(position / pageBytes);
+    return libc.syscall(SYS_CACHESTAT, descriptor, range, cached, 0n) === 0 && Number(cached[0]) < pages;
+  };
+  const readCached: Native['readCached'] = (descriptor, target, position) => {
+    if (target.length === 0 || lacksPages(descriptor, position, target.length)) return false;
+    vector[0] = ffi.getRawPointer(target);
+    vector[1] = BigInt(target.length);
+    return libc.preadv2(descriptor, vector, 1, BigInt(position), RWF_NOWAIT) === target.length;
+  };
+  return {
+    addressOf: (bytes) => ffi.getRawPointer(bytes),
+    view: (address, lengthBytes) => ffi.toArrayBuffer(address, lengthBytes, false),
+    discard: (address, lengthBytes) => void libc.madvise(address, BigInt(lengthBytes), MADV_DONTNEED),
+    keepAccessTime: (descriptor) => libc.fcntl(descriptor, F_SETFL, constants.O_NOATIME) === 0,
+    readCached,
+    readCachedFile: (path, target, position) => {
+      const descriptor = libc.syscall(SYS_OPENAT2, AT_FDCWD, path, how, BigInt(how.byteLength));
+      if (descriptor < 0) return false;
+      try {
+        return readCached(descriptor, target, position);
+      } finally {
+        libc.close(descriptor);
+      }
+    },
+    trimHeap: () => void libc.malloc_trim(0n),
+    tuneHeap: (parameter, value) => void libc.mallopt(parameter, value),
   };
 }
