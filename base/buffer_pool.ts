@@ -6,6 +6,11 @@ import type { WebAssemblyMemory } from './webassembly.ts';
 /** Private memory has a multiple of this size. Smaller buffers are cheaper to allocate than to manage. */
 const stepBytes = 32 * 1024;
 const maxFreeBytes = 48 * 1024 * 1024;
+/**
+ * Limit for the shared memory that a thread has lent. Only a full collection frees a slab that its reader doesn't return,
+ * and V8 lets hundreds of megabytes pile up before one. Beyond the limit, buffers are private, and so are freed young.
+ */
+const maxLentBytes = 64 * 1024 * 1024;
 const environmentKey = 's3d.sharedMemory';
 const poisons = process.env['S3D_POISON_MEMORY'] === '1';
 
@@ -16,6 +21,8 @@ export type SharedChunk = readonly [slab: number, offset: number, lengthBytes: n
 interface Reference {
   readonly slab: number;
   readonly offset: number;
+  /** Size of the buffer once it is lent, and 0 before. */
+  lentBytes: number;
 }
 
 interface FreeMemory {
@@ -44,7 +51,8 @@ export class BufferPool {
   #maxFreeBytes = maxFreeBytes;
   #shared: SharedMemory | undefined;
   readonly #references = new WeakMap<ArrayBufferLike, Reference>();
-  readonly #unreturned = new FinalizationRegistry<number>((slab) => this.#shared?.release(slab));
+  readonly #unreturned = new FinalizationRegistry<Reference>((reference) => this.#drop(reference));
+  #lentBytes = 0;
 
   constructor(shared?: SharedMemoryHandle) {
     this.#shared = shared && new SharedMemory(shared);
@@ -78,8 +86,17 @@ export class BufferPool {
   /** Returns a buffer that shares its memory with no other. Its content is undefined. */
   take(sizeBytes: number): Buffer {
     if (sizeBytes < stepBytes) return Buffer.allocUnsafeSlow(sizeBytes);
-    const slab = this.#shared?.allocate(sizeBytes);
-    if (slab !== undefined) return this.#bufferOf([slab, slab, sizeBytes]);
+    const shared = this.#lentBytes < maxLentBytes ? this.takeShared(sizeBytes) : undefined;
+    return shared ?? this.#takePrivate(sizeBytes);
+  }
+
+  /** Like `take`, but returns undefined unless there is room in shared memory. */
+  takeShared(sizeBytes: number): Buffer | undefined {
+    const slab = sizeBytes === 0 ? undefined : this.#shared?.allocate(sizeBytes);
+    return slab === undefined ? undefined : this.#bufferOf([slab, slab, sizeBytes]);
+  }
+
+  #takePrivate(sizeBytes: number): Buffer {
     const roundedBytes = Math.ceil(sizeBytes / stepBytes) * stepBytes;
     const free = this.#freeMemory();
     const memory = free.bySize.get(roundedBytes)?.pop();
@@ -103,7 +120,12 @@ export class BufferPool {
     memory.transfer(0);
     this.#references.delete(memory);
     this.#unreturned.unregister(reference);
-    this.#shared?.release(reference.slab);
+    this.#drop(reference);
+  }
+
+  #drop({ slab, lentBytes }: Reference): void {
+    this.#lentBytes -= lentBytes;
+    this.#shared?.release(slab);
   }
 
   #keepPrivate(memory: ArrayBuffer): void {
@@ -134,7 +156,7 @@ export class BufferPool {
    * pool once `sent` has been called for all its bytes. Readers that don't call `sent` may keep the chunk.
    */
   lend(chunk: Uint8Array): Uint8Array {
-    if (chunk.buffer.byteLength >= stepBytes) this.#unsent.set(chunk.buffer, chunk.length);
+    if (chunk.buffer.byteLength >= stepBytes) this.#markLent(chunk.buffer, chunk.length);
     return chunk;
   }
 
@@ -143,6 +165,21 @@ export class BufferPool {
     if (chunk.length !== chunk.buffer.byteLength) return;
     this.#foreign.add(chunk.buffer);
     this.#unsent.set(chunk.buffer, chunk.length);
+  }
+
+  /** Like `lend`, for chunks that may be different parts of the same buffer. */
+  lendAll(chunks: readonly Uint8Array[]): void {
+    for (const { buffer, length } of chunks) {
+      if (buffer.byteLength >= stepBytes) this.#markLent(buffer, (this.#unsent.get(buffer) ?? 0) + length);
+    }
+  }
+
+  #markLent(memory: ArrayBufferLike, unsentBytes: number): void {
+    this.#unsent.set(memory, unsentBytes);
+    const reference = this.#references.get(memory);
+    if (reference?.lentBytes !== 0) return;
+    reference.lentBytes = memory.byteLength;
+    this.#lentBytes += memory.byteLength;
   }
 
   /** Notes that the last reader of a stream is done with these bytes. Does nothing unless they were lent. */
@@ -180,17 +217,23 @@ export class BufferPool {
 
   /** Returns the bytes that a thread has shared, as a lent chunk. `sent` or the garbage collector drops the reference. */
   adopt(shared: SharedChunk): Buffer {
-    const chunk = this.#bufferOf(shared);
-    this.#unsent.set(chunk.buffer, chunk.length);
+    let chunk = this.#bufferOf(shared);
+    if (this.#lentBytes >= maxLentBytes) {
+      const copy = this.take(chunk.length);
+      copy.set(chunk);
+      this.give(chunk.buffer);
+      chunk = copy;
+    }
+    this.#markLent(chunk.buffer, chunk.length);
     return chunk;
   }
 
   #bufferOf([slab, offset, lengthBytes]: SharedChunk): Buffer {
     assert(this.#shared !== undefined, 'this thread has no shared memory');
     const memory = this.#shared.view(offset, lengthBytes);
-    const reference = { slab, offset };
+    const reference = { slab, offset, lentBytes: 0 };
     this.#references.set(memory, reference);
-    this.#unreturned.register(memory, slab, reference);
+    this.#unreturned.register(memory, reference, reference);
     return Buffer.from(memory);
   }
 

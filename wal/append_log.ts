@@ -77,6 +77,8 @@ export interface LogRecord {
   readonly key: Uint8Array;
   /** Payload, optionally in pieces so that the caller need not copy it. At most 16 MiB in total. */
   readonly payload: Uint8Array | readonly Uint8Array[];
+  /** CRC-32 of the payload, if the caller has computed it anyway. */
+  readonly payloadCrc?: number;
 }
 
 /** Position of a record. `lengthBytes` covers header, key and payload. */

@@ -43,7 +43,7 @@ export function prepareRecord(record: LogRecord): PreparedRecord {
   if (payloadBytes > MAX_PAYLOAD_BYTES) {
     throw new RecordInvalidError(`payload: at most ${MAX_PAYLOAD_BYTES} bytes, got ${payloadBytes}`);
   }
-  return prepare({ type, key, pieces, payloadBytes });
+  return prepare({ type, key, pieces, payloadBytes }, record.payloadCrc);
 }
 
 /** Prepares an anchor, a seal or a padding, the records that the log writes for its own use. */
@@ -56,16 +56,20 @@ export function prepareInternal(payload: Buffer): PreparedRecord {
   });
 }
 
-/** Prepares a record of zeros that begins at `offset` and ends at a block boundary. */
-export function preparePadding(offset: number): PreparedRecord {
+/** Prepares a record of zeros that reaches from `offset` to a block boundary. Undefined if `offset` is at one. */
+export function preparePadding(offset: number): PreparedRecord | undefined {
+  if (offset % directAlignBytes === 0) return undefined;
   const beyond = (offset + RECORD_HEADER_BYTES) % directAlignBytes;
   return prepareInternal(ZEROS.subarray(0, beyond === 0 ? 0 : directAlignBytes - beyond));
 }
 
-function prepare(parts: Pick<PreparedRecord, 'type' | 'key' | 'pieces' | 'payloadBytes'>): PreparedRecord {
+function prepare(
+  parts: Pick<PreparedRecord, 'type' | 'key' | 'pieces' | 'payloadBytes'>,
+  crc: number = payloadCrc(parts.pieces),
+): PreparedRecord {
   return {
     ...parts,
-    payloadCrc: payloadCrc(parts.pieces),
+    payloadCrc: crc,
     lengthBytes: RECORD_HEADER_BYTES + parts.key.length + parts.payloadBytes,
   };
 }

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { LogRecord, Position, ScanItem } from './append_log.ts';
 import { Log } from './log.ts';
 import type { LogOptions } from './log_options.ts';
+import { bufferPool } from '../base/buffer_pool.ts';
 import { Random, SimulatedDisk } from '../base/files/testing/simulated_disk.ts';
 
 const DIRECTORY = '/log';
@@ -437,4 +438,22 @@ it('pads a large group to a block boundary, whatever its length, and shows the p
   await using again = await openOn(disk);
   const items = await collect(again.scan());
   expect(items.map((item) => item.kind === 'record' && item.record.payload.length)).toEqual([...lengths, 1]);
+});
+
+it('lets aligned payloads begin at a block boundary, and keeps the records of an append together', async () => {
+  const disk = new SimulatedDisk(new Random(1));
+  const log = await openOn(disk, { segmentSizeBytes: 2 ** 24 });
+  const payloads = [0, 5, 4040, 0].map((more, i) => bufferPool.take(256 * 1024 + more).fill(i));
+  const appends = await Promise.all(
+    payloads.map((payload) => log.append([{ ...record('k'), payload }, record('k')])),
+  );
+  await log.close();
+  await using again = await openOn(disk);
+  for (const [i, [block, following]] of appends.entries()) {
+    const payload = payloads[i]!;
+    expect(following!.offset).toBe(block!.offset + block!.lengthBytes);
+    expect((following!.offset - payload.length) % 4096 === 0).toBe(bufferPool.sharedMemory !== undefined);
+    expect(payload.equals((await again.read(block!)).payload)).toBe(true);
+  }
+  expect((await collect(again.scan())).map(({ kind }) => kind)).toEqual(Array(8).fill('record'));
 });

@@ -1,3 +1,4 @@
+import { inPlaceBytes } from '../base/files/direct_io.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createSegment, type ActiveSegment } from './active_segment.ts';
 import type {
@@ -341,7 +342,8 @@ export class Log implements AppendLog {
     const group = await this.#takeGroup();
     if (group.length === 0) return;
     try {
-      const positions = await this.#commit(this.#recordsOf(group));
+      const records = this.#recordsOf(group);
+      const positions = (await this.#commit(records)).filter((_, at) => records[at]?.type !== INTERNAL_TYPE);
       let from = 0;
       for (const append of group) {
         append.resolve(positions.slice(from, from + append.records.length));
@@ -363,13 +365,32 @@ export class Log implements AppendLog {
     }
   }
 
-  /** Returns the records of a group. A large group is padded to a block boundary, so that it can use direct I/O. */
+  /**
+   * Returns the records of a group. A large group is padded to a block boundary, so that it can use direct I/O, and so is
+   * the beginning of a payload that can then be written in place. The records of one append stay next to each other.
+   */
   #recordsOf(group: readonly WaitingAppend[]): PreparedRecord[] {
-    const records = group.flatMap((append) => append.records);
-    const groupBytes = group.reduce((sum, append) => sum + append.lengthBytes, 0);
-    if (groupBytes < this.#options.minPaddedBytes) return records;
-    const padding = preparePadding(this.#active.segment.sizeBytes + groupBytes);
-    if (this.#fits(groupBytes, padding.lengthBytes)) records.push(padding);
+    const { minPaddedBytes } = this.#options;
+    const records: PreparedRecord[] = [];
+    let groupBytes = group.reduce((sum, append) => sum + append.lengthBytes, 0);
+    let offset = this.#active.segment.sizeBytes;
+    const padFor = (followingBytes: number): void => {
+      const padding = preparePadding(offset + followingBytes);
+      if (padding === undefined || !this.#fits(groupBytes, padding.lengthBytes)) return;
+      records.push(padding);
+      groupBytes += padding.lengthBytes;
+      offset += padding.lengthBytes;
+    };
+    for (const append of group) {
+      const [first] = append.records;
+      // At twice the size, padding on both sides takes no larger share than that of the smallest padded group.
+      if (first?.pieces[0] !== undefined && inPlaceBytes(first.pieces[0]) >= 2 * minPaddedBytes) {
+        padFor(first.lengthBytes - first.payloadBytes);
+      }
+      for (const record of append.records) records.push(record);
+      offset += append.lengthBytes;
+    }
+    if (groupBytes >= minPaddedBytes) padFor(0);
     return records;
   }
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { crc32, crc32c } from '@node-rs/crc32';
 import type { ChecksumAlgorithm, ChecksumType } from '../backend.ts';
-import { CrcCombiner, CRC32, CRC32C, CRC64NVME, type CrcPolynomial } from './crc_combine.ts';
+import { CrcCombiner, CRC32, CRC32C, CRC64NVME, type CrcPolynomial } from '../../base/crc_combine.ts';
 import { Crc64Nvme } from './crc64nvme.ts';
 import { Md5Pool, type Md5 } from './md5_pool.ts';
 import { loadXxHashers, RunningXxHash, type XxHashers } from './xxhash.ts';

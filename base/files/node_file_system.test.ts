@@ -1,8 +1,9 @@
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomFillSync } from 'node:crypto';
 import { mkdtemp, readdir, readFile, readlink, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { bufferPool } from '../buffer_pool.ts';
 import { NodeFileSystem } from './node_file_system.ts';
 
 let directory: string;
@@ -79,4 +80,16 @@ it('mixes direct writes with others, and reads all of them meanwhile', async () 
     at = end;
   }
   await file.close();
+});
+
+it('writes buffers of the pool directly, whether their place in the file is aligned or not', async () => {
+  const path = join(directory, 'file');
+  const file = await new NodeFileSystem().open(path, 'create');
+  const block = 256 * 1024;
+  const lengths = [96, 4000, block, block + 7, 4089, block, 1, block, 4095];
+  const pieces = lengths.map((length) => randomFillSync(bufferPool.take(length)));
+  await file.writeDurably(pieces.slice(0, 1), 0);
+  await file.writeDurably(pieces.slice(1), 96);
+  await file.close();
+  expect((await readFile(path)).equals(Buffer.concat(pieces))).toBe(true);
 });

@@ -146,7 +146,7 @@ class NodeFile implements File {
     let end = position;
     for (const piece of pieces) end += piece.length;
     if (this.#direct.isPossible && end - position >= minDirectBytes && end % directAlignBytes === 0) {
-      if (await this.#writeDirectly(pieces, { position, end })) return;
+      if (await this.#writeDirectly(pieces, position)) return;
     }
     if (!canWriteSynced || pieces.length > maxSyncedPieces) {
       await this.write(pieces, position);
@@ -164,23 +164,18 @@ class NodeFile implements File {
   }
 
   /** Writes and syncs whole blocks by direct I/O. Returns false if that isn't possible. */
-  async #writeDirectly(
-    pieces: readonly Uint8Array[],
-    { position, end }: { readonly position: number; readonly end: number },
-  ): Promise<boolean> {
+  async #writeDirectly(pieces: readonly Uint8Array[], position: number): Promise<boolean> {
     const { O_WRONLY, O_DSYNC, O_DIRECT } = fs.constants;
-    let at = position % directAlignBytes;
-    const start = position - at;
+    const start = position - (position % directAlignBytes);
     try {
-      this.#directDescriptor ??= await openDescriptor(this.#name, O_WRONLY | O_DSYNC | O_DIRECT);
-      const blocks = this.#aligned.take(end - start);
+      const descriptor = (this.#directDescriptor ??= await openDescriptor(
+        this.#name,
+        O_WRONLY | O_DSYNC | O_DIRECT,
+      ));
       // The beginning of the first block is written again as it is. The page cache does the same.
-      if (at > 0) blocks.fill(0, await this.read(blocks.subarray(0, at), start), at);
-      for (const piece of pieces) {
-        blocks.set(piece, at);
-        at += piece.length;
-      }
-      await writeAll(this.#directDescriptor, [blocks], start);
+      const before = Buffer.alloc(position - start);
+      if (before.length > 0) await this.read(before, start);
+      await this.#aligned.align([before, ...pieces], (blocks) => writeAll(descriptor, blocks, start));
       return true;
     } catch (error) {
       if (hasCode(error, 'EMFILE') || hasCode(error, 'ENFILE')) return false;

@@ -1,8 +1,11 @@
 import { crc32 } from '@node-rs/crc32';
 import { bufferPool } from '../../base/buffer_pool.ts';
+import { CRC32, CrcCombiner } from '../../base/crc_combine.ts';
 import type { LogRecord } from '../../wal/append_log.ts';
 import type { Log } from '../../wal/log.ts';
 import { encodeBlockKey, RECORD_BLOCK, type BlockPlace } from './shard_format.ts';
+
+const combiner = new CrcCombiner(CRC32);
 
 type BlockRecord = LogRecord & { readonly payload: readonly Uint8Array[] };
 
@@ -44,15 +47,25 @@ export async function writeBody(
   let number = 0;
   let pieces: Uint8Array[] = [];
   let piecesBytes = 0;
+  let payloadCrc = 0;
   let sizeBytes = 0;
   let checksum = 0;
 
   const nextRecord = (): BlockRecord => {
-    const record = { type: RECORD_BLOCK, key: encodeBlockKey(shardKey, { putId, number }), payload: pieces };
+    // Combining spares a second pass over the bytes, but pays only for a length that occurs again.
+    if (number === 0) checksum = payloadCrc;
+    else if (piecesBytes < blockSizeBytes) for (const piece of pieces) checksum = crc32(piece, checksum);
+    else
+      checksum = Number(
+        combiner.combine(BigInt(checksum), { crc: BigInt(payloadCrc), lengthBytes: piecesBytes }),
+      );
+    const key = encodeBlockKey(shardKey, { putId, number });
+    const record = { type: RECORD_BLOCK, key, payload: pieces, payloadCrc };
     put.onBlock();
     number += 1;
     pieces = [];
     piecesBytes = 0;
+    payloadCrc = 0;
     return record;
   };
   const oldestDone = async (): Promise<void> => {
@@ -64,7 +77,6 @@ export async function writeBody(
 
   try {
     for await (const chunk of put.body) {
-      checksum = crc32(chunk, checksum);
       sizeBytes += chunk.length;
       let rest = chunk;
       while (rest.length > 0) {
@@ -85,6 +97,7 @@ export async function writeBody(
         }
         const taken = rest.subarray(0, blockSizeBytes - piecesBytes);
         pieces.push(taken);
+        payloadCrc = crc32(taken, payloadCrc);
         piecesBytes += taken.length;
         rest = rest.subarray(taken.length);
       }
@@ -95,5 +108,6 @@ export async function writeBody(
     await Promise.allSettled(underway.map(({ done }) => done));
     throw error;
   }
-  return { sizeBytes, checksum, blocks, last: piecesBytes > 0 ? nextRecord() : undefined };
+  const last = piecesBytes > 0 ? nextRecord() : undefined;
+  return { sizeBytes, checksum, blocks, last };
 }

@@ -1,3 +1,7 @@
+import { makeRoom } from './make_room.ts';
+
+const maxMultipliers = 64;
+
 /**
  * Polynomial of a CRC. The CRC of two concatenated pieces of data can be computed from the CRCs of both and the length
  * of the second: appending n zero bytes to the first piece multiplies its CRC by x^(8n) modulo the polynomial. This
@@ -13,7 +17,7 @@ export const CRC32: CrcPolynomial = { widthBits: 32, reflected: 0xedb88320n };
 export const CRC32C: CrcPolynomial = { widthBits: 32, reflected: 0x82f63b78n };
 export const CRC64NVME: CrcPolynomial = { widthBits: 64, reflected: 0x9a6c9329ac4bc9b5n };
 
-/** Combines CRCs. Caches the multiplier for each length, because most parts of an upload have the same length. */
+/** Combines CRCs. Caches the multiplier for each length, because most parts or blocks have the same length. */
 export class CrcCombiner {
   readonly #polynomial: CrcPolynomial;
   readonly #multipliers = new Map<number, bigint>();
@@ -31,6 +35,7 @@ export class CrcCombiner {
     let multiplier = this.#multipliers.get(second.lengthBytes);
     if (multiplier === undefined) {
       multiplier = powerOfX8(this.#polynomial, BigInt(second.lengthBytes));
+      makeRoom(this.#multipliers, maxMultipliers);
       this.#multipliers.set(second.lengthBytes, multiplier);
     }
     return multiply(this.#polynomial, multiplier, first) ^ second.crc;
