@@ -7,7 +7,8 @@ import type { Condition, Operation } from '../s3db/database.ts';
 export interface DataStore {
   /**
    * Stores `body` under an ID that was created for this write. Resolves when the bytes are durable. If `body` throws or
-   * the signal aborts, the bytes stored so far are removed and the error is rethrown.
+   * the signal aborts, the bytes stored so far are removed and the error is rethrown. A chunk of `body` is valid only
+   * until the next one is requested.
    */
   write(
     id: ContentId,

@@ -1,15 +1,8 @@
 import assert from 'node:assert/strict';
 import { totalmem } from 'node:os';
 import { setTimeout } from 'node:timers';
+import { native, type Native } from './native.ts';
 import { webAssembly, webAssemblyPageBytes, type WebAssemblyMemory } from './webassembly.ts';
-
-interface Native {
-  addressOf(bytes: Uint8Array): bigint;
-  view(address: bigint, lengthBytes: number): ArrayBuffer;
-  discard(address: bigint, lengthBytes: number): void;
-}
-/** Buffers are private until the module for `node:ffi` provides these calls. */
-const native = undefined as Native | undefined;
 
 /** Slabs consist of whole units. This is a multiple of the page size of every supported system. */
 export const unitBytes = 64 * 1024;

@@ -167,6 +167,7 @@ async function collect(stream: AsyncIterable<Uint8Array>, sizeBytes: number): Pr
   for await (const chunk of stream) {
     bytes.set(chunk, filled);
     filled += chunk.length;
+    bufferPool.sent(chunk);
   }
   if (filled !== sizeBytes) throw new Error(`content of ${sizeBytes} bytes ended after ${filled}`);
   return bytes;

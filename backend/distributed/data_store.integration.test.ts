@@ -455,11 +455,11 @@ describe('a write', () => {
       };
     }
     const bytes = randomBytes(8 * 2 ** 20);
-    const before = process.memoryUsage().arrayBuffers;
+    const before = process.memoryUsage().external;
     const writes = Array.from({ length: 40 }, () => put(cluster.store, bytes));
     await expect.poll(() => waiting).toBeGreaterThan(150);
     collectGarbage();
-    const grown = process.memoryUsage().arrayBuffers - before;
+    const grown = process.memoryUsage().external - before;
     expect(grown).toBeLessThan(150 * 2 ** 20);
     durable.resolve(undefined);
     for (const { locator } of await Promise.all(writes))

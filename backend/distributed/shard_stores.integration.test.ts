@@ -143,8 +143,8 @@ describe('on real shard stores', () => {
     /** Returns the memory still in use, inside and outside the heap. */
     const held = (): number => {
       collect();
-      const { arrayBuffers, heapUsed } = process.memoryUsage();
-      return arrayBuffers + heapUsed;
+      const { external, heapUsed } = process.memoryUsage();
+      return external + heapUsed;
     };
     const piece = randomBytes(mib);
     const count = 160;

@@ -7,6 +7,7 @@ import {
 } from '../data_store.ts';
 import { SealDamagedError } from '../encryption/errors.ts';
 import { tagBytes, type FrameCipher } from '../encryption/frame_cipher.ts';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import { endStream, OwnedStream } from '../../base/owned_stream.ts';
 import { fixedLayout, tableLayout, type FrameLayout } from './frame_table.ts';
 import { plainLength } from './geometry.ts';
@@ -115,6 +116,7 @@ async function openFrame(
   const { cipher } = content;
   if (layout.encrypted && cipher === undefined) throw new Error('encrypted frames were opened without a key');
   const bytes = cipher === undefined ? stored : opened(() => cipher.open(stored, place));
+  if (cipher !== undefined) for (const piece of stored) bufferPool.sent(piece);
   if (!compressed) return bytes;
   const [only, ...others] = bytes;
   try {

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
+import { bufferPool } from '../../../base/buffer_pool.ts';
 import { CodecFactory } from './codec_factory.ts';
 import type { Codec } from './codec.ts';
 import { CrateCodec } from './crate_codec.ts';
@@ -201,4 +202,25 @@ describe('blocks in pieces', () => {
       { numRuns: 100 },
     );
   });
+});
+
+it('computes the same parity in the memory of the pool, and leaves the stripe as it is', async () => {
+  const pooled = await CodecFactory.open((sizeBytes) => bufferPool.take(sizeBytes));
+  const shapes = fc.record({ data: fc.integer({ min: 1, max: 6 }), parity: fc.integer({ min: 1, max: 3 }) });
+  fc.assert(
+    fc.property(shapes, fc.integer({ min: 200_000, max: 900_000 }), (shape, sizeBytes) => {
+      const content = randomBytes(sizeBytes);
+      const stripe = bufferPool.take(sizeBytes).fill(content);
+      const length = Math.ceil(sizeBytes / shape.data);
+      const parityOf = (codecs: CodecFactory, bytes: Buffer): Buffer => {
+        const blocks = Array.from({ length: shape.data }, (_, i) => [
+          bytes.subarray(i * length, (i + 1) * length),
+        ]);
+        return Buffer.concat(codecs.codec(shape).encode(blocks, length));
+      };
+      expect(parityOf(pooled, stripe).equals(parityOf(factory, content))).toBe(true);
+      expect(stripe.equals(content)).toBe(true);
+    }),
+    { numRuns: 30 },
+  );
 });

@@ -1,5 +1,4 @@
 import { bufferPool } from '../../../base/buffer_pool.ts';
-import { unitBytes } from '../../../base/shared_memory.ts';
 import { makeRoom } from '../../../base/make_room.ts';
 import assert from 'node:assert/strict';
 
@@ -81,11 +80,11 @@ export class KernelCodec implements Codec {
     this.#memory = new Uint8Array(memory.buffer);
     const instance = new webAssembly.Instance(modules.own, { env: { memory } });
     this.#dot = instance.exports['dot'] as Dot;
-    if (bufferPool.sharedMemory === undefined) return;
+    const tables = bufferPool.takeShared(this.#encodeTables.length);
+    if (tables === undefined) return;
     const { exports } = new webAssembly.Instance(modules.shared, {
       env: { memory: bufferPool.sharedMemory },
     });
-    const tables = bufferPool.take(Math.max(unitBytes, this.#encodeTables.length));
     tables.set(this.#encodeTables);
     this.#inPlace = { dot: exports['dot'] as Dot, tables };
   }

@@ -2,6 +2,7 @@ import { ShardDamagedError, ShardNotFoundError } from '../../../shards/errors.ts
 import assert from 'node:assert/strict';
 
 import { UnavailableError } from '../../../s3db/errors.ts';
+import { bufferPool } from '../../../base/buffer_pool.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { ContentDamagedError, ContentMissingError } from '../../data_store.ts';
 import type { Codec, Pieces } from '../erasure/codec.ts';
@@ -40,6 +41,8 @@ interface Shard {
 interface Part extends StripePart {
   readonly number: number;
   readonly done: PromiseWithResolvers<Pieces>;
+  /** Bytes that were read but are not passed on: padding, parity and what is outside the range. */
+  readonly unused: Uint8Array[];
   resolved: boolean;
 }
 
@@ -65,7 +68,7 @@ export class WindowReader {
       const done = Promise.withResolvers<Pieces>();
       // Avoid an unhandled rejection if a part fails before anyone waits for it.
       done.promise.catch(() => undefined);
-      return { ...part, number, done, resolved: false };
+      return { ...part, number, done, unused: [], resolved: false };
     });
     this.#shards = options.nodes.map((node, index) => ({
       index,
@@ -80,8 +83,9 @@ export class WindowReader {
 
   /** Returns the requested content bytes of one stripe, in order. */
   async take(part: number): Promise<Pieces> {
-    const { done } = this.#part(part);
+    const { done, unused } = this.#part(part);
     const pieces = await done.promise;
+    for (const piece of unused.splice(0)) bufferPool.sent(piece);
     for (const shard of this.#shards) shard.cells[part] = undefined;
     return pieces;
   }
@@ -313,6 +317,8 @@ export class WindowReader {
       }
     }
     const rebuilt = codec.reconstruct(present, { wanted, lengthBytes });
+    bufferPool.lendAll(rebuilt);
+    for (const shard of have) if (!needs(part, shard.index)) part.unused.push(...cut(shard, part));
     const blocks: Pieces[] = [];
     for (let block = part.firstBlock; block <= part.lastBlock; block += 1) {
       const at = wanted.indexOf(block);
@@ -330,6 +336,8 @@ export class WindowReader {
       const from = Math.max(part.from - start, 0) - part.low;
       const to = Math.min(part.to - start, part.blockBytes) - part.low;
       content.push(...slicePieces(block, { from, to }));
+      part.unused.push(...slicePieces(block, { from: 0, to: from }));
+      part.unused.push(...slicePieces(block, { from: to, to: Infinity }));
     });
     part.resolved = true;
     part.done.resolve(content);

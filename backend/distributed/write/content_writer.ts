@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { hasCode } from '../../../base/files/system_errors.ts';
+import type { BufferPool } from '../../../base/buffer_pool.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { writeQuorum, type Codec, type Pieces } from '../erasure/codec.ts';
 import type { ShardNode, Timing } from '../ports.ts';
@@ -35,8 +36,8 @@ interface ContentWriterOptions {
   readonly logger: Logger;
   /** Called as soon as the write can no longer succeed. */
   readonly onFail: (error: Error) => void;
-  /** Called with memory of stripes that no node will read again. */
-  readonly onUnused: (memory: ArrayBufferLike) => void;
+  /** Gets back the memory of stripes that no node will read again. */
+  readonly pool: BufferPool;
 }
 
 /**
@@ -222,9 +223,11 @@ export class ContentWriter {
       this.#memory = undefined;
     }
     this.#replay?.push(blocks);
-    if (this.#memory === undefined) return;
     // Only the first piece of a block is pooled memory. Padding zeros are a separate piece after it.
-    for (const [first] of blocks) if (first !== undefined) this.#memory.add(first.buffer);
+    const pooled = blocks.flatMap((block) => block.slice(0, 1));
+    // A block that is not kept has only one reader, which returns it.
+    if (this.#memory === undefined) this.#options.pool.lendAll(pooled);
+    else for (const { buffer } of pooled) this.#memory.add(buffer);
   }
 
   /** Updates how much memory this write uses: all blocks if they are kept, otherwise those that nodes haven't read. */
@@ -247,7 +250,7 @@ export class ContentWriter {
    */
   #recycle(): void {
     if (this.#memory === undefined || this.#attempts.some((attempt) => attempt.phase !== 'stored')) return;
-    for (const memory of this.#memory) this.#options.onUnused(memory);
+    for (const memory of this.#memory) this.#options.pool.give(memory);
     this.#memory = undefined;
   }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 
 import type { Clock } from '../../../base/clock.ts';
 import type { Pieces } from '../erasure/codec.ts';
+import { piecesLength } from '../erasure/pieces.ts';
 import type { ShardNode } from '../ports.ts';
 
 /** Options for one attempt to store a shard. */
@@ -32,6 +33,7 @@ export class ShardPut {
   readonly #queue: { readonly pieces: Pieces; next: number }[] = [];
   #phase: 'running' | 'stored' | 'failed' = 'running';
   #error: unknown;
+  #pushedBytes = 0;
   #ended = false;
   /** Whether the node got all blocks. From then on it may have stored the shard, even if it never answers. */
   #drained = false;
@@ -79,6 +81,7 @@ export class ShardPut {
     if (block.length === 0) return;
     // The node was waiting for data, so its time limit starts now.
     if (this.#puller !== undefined) this.#progressMs = this.#options.clock.monotonicMs();
+    this.#pushedBytes += piecesLength(block);
     this.#queue.push({ pieces: block, next: 0 });
     this.#feed();
   }
@@ -116,15 +119,18 @@ export class ShardPut {
     const { node, storage = node.storage, contentId, index, epoch, blockSizeBytes } = this.#options;
     // Don't start before the constructor has returned: the caller must have the attempt before it can fail.
     await Promise.resolve();
+    let storedBytes: number;
     try {
       const { signal } = this.#call;
-      await storage.put({ contentId, index }, { epoch, blockSizeBytes }, this.#body(), signal);
+      const stat = await storage.put({ contentId, index }, { epoch, blockSizeBytes }, this.#body(), signal);
+      storedBytes = stat.sizeBytes;
     } catch (error) {
       if (this.#phase === 'running') this.#fail(error);
       return this.#drained;
     }
     if (this.#phase === 'running') {
-      if (this.#drained) this.#phase = 'stored';
+      // A block that went back to the pool too early is empty, and would shorten the shard without an error.
+      if (this.#drained && storedBytes === this.#pushedBytes) this.#phase = 'stored';
       else
         this.#fail(new Error(`node ${node.id} reported success for a shard that it had not read completely`));
       this.#options.onChange();

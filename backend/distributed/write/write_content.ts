@@ -136,7 +136,8 @@ async function* cutIntoStripes(
     for (;;) {
       const result = await interruptible.wait(iterator.next());
       if (result.done === true) break;
-      yield* cutter.push(result.value);
+      // `yield*` would cost several promises for each chunk, although few complete a stripe.
+      for (const stripe of cutter.push(result.value)) yield stripe;
     }
     ended = true;
     const last = cutter.finish();
@@ -170,9 +171,7 @@ async function beginUpload(options: ContentWriteOptions, interruptible: Interrup
         onFail: (error) => {
           interruptible.interrupt(error);
         },
-        onUnused: (memory) => {
-          pool.give(memory);
-        },
+        pool,
       });
       return { use, writer };
     } catch (error) {

@@ -1,3 +1,4 @@
+import { bufferPool } from '../../../base/buffer_pool.ts';
 import { given } from '../../../base/given.ts';
 import { createHmac } from 'node:crypto';
 import type { ChecksumAlgorithm, IncomingBody } from '../../backend.ts';
@@ -139,8 +140,10 @@ class BodyCheck {
       if (announcedBytes !== undefined && sizeBytes > announcedBytes) refuseIncomplete();
       this.#md5.update(piece);
       for (const summer of this.#summers) summer.update(piece);
-      await this.#md5.yieldToOthers();
+      const others = this.#md5.yieldToOthers();
+      if (others !== undefined) await others;
       yield piece;
+      bufferPool.sent(piece);
     }
     if (announcedBytes !== undefined && sizeBytes !== announcedBytes) refuseIncomplete();
     const content = {

@@ -11,8 +11,8 @@ const allowedBytes = 96 * mebibyte;
 /** Returns the growth of heap and buffers while `work` runs. Only referenced memory can make it reach the limit. */
 async function growthOf(work: (look: () => void) => Promise<void>): Promise<number> {
   const held = (): number => {
-    const { heapUsed, arrayBuffers } = process.memoryUsage();
-    return heapUsed + arrayBuffers;
+    const { heapUsed, external } = process.memoryUsage();
+    return heapUsed + external;
   };
   collectGarbage();
   const before = held();
