@@ -41,7 +41,7 @@ export class AlignedMemory {
       return { piece, at, keptBytes };
     });
     const pooled = bufferPool.takeShared(copiedBytes);
-    const copy = pooled ?? this.#takeOwn(copiedBytes);
+    const copy = pooled ?? this.take(copiedBytes);
     const aligned: Uint8Array[] = [];
     let listedBytes = 0;
     for (const { piece, at, keptBytes } of parts) {
@@ -55,7 +55,8 @@ export class AlignedMemory {
     if (pooled !== undefined) bufferPool.give(pooled.buffer);
   }
 
-  #takeOwn(sizeBytes: number): Buffer {
+  /** Returns aligned memory outside the pool with undefined content, which is valid until the next call. */
+  take(sizeBytes: number): Buffer {
     let memory = this.#last?.deref();
     if (memory === undefined || memory.byteLength < sizeBytes) {
       // Only the memory of WebAssembly is certain to begin at a page boundary.

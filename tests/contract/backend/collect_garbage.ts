@@ -6,5 +6,10 @@ export const collectGarbage = exposeGarbageCollection();
 
 function exposeGarbageCollection(): () => void {
   setFlagsFromString('--expose-gc');
-  return runInNewContext('gc') as () => void;
+  const gc = runInNewContext('gc') as () => void;
+  return () => {
+    gc();
+    // Buffers are freed in the background, and the next collection waits for that.
+    gc();
+  };
 }
