@@ -1,8 +1,10 @@
 import { readdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { bufferPool } from '../../base/buffer_pool.ts';
 import { unobserved, type DiskObserver } from '../../base/files/disk_observer.ts';
 import type { File } from '../../base/files/file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
+import { native } from '../../base/native.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { openLineageFile } from './open_lineage_file.ts';
 import type { Operation } from '../../s3db/database.ts';
@@ -19,7 +21,15 @@ import {
 import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
 import { OwnedStream } from '../../base/owned_stream.ts';
 import { inlineId, rangeWithin, readInline, writeInline } from '../distributed/inline_content.ts';
-import { defaultBlockBytes, readBlocks, writeBlocks, type BlockFileShape } from './block_file.ts';
+import {
+  defaultBlockBytes,
+  readBlocks,
+  storedRange,
+  verifyBlocks,
+  writeBlocks,
+  type BlockFileShape,
+  type BlockRead,
+} from './block_file.ts';
 import { fanDirectories, prepareDirectory, type ContentDirectory } from './content_directory.ts';
 import type { DiskSpace } from './disk_space.ts';
 import { DiskStatus } from './disk_status.ts';
@@ -29,6 +39,8 @@ import { hasCode, isNoDescriptor, isNoSpace } from '../../base/files/system_erro
 type LineageFile = Awaited<ReturnType<typeof openLineageFile>>;
 
 const contentIdBytes = 32;
+/** Maximum size of a read that is tried without the thread pool. Other requests wait while it copies. */
+const maxCachedReadBytes = 512 * 1024;
 
 /** Information in the name of a content file. */
 export interface StoredContent {
@@ -131,9 +143,23 @@ export class ContentFiles implements DataStore {
     if (inline !== undefined) return inline;
     const place = decodePlace(locator);
     const read = { file: place, range: rangeWithin(place.sizeBytes, range), signal, disk: this.#disk };
+    const cached = this.#readCached(place, read);
+    if (cached !== undefined) return cached;
     const file = await this.#openForReading(place);
     const blocks = readBlocks((target, position) => file.read(target, position), read);
     return new OwnedStream(blocks, () => file.close());
+  }
+
+  /** Reads a short range at once. Returns undefined unless all of it is in the page cache. */
+  #readCached(place: Place, read: BlockRead): AsyncIterable<Uint8Array> | undefined {
+    const { offset: position, lengthBytes } = storedRange(read);
+    if (native === undefined || !this.directory.isLocal || lengthBytes > maxCachedReadBytes) return undefined;
+    const bytes = bufferPool.take(lengthBytes);
+    if (native.readCachedFile(pathOf(this.directory, place), bytes, position)) {
+      return verifyBlocks({ bytes, position }, read);
+    }
+    bufferPool.give(bytes.buffer);
+    return undefined;
   }
 
   isInline(locator: Locator): boolean {

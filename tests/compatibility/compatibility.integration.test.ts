@@ -59,89 +59,95 @@ class OpenedStore<T extends ExpectedStore> {
 }
 
 describe.each(await readdir(archives))('a store of format version %s', (version) => {
-  describe.each(['filesystem', 'distributed'])('with the %s backend', (name) => {
-    let store: OpenedStore<CleanStore>;
-    const hasRemote = Number(version) >= 3;
-    const connectRemote = async () =>
-      hasRemote && store.running.admin('PATCH', '/remotes/self', ownRemote(store.running));
-    beforeAll(async () => {
-      store = await OpenedStore.open(join(version, `${name}.tar.zst`));
-      await connectRemote();
-      return () => store.close();
-    });
+  // Version 4 changed only the filesystem backend.
+  const hasCluster = version !== '4';
+  describe.each(hasCluster ? ['filesystem', 'distributed'] : ['filesystem'])(
+    'with the %s backend',
+    (name) => {
+      let store: OpenedStore<CleanStore>;
+      const hasRemote = Number(version) >= 3;
+      const connectRemote = async () =>
+        hasRemote && store.running.admin('PATCH', '/remotes/self', ownRemote(store.running));
+      beforeAll(async () => {
+        store = await OpenedStore.open(join(version, `${name}.tar.zst`));
+        await connectRemote();
+        return () => store.close();
+      });
 
-    it('opens with every object, version, upload, bucket, user and quota as they were', async () => {
-      const { seen: expected, users, quota } = store.expected;
-      const seen = await observe(store.running);
-      const versions = new Map(seen.versions.map((found) => [nameOf(found), found]));
-      for (const wanted of expected.versions)
-        expect(versions.get(nameOf(wanted)), nameOf(wanted)).toMatchObject(wanted);
-      expect(seen.versions.map(nameOf)).toEqual(expected.versions.map(nameOf));
-      for (const [bucket, wanted] of Object.entries(expected.buckets))
-        expect(seen.buckets[bucket], bucket).toMatchObject(wanted);
-      expect(Object.keys(seen.buckets)).toEqual(Object.keys(expected.buckets));
-      expect(await store.running.admin('GET', '/users')).toMatchObject(users as object);
-      expect(await store.running.admin('GET', quotaPath)).toMatchObject(quota as object);
-      for (const [path, answer] of Object.entries(store.expected.answers ?? {}))
-        await expect.poll(() => store.running.admin('GET', path)).toMatchObject(answer);
-    });
+      it('opens with every object, version, upload, bucket, user and quota as they were', async () => {
+        const { seen: expected, users, quota } = store.expected;
+        const seen = await observe(store.running);
+        const versions = new Map(seen.versions.map((found) => [nameOf(found), found]));
+        for (const wanted of expected.versions)
+          expect(versions.get(nameOf(wanted)), nameOf(wanted)).toMatchObject(wanted);
+        expect(seen.versions.map(nameOf)).toEqual(expected.versions.map(nameOf));
+        for (const [bucket, wanted] of Object.entries(expected.buckets))
+          expect(seen.buckets[bucket], bucket).toMatchObject(wanted);
+        expect(Object.keys(seen.buckets)).toEqual(Object.keys(expected.buckets));
+        expect(await store.running.admin('GET', '/users')).toMatchObject(users as object);
+        expect(await store.running.admin('GET', quotaPath)).toMatchObject(quota as object);
+        for (const [path, answer] of Object.entries(store.expected.answers ?? {}))
+          await expect.poll(() => store.running.admin('GET', path)).toMatchObject(answer);
+      });
 
-    it('keeps what a key made at run time may do, and what is locked', async () => {
-      const { running, expected } = store;
-      for (const keys of [expected.reader, expected.serviceKey].filter((pair) => pair !== undefined)) {
-        const read = async (bucket: string, key: string): Promise<number> =>
-          (await running.call({ method: 'GET', bucket, key }, keys)).status;
-        expect(await read('plain', 'headers')).toBe(200);
-        expect(await read('versions', 'document')).toBe(403);
-      }
-      const locked = expected.seen.versions.filter(({ bucket }) => bucket === 'locked');
-      expect(locked.length).toBeGreaterThan(0);
-      for (const { bucket, key, versionId } of locked) {
-        const deletion = await running.call({ method: 'DELETE', bucket, key, query: { versionId } });
-        expect(deletion.status, key).toBe(403);
-      }
-    });
+      it('keeps what a key made at run time may do, and what is locked', async () => {
+        const { running, expected } = store;
+        for (const keys of [expected.reader, expected.serviceKey].filter((pair) => pair !== undefined)) {
+          const read = async (bucket: string, key: string): Promise<number> =>
+            (await running.call({ method: 'GET', bucket, key }, keys)).status;
+          expect(await read('plain', 'headers')).toBe(200);
+          expect(await read('versions', 'document')).toBe(403);
+        }
+        const locked = expected.seen.versions.filter(({ bucket }) => bucket === 'locked');
+        expect(locked.length).toBeGreaterThan(0);
+        for (const { bucket, key, versionId } of locked) {
+          const deletion = await running.call({ method: 'DELETE', bucket, key, query: { versionId } });
+          expect(deletion.status, key).toBe(403);
+        }
+      });
 
-    it('takes writes, overwrites, deletions and the rest of an upload, and holds them after a restart', async () => {
-      const contents = contentsOf(store.expected.seen);
-      const writer = new Writer(store.running, contents);
-      await writer.bucket('later');
-      await writer.put({ bucket: 'later', key: 'new' }, text('later', 300_000));
-      await writer.put({ bucket: 'plain', key: 'stripes' }, 'overwritten');
-      await writer.put({ bucket: 'sealed', key: 'at rest/text' }, noise('overwritten', 200_000));
-      await writer.remove({ bucket: 'plain', key: 'noise' });
-      await writer.put({ bucket: 'versions', key: 'document' }, 'a later version');
-      await writer.remove({ bucket: 'versions', key: 'restored' });
-      for (const bucket of ['uploads', 'sealed']) {
-        const upload = store.expected.seen.buckets[bucket]?.uploads.find(({ key }) => key === 'unfinished');
-        const { key, uploadId } = upload!;
-        const last = Buffer.from('the last part, by a later version');
-        await writer.part({ bucket, key }, { uploadId, number: unfinishedParts.length + 1 }, last);
-        await writer.complete({ bucket, key }, uploadId, Buffer.concat([...unfinishedParts, last]));
-      }
-      const seen = await observe(store.running);
-      expect(contentsOf(seen)).toEqual(contents);
-      await store.restart();
-      await connectRemote();
-      expect(await observe(store.running)).toEqual(seen);
-    });
+      it('takes writes, overwrites, deletions and the rest of an upload, and holds them after a restart', async () => {
+        const contents = contentsOf(store.expected.seen);
+        const writer = new Writer(store.running, contents);
+        await writer.bucket('later');
+        await writer.put({ bucket: 'later', key: 'new' }, text('later', 300_000));
+        await writer.put({ bucket: 'plain', key: 'stripes' }, 'overwritten');
+        await writer.put({ bucket: 'sealed', key: 'at rest/text' }, noise('overwritten', 200_000));
+        await writer.remove({ bucket: 'plain', key: 'noise' });
+        await writer.put({ bucket: 'versions', key: 'document' }, 'a later version');
+        await writer.remove({ bucket: 'versions', key: 'restored' });
+        for (const bucket of ['uploads', 'sealed']) {
+          const upload = store.expected.seen.buckets[bucket]?.uploads.find(({ key }) => key === 'unfinished');
+          const { key, uploadId } = upload!;
+          const last = Buffer.from('the last part, by a later version');
+          await writer.part({ bucket, key }, { uploadId, number: unfinishedParts.length + 1 }, last);
+          await writer.complete({ bucket, key }, uploadId, Buffer.concat([...unfinishedParts, last]));
+        }
+        const seen = await observe(store.running);
+        expect(contentsOf(seen)).toEqual(contents);
+        await store.restart();
+        await connectRemote();
+        expect(await observe(store.running)).toEqual(seen);
+      });
 
-    if (!hasRemote) return;
-    it('replicates what was queued, and recalls its tier', async () => {
-      const { running } = store;
-      await running.admin('POST', '/jobs/replication/resume');
-      await running.admin('POST', '/tiers/COLD/recall');
-      await expect
-        .poll(() => running.call({ method: 'GET', ...pendingObject, bucket: 'replicas' }))
-        .toMatchObject({ status: 200 });
-      await expect
-        .poll(() => running.admin('GET', '/tiers'))
-        .toMatchObject({ tiers: [{ state: 'recalled' }] });
-      const { body } = await running.send({ method: 'GET', bucket: 'tiered', key: 'cold' });
-      expect(body).toEqual(text('cold', 5000));
-    });
-  });
+      if (!hasRemote) return;
+      it('replicates what was queued, and recalls its tier', async () => {
+        const { running } = store;
+        await running.admin('POST', '/jobs/replication/resume');
+        await running.admin('POST', '/tiers/COLD/recall');
+        await expect
+          .poll(() => running.call({ method: 'GET', ...pendingObject, bucket: 'replicas' }))
+          .toMatchObject({ status: 200 });
+        await expect
+          .poll(() => running.admin('GET', '/tiers'))
+          .toMatchObject({ tiers: [{ state: 'recalled' }] });
+        const { body } = await running.send({ method: 'GET', bucket: 'tiered', key: 'cold' });
+        expect(body).toEqual(text('cold', 5000));
+      });
+    },
+  );
 
+  if (!hasCluster) return;
   describe('that was ended by kill -9 under load', () => {
     let store: OpenedStore<KilledStore>;
     beforeAll(async () => {
