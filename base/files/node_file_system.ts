@@ -2,6 +2,7 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { DirectoryLockedError } from '../level/lock_holder.ts';
 import { destroyLevel, holdLevelLock, isLevelFull } from '../level/level_store.ts';
+import { native } from '../native.ts';
 import { freeSpaceOf } from './free_space.ts';
 import type { DirectoryLock, File, FileSystem } from './file_system.ts';
 import { createDirectories } from './create_directories.ts';
@@ -112,9 +113,16 @@ interface DirectWrites {
   readonly onImpossible: ((error: unknown) => void) | undefined;
 }
 
+/** Up to this size, copying cached bytes costs this thread less than handing the read to the thread pool. */
+const maxCachedReadBytes = 256 * 1024;
+/** One read of so many goes to the thread pool anyway, or a scan of a cached file would never let the event loop turn. */
+const cachedReadsInARow = 64;
+let smallReads = 0;
+
 class NodeFile implements File {
   readonly #name: string;
   readonly #descriptor: number;
+  #keepsAccessTime: boolean | undefined;
   /** Second descriptor of the same file, with O_DSYNC. Opened on first use. */
   #synced: Promise<number> | undefined;
   /** Third descriptor, with O_DIRECT too. Opened on first use. */
@@ -129,6 +137,7 @@ class NodeFile implements File {
   }
 
   async read(target: Uint8Array, position: number): Promise<number> {
+    if (this.#readCached(target, position)) return target.length;
     let filled = 0;
     while (filled < target.length) {
       const count = await this.#readOnce(filled === 0 ? target : target.subarray(filled), position + filled);
@@ -215,6 +224,13 @@ class NodeFile implements File {
         await closeDescriptor(descriptor).catch((error: unknown) => errors.push(error));
     }
     if (errors.length > 0) throw errors[0];
+  }
+
+  #readCached(target: Uint8Array, position: number): boolean {
+    if (native === undefined || target.length > maxCachedReadBytes || ++smallReads % cachedReadsInARow === 0)
+      return false;
+    this.#keepsAccessTime ??= native.keepAccessTime(this.#descriptor);
+    return this.#keepsAccessTime && native.readCached(this.#descriptor, target, position);
   }
 
   #readOnce(target: Uint8Array, position: number): Promise<number> {
