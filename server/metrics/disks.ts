@@ -1,7 +1,8 @@
-import { Counter, Histogram, type Registry } from 'prom-client';
+import { Counter, type Registry } from 'prom-client';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { diskOf, type Disk } from '../../base/files/free_space.ts';
 import { readGauge, type Sample } from './instruments.ts';
+import { QuickHistogram } from './quick_histogram.ts';
 import { sharedReading } from './reading.ts';
 
 /** From a read in the page cache to a disk that hangs. */
@@ -10,19 +11,18 @@ const latencyBuckets = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.0
 /** Metrics of the directories in which this process stores data. Their names come from the config. */
 export class DiskMeters {
   readonly #spaces = new Map<string, () => Promise<Disk | undefined>>();
-  readonly #seconds: Histogram;
+  readonly #seconds: QuickHistogram;
   readonly #errors: Counter;
   readonly #damage: Counter;
 
   constructor(registry: Registry) {
     const registers = [registry];
     const labelNames = ['disk', 'operation'];
-    this.#seconds = new Histogram({
+    this.#seconds = new QuickHistogram(registry, {
       name: 's3d_disk_operation_seconds',
       help: 'Time of a read, write or sync (fsync, or a write that is durable at once), with the wait for a thread',
       labelNames,
       buckets: latencyBuckets,
-      registers,
     });
     this.#errors = new Counter({
       name: 's3d_disk_errors_total',
@@ -66,6 +66,11 @@ export class DiskMeters {
       write: { disk, operation: 'write' },
       sync: { disk, operation: 'sync' },
     };
+    const observe = {
+      read: this.#seconds.observer(labels.read),
+      write: this.#seconds.observer(labels.write),
+      sync: this.#seconds.observer(labels.sync),
+    };
     // Prometheus sees the first error as an increase only if the series was there before.
     for (const ofOperation of Object.values(labels)) this.#errors.inc(ofOperation, 0);
     this.#damage.inc({ disk }, 0);
@@ -78,7 +83,7 @@ export class DiskMeters {
           this.#errors.inc(labels[operation]);
           throw error;
         } finally {
-          this.#seconds.observe(labels[operation], (performance.now() - startMs) / 1000);
+          observe[operation]((performance.now() - startMs) / 1000);
         }
       },
       foundDamage: () => this.#damage.inc({ disk }),

@@ -7,6 +7,8 @@ const maxWriteBytes = 64 * 1024;
 const maxSharedWriteBytes = 4096;
 /** Pause after an error, such as a full disk or a pipe that nobody reads. */
 const retryMs = 200;
+/** Pause after a write, in which further lines gather. A write costs more CPU time than the line of a request. */
+const gatherMs = 10;
 /** Maximum time for writing what is queued when the process ends. */
 const flushMs = 500;
 
@@ -92,7 +94,8 @@ export class LogWriter {
       this.#isUnderWay = false;
       if (error === null) {
         this.#rest = this.#rest.subarray(written);
-        this.#writeNext();
+        if (this.#rest.length > 0 || this.#queuedBytes >= this.#maxWriteBytes) this.#writeNext();
+        else setTimeout(() => this.#writeNext(), gatherMs);
       } else setTimeout(() => this.#writeNext(), retryMs).unref();
     });
   }

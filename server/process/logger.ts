@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/logger.ts';
+import { rememberLast } from '../../base/remember_last.ts';
 import { isMainThread, threadId } from 'node:worker_threads';
 import { pino } from 'pino';
 import type { LogLevel } from '../config/flags.ts';
@@ -16,6 +17,8 @@ const secretFields = [
   'headers.authorization',
 ];
 
+const timeField = rememberLast((ms: number) => `,"time":"${new Date(ms).toISOString()}"`);
+
 /**
  * Opens a logger that writes JSON lines to stderr. Stdout is for output that users or scripts wait for, such as `s3d
  * ready ...`.
@@ -31,7 +34,7 @@ export function openLogger(
     {
       level,
       base: isMainThread ? null : { thread: threadId },
-      timestamp: () => `,"time":"${new Date().toISOString()}"`,
+      timestamp: () => timeField(Date.now()),
       formatters: { level: (label) => ({ level: label }) },
       redact: { paths: secretFields, censor: '[secret]' },
     },
