@@ -1,5 +1,5 @@
 import { makeRoom } from '../base/make_room.ts';
-import { createHmac, createSecretKey, hash, type KeyObject, timingSafeEqual } from 'node:crypto';
+import { createHmac, hash, timingSafeEqual } from 'node:crypto';
 import type { Credential } from './credentials.ts';
 
 /** The only supported signature algorithm. */
@@ -21,8 +21,8 @@ export function scopeText(scope: SigningScope): string {
   return `${scope.date}/${scope.region}/${scope.service}/aws4_request`;
 }
 
-/** Key that signs the requests of one scope. An HMAC begins faster with a `KeyObject` than with bytes. */
-export type SigningKey = KeyObject | Uint8Array;
+/** Key that signs the requests of one scope: 32 bytes. */
+export type SigningKey = Uint8Array;
 
 function hmac(key: Uint8Array | string, text: string): Buffer {
   return createHmac('sha256', key).update(text, 'utf8').digest();
@@ -46,7 +46,7 @@ const maxKeysPerCredential = 16;
  * Cache of signing keys by credential object. When a credential is replaced or removed, its keys are dropped with the
  * object. So a signing key of an old secret is never used for the new one.
  */
-const derivedKeys = new WeakMap<object, Map<string, KeyObject>>();
+const derivedKeys = new WeakMap<object, Map<string, SigningKey>>();
 
 /** Returns the signing key of a credential for a scope, from the cache if possible. */
 export function signingKeyFor(
@@ -61,7 +61,7 @@ export function signingKeyFor(
   const name = scopeText(scope);
   const known = keys.get(name);
   if (known !== undefined) return known;
-  const key = createSecretKey(deriveSigningKey(credential.secretAccessKey, scope));
+  const key = deriveSigningKey(credential.secretAccessKey, scope);
   makeRoom(keys, maxKeysPerCredential);
   keys.set(name, key);
   return key;
@@ -72,9 +72,26 @@ export function sha256Hex(data: string | Uint8Array): string {
   return hash('sha256', data, 'hex');
 }
 
-/** Returns the signature of a text in lower-case hex. */
+const blockBytes = 64;
+const innerInput = Buffer.alloc(2048);
+const outerInput = Buffer.alloc(blockBytes + 32);
+
+/**
+ * Returns the signature of a text in lower-case hex. For a short text, it does the two hashes of RFC 2104 itself: the
+ * native object behind `createHmac` costs more to make and to collect than both.
+ */
 export function signHex(signingKey: SigningKey, text: string): string {
-  return createHmac('sha256', signingKey).update(text, 'utf8').digest('hex');
+  // A UTF-16 code unit has at most three bytes in UTF-8.
+  if (blockBytes + 3 * text.length > innerInput.length || signingKey.length > blockBytes)
+    return hmac(signingKey, text).toString('hex');
+  for (let at = 0; at < blockBytes; at += 1) {
+    const byte = signingKey[at] ?? 0;
+    innerInput[at] = byte ^ 0x36;
+    outerInput[at] = byte ^ 0x5c;
+  }
+  const end = blockBytes + innerInput.write(text, blockBytes);
+  outerInput.write(sha256Hex(innerInput.subarray(0, end)), blockBytes, 'hex');
+  return sha256Hex(outerInput);
 }
 
 /** Compares two texts in a time that depends only on their lengths. */

@@ -13,7 +13,7 @@ import { Query } from './http/query.ts';
 import { defaultLimits, type S3Limits } from './limits.ts';
 import { defaultRequestLog, type RequestLogSettings } from './log_settings.ts';
 import { Answerer } from './middleware/answer.ts';
-import { authentication } from './middleware/authentication.ts';
+import { identifyCaller } from './middleware/authentication.ts';
 import { crossOrigin } from './middleware/cors.ts';
 import { beginExchange } from './middleware/exchange.ts';
 import { inFlightLimit } from './middleware/in_flight_limit.ts';
@@ -111,13 +111,17 @@ export function createS3App(options: S3AppOptions): S3App {
   // Object keys may contain any characters, so Hono's path matching isn't used: every request takes the same route.
   const app = new Hono<S3Env>({ getPath: () => '/' });
   app.use(beginExchange({ services, requestId: options.requestId }));
-  app.use(findResource(options));
-  app.use(minioApi({ backend: options.backend, health: options.health, answerer }));
-  app.use(crossOrigin(services));
-  app.use(authentication(services));
-  app.use(inFlightLimit({ max: services.limits.maxInFlight }));
+  const answerForMinio = minioApi({ backend: options.backend, health: options.health, answerer });
+  const limitInFlight = inFlightLimit({ max: services.limits.maxInFlight });
+  // The steps are plain calls, because each of Hono's middlewares costs a request several promises.
   app.all('/', async (c) => {
     const exchange = c.get('exchange');
+    findResource(exchange, c.env, options);
+    const answered = await answerForMinio(c);
+    if (answered !== undefined) return answered;
+    await crossOrigin(exchange, services);
+    await identifyCaller(exchange, c.env, services);
+    limitInFlight(exchange);
     if (exchange.isQueryCall === true && options.queryApi !== undefined) {
       return answerer.answer(c, await answerQueryCall(exchange, options.queryApi, c.env));
     }

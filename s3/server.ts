@@ -9,7 +9,6 @@ import { createServer as createHttpsServer, type Server as HttpsServer } from 'n
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { getRequestListener, type HttpBindings } from '@hono/node-server';
-import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { S3App } from './app.ts';
 import { errorElement } from './error_reply.ts';
 import { errorTable, S3Error } from './errors.ts';
@@ -91,6 +90,9 @@ const idleCheckMs = 100;
 /** Time that a client has to read the answer to a rejected request before its connection is closed. */
 const lingerMs = 2000;
 
+/** The app reads a request from `incoming`. If Hono saw a HEAD, it would make a Response that nobody sends. */
+const placeholder = { method: 'GET' } as Request;
+
 /** Serves the app over HTTP/1.1, with or without TLS. Resolves when the server listens. */
 export async function serveS3(options: ServeS3Options): Promise<S3Server> {
   const limits = { ...defaultServerLimits, ...options.limits };
@@ -102,7 +104,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
   const waiting = new WeakSet<IncomingMessage>();
   const targets = new WeakMap<IncomingMessage, string>();
   const listener = getRequestListener(
-    async (request, env) => {
+    (_request, env) => {
       const { incoming, outgoing } = env as HttpBindings;
       const bindings: S3Env['Bindings'] = {
         incoming,
@@ -111,10 +113,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
         expectsContinue: waiting.has(incoming),
         draining: () => draining,
       };
-      const response = await options.app.fetch(request, bindings);
-      // Hono copies the answer to a HEAD. If other code in the process let the adapter replace the global Response, the
-      // copy no longer shows that the answer was already sent.
-      return outgoing.headersSent || outgoing.destroyed ? RESPONSE_ALREADY_SENT : response;
+      return options.app.fetch(placeholder, bindings);
     },
     {
       hostname: 'localhost',

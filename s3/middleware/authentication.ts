@@ -1,4 +1,3 @@
-import type { MiddlewareHandler } from 'hono';
 import { authenticate, authenticateCurrent, type AuthenticateOptions } from '../../auth/authenticate.ts';
 import type { Authenticated } from '../../auth/request.ts';
 import { given } from '../../base/given.ts';
@@ -9,52 +8,51 @@ import type { Query } from '../http/query.ts';
 type AuthenticationOptions = Pick<Services, 'credentials' | 'region' | 'clock' | 'olderSignatures'>;
 
 /** Identifies the caller. Permissions are checked later, when the bucket is known. */
-export function authentication(options: AuthenticationOptions): MiddlewareHandler<S3Env> {
-  return async function authenticateRequest(c, next) {
-    const exchange = c.get('exchange');
-    // The signature of such a call covers its body, so the Query protocol checks it.
-    if (exchange.isQueryCall === true) return next();
-    const { translated } = c.env;
-    if (translated !== undefined) {
-      exchange.caller = translated.caller;
-      exchange.payload = translated.payload;
-      return next();
+export async function identifyCaller(
+  exchange: Exchange,
+  { translated }: S3Env['Bindings'],
+  options: AuthenticationOptions,
+): Promise<void> {
+  // The signature of such a call covers its body, so the Query protocol checks it.
+  if (exchange.isQueryCall === true) return;
+  if (translated !== undefined) {
+    exchange.caller = translated.caller;
+    exchange.payload = translated.payload;
+    return;
+  }
+  if (exchange.method === 'OPTIONS' || exchange.resource?.website === true) {
+    // Browsers send preflight requests without credentials, even for a URL that is presigned for another method.
+    // Websites are always read anonymously.
+    exchange.caller = { kind: 'anonymous' };
+    exchange.payload = { kind: 'unsigned' };
+    return;
+  }
+  const authenticated = await (changesAccess(exchange) ? authenticateCurrent : authenticate)(
+    {
+      method: exchange.method,
+      rawPath: exchange.target.rawPath,
+      rawQuery: exchange.target.rawQuery,
+      headers: exchange.headers.map,
+    },
+    {
+      credentials: options.credentials,
+      nowMs: options.clock(),
+      region: options.region,
+      anyRegion: asksForRegion(exchange),
+      service: 's3',
+      older: olderOptions(exchange, options.olderSignatures),
+    },
+  );
+  exchange.payload = authenticated.payload;
+  exchange.caller = callerOf(authenticated);
+  if (authenticated.kind === 'signed' && authenticated.presigned && exchange.query !== undefined) {
+    exchange.headers = exchange.headers.withDefaults(hoistedHeaders(exchange.query, authenticated.version));
+    // A hash that the signer didn't choose is verified, but doesn't meet the conditions of a policy.
+    const hash = 'x-amz-content-sha256';
+    if (exchange.query.get('X-Amz-SignedHeaders')?.split(';').includes(hash) === false) {
+      exchange.headers = exchange.headers.without([hash]);
     }
-    if (exchange.method === 'OPTIONS' || exchange.resource?.website === true) {
-      // Browsers send preflight requests without credentials, even for a URL that is presigned for another method.
-      // Websites are always read anonymously.
-      exchange.caller = { kind: 'anonymous' };
-      exchange.payload = { kind: 'unsigned' };
-      return next();
-    }
-    const authenticated = await (changesAccess(exchange) ? authenticateCurrent : authenticate)(
-      {
-        method: exchange.method,
-        rawPath: exchange.target.rawPath,
-        rawQuery: exchange.target.rawQuery,
-        headers: exchange.headers.map,
-      },
-      {
-        credentials: options.credentials,
-        nowMs: options.clock(),
-        region: options.region,
-        anyRegion: asksForRegion(exchange),
-        service: 's3',
-        older: olderOptions(exchange, options.olderSignatures),
-      },
-    );
-    exchange.payload = authenticated.payload;
-    exchange.caller = callerOf(authenticated);
-    if (authenticated.kind === 'signed' && authenticated.presigned && exchange.query !== undefined) {
-      exchange.headers = exchange.headers.withDefaults(hoistedHeaders(exchange.query, authenticated.version));
-      // A hash that the signer didn't choose is verified, but doesn't meet the conditions of a policy.
-      const hash = 'x-amz-content-sha256';
-      if (exchange.query.get('X-Amz-SignedHeaders')?.split(';').includes(hash) === false) {
-        exchange.headers = exchange.headers.without([hash]);
-      }
-    }
-    await next();
-  };
+  }
 }
 
 export function callerOf(authenticated: Authenticated): Caller {

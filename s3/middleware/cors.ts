@@ -1,9 +1,8 @@
-import type { MiddlewareHandler } from 'hono';
 import type { Backend } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { crossOriginRequest } from '../cors/request.ts';
 import type { CorsRules } from '../cors/rules.ts';
-import type { S3Env } from '../exchange.ts';
+import type { Exchange } from '../exchange.ts';
 
 interface CorsOptions {
   readonly backend: Pick<Backend, 'headBucket'>;
@@ -14,25 +13,13 @@ interface CorsOptions {
  * Adds the CORS headers that let a browser show the answer to a page of another origin. Errors get them too, so that
  * the page can tell its user why the request failed.
  */
-export function crossOrigin(options: CorsOptions): MiddlewareHandler<S3Env> {
-  return async function cors(c, next) {
-    const exchange = c.get('exchange');
-    const { resource, headers, method } = exchange;
-    const asked = crossOriginRequest(headers, method);
-    if (
-      asked !== undefined &&
-      resource !== undefined &&
-      resource.level !== 'service' &&
-      method !== 'OPTIONS'
-    ) {
-      const setting = await corsSetting(options.backend, {
-        bucket: resource.bucket,
-        signal: exchange.signal,
-      });
-      if (setting !== undefined) exchange.answerHeaders = options.cors.answer(setting, asked) ?? {};
-    }
-    await next();
-  };
+export async function crossOrigin(exchange: Exchange, options: CorsOptions): Promise<void> {
+  const { resource, headers, method, signal } = exchange;
+  const asked = crossOriginRequest(headers, method);
+  if (asked === undefined || resource === undefined || resource.level === 'service' || method === 'OPTIONS')
+    return;
+  const setting = await corsSetting(options.backend, { bucket: resource.bucket, signal });
+  if (setting !== undefined) exchange.answerHeaders = options.cors.answer(setting, asked) ?? {};
 }
 
 /**

@@ -25,7 +25,11 @@ function limited(max: number) {
     exchanges.push(exchange);
     await following();
   });
-  app.use(inFlightLimit({ max }));
+  const limit = inFlightLimit({ max });
+  app.use((c, next) => {
+    limit(c.get('exchange'));
+    return next();
+  });
   app.all('/', (c) => c.text(''));
   app.onError((error, c) => c.text(error instanceof S3Error ? error.code : '', 503));
   return {

@@ -1,8 +1,7 @@
-import type { MiddlewareHandler } from 'hono';
 import { ClientCounts } from '../../base/client_counts.ts';
 import { clientNetwork } from '../../base/client_network.ts';
 import { S3Error } from '../errors.ts';
-import type { Caller, Exchange, S3Env } from '../exchange.ts';
+import type { Caller, Exchange } from '../exchange.ts';
 
 interface InFlightLimitOptions {
   /** Maximum number of requests that are handled at the same time. */
@@ -22,7 +21,7 @@ const fewRequests = 8;
  * signature is wrong doesn't count, and anonymous clients that send their bodies slowly can't keep anybody else out.
  * One access key may use all slots, because many stores have no other. A reserve keeps it from locking out other keys.
  */
-export function inFlightLimit(options: InFlightLimitOptions): MiddlewareHandler<S3Env> {
+export function inFlightLimit(options: InFlightLimitOptions): (exchange: Exchange) => void {
   const { max } = options;
   const maxAnonymous = Math.ceil(max * anonymousShare);
   const maxOfClient = Math.ceil(max * clientShare);
@@ -52,11 +51,9 @@ export function inFlightLimit(options: InFlightLimitOptions): MiddlewareHandler<
     });
   }
 
-  return async function limitInFlight(c, next) {
-    const exchange = c.get('exchange');
+  return (exchange) => {
     exchange.takeSlot = (caller) => takeSlot(exchange, caller);
     if (exchange.isQueryCall !== true && !isForm(exchange)) exchange.takeSlot(exchange.caller);
-    await next();
   };
 }
 

@@ -1,4 +1,4 @@
-import type { MiddlewareHandler } from 'hono';
+import type { Context } from 'hono';
 import type { Backend } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { withTimeout } from '../../base/waiting.ts';
@@ -53,19 +53,24 @@ const commands: readonly (readonly [RegExp, string])[] = [
  * with the name of our own way. It runs before authentication, because `mc` signs some of them in ways that S3 refuses, and
  * an error about the signature would send its user the wrong way. No answer tells anything about stored data.
  */
-export function minioApi({ backend, health, answerer }: MinioOptions): MiddlewareHandler<S3Env> {
+export function minioApi({
+  backend,
+  health,
+  answerer,
+}: MinioOptions): (c: Context<S3Env>) => Promise<Response | undefined> {
   const isForBucket = bucketLookup(backend);
-  return async function minio(c, next) {
+  return async function minio(c) {
     const exchange = c.get('exchange');
     const { resource, method, query } = exchange;
-    if (resource === undefined || resource.website === true || c.env.translated !== undefined) return next();
+    if (resource === undefined || resource.website === true || c.env.translated !== undefined)
+      return undefined;
     if (method === 'GET' && resource.level !== 'object' && query !== undefined) refuseExtensions(query);
-    if (resource.bucket !== bucket || resource.hosted === true) return next();
+    if (resource.bucket !== bucket || resource.hosted === true) return undefined;
     const { key } = resource;
     if (/^(?:admin|kms)\/v\d+\//.test(key) && (hasEmptyRegion(exchange) || !(await isForBucket(exchange)))) {
       throw missing('admin API', `'${commands.find(([word]) => word.test(key))?.[1] ?? 's3d help'}'`);
     }
-    if (method !== 'GET' && method !== 'HEAD') return next();
+    if (method !== 'GET' && method !== 'HEAD') return undefined;
     if (
       /^(?:v2\/metrics|metrics\/v3|prometheus\/metrics)(?:\/|$)/.test(key) &&
       !(await isForBucket(exchange))
@@ -73,11 +78,11 @@ export function minioApi({ backend, health, answerer }: MinioOptions): Middlewar
       throw missing('metrics', '/metrics of the admin listener');
     }
     const check = checks.get(key);
-    if (check === undefined || (await isForBucket(exchange))) return next();
+    if (check === undefined || (await isForBucket(exchange))) return undefined;
     // This asks whether the node may be taken down. A 200 that only means "healthy now" could cost the quorum.
     if (query?.get('maintenance') === 'true')
       throw missing('check for maintenance', "'s3d admin heal status'");
-    if (health === undefined) return next();
+    if (health === undefined) return undefined;
     exchange.operation = 'Health';
     return answerer.answer(c, emptyReply(check === 'live' || (await health(check)) ? 200 : 503));
   };

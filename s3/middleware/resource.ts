@@ -1,7 +1,6 @@
-import type { MiddlewareHandler } from 'hono';
 import type { QueryApi } from '../../auth/query_api.ts';
 import { isControlCall } from '../control.ts';
-import type { S3Env } from '../exchange.ts';
+import type { Exchange, S3Env } from '../exchange.ts';
 import { Query } from '../http/query.ts';
 import { parseResource } from '../resource.ts';
 import { isQueryCall } from './query_call.ts';
@@ -16,21 +15,21 @@ interface ResourceOptions {
 }
 
 /** Determines the resource of a request (service, bucket or object) and parses the query. */
-export function findResource(options: ResourceOptions): MiddlewareHandler<S3Env> {
-  return async function resource(c, next) {
-    const exchange = c.get('exchange');
-    exchange.resource = parseResource(exchange.target.rawPath, {
-      host: exchange.headers.get('host'),
-      domain: options.domain,
-      websiteDomain: options.websiteDomain,
-      websiteHosts: options.websiteHosts,
-      isControl: c.env.translated === undefined && isControlCall(exchange.target.rawPath, exchange.headers),
-    });
-    exchange.query = exchange.resource.website === true ? Query.empty : Query.parse(exchange.target.rawQuery);
-    if (options.queryApi !== undefined && c.env.translated === undefined && isQueryCall(exchange)) {
-      exchange.isQueryCall = true;
-      exchange.query = Query.empty;
-    }
-    await next();
-  };
+export function findResource(
+  exchange: Exchange,
+  { translated }: S3Env['Bindings'],
+  options: ResourceOptions,
+): void {
+  exchange.resource = parseResource(exchange.target.rawPath, {
+    host: exchange.headers.get('host'),
+    domain: options.domain,
+    websiteDomain: options.websiteDomain,
+    websiteHosts: options.websiteHosts,
+    isControl: translated === undefined && isControlCall(exchange.target.rawPath, exchange.headers),
+  });
+  exchange.query = exchange.resource.website === true ? Query.empty : Query.parse(exchange.target.rawQuery);
+  if (options.queryApi !== undefined && translated === undefined && isQueryCall(exchange)) {
+    exchange.isQueryCall = true;
+    exchange.query = Query.empty;
+  }
 }
