@@ -51,8 +51,9 @@ export async function joinNodes(
       const peer = dialPeer({ ...common, port, peer: 'node' });
       await peer.connected(options.deadlineMs);
       return {
-        put: async (name, pieces) =>
-          void (await peer.call('put', { header: Buffer.from(name), body: streamOf(pieces) }, options)),
+        put: async (name, pieces) => {
+          await peer.call('put', { header: Buffer.from(name), body: streamOf(pieces) }, options);
+        },
         get: async (name) =>
           Array.fromAsync((await peer.call('get', { header: Buffer.from(name) }, options)).body),
       };

@@ -24,7 +24,9 @@ export async function startBare(mode: Mode): Promise<RunningStore> {
       urls: servers.map(({ url }) => url),
       pids: servers.map(({ pid }) => pid),
       caFile: ca,
-      stop: async () => void (await Promise.all(servers.map((server) => server.kill('SIGTERM')))),
+      stop: async () => {
+        await Promise.all(servers.map((server) => server.kill('SIGTERM')));
+      },
     };
   };
   return withCleanup(start, () => config.remove());

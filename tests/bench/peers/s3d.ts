@@ -55,7 +55,9 @@ async function startOneProcess(configFile: string, program: string): Promise<Run
     urls: [server.url],
     pids: [server.pid],
     caFile: join(dirname(configFile), 'data', 'certs', 'ca.pem'),
-    stop: async () => void (await server.kill('SIGTERM')),
+    stop: async () => {
+      await server.kill('SIGTERM');
+    },
   };
 }
 
