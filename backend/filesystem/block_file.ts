@@ -8,7 +8,7 @@ import { ContentDamagedError, type ContentRange } from '../data_store.ts';
 const CRC_BYTES = 4;
 export const defaultBlockBytes = 64 * 1024;
 /** Maximum number of bytes per disk operation. A reader holds at most two such buffers, and a writer one. */
-const runBytes = 1024 * 1024;
+const defaultRunBytes = 1024 * 1024;
 
 /** Version of a content file. */
 export type FileFormat = 1 | 2;
@@ -39,10 +39,11 @@ export async function writeBlocks(
   body: AsyncIterable<Uint8Array>,
   options: BlockFileShape & {
     readonly sizeBytes?: number | undefined;
+    readonly runBytes?: number | undefined;
     readonly signal?: AbortSignal | undefined;
   },
 ): Promise<number> {
-  const { blockBytes, sizeBytes = runBytes, signal } = options;
+  const { blockBytes, runBytes = defaultRunBytes, sizeBytes = runBytes, signal } = options;
   const encoder = new BlockEncoder(options);
   // Most objects are small, so take only the announced size.
   const pages = Math.ceil(fileBytesOf(sizeBytes, blockBytes) / directAlignBytes) || 1;
@@ -110,6 +111,7 @@ class BlockEncoder {
 export interface BlockRead {
   readonly file: BlockFileShape & { readonly sizeBytes: number };
   readonly range: ContentRange;
+  readonly runBytes?: number | undefined;
   readonly disk: DiskObserver;
   readonly signal?: AbortSignal | undefined;
 }
@@ -132,7 +134,7 @@ export async function* readBlocks(
   read: BlockRead,
 ): AsyncGenerator<Uint8Array> {
   const stride = read.file.blockBytes + CRC_BYTES;
-  const stepBytes = Math.max(1, Math.floor(runBytes / stride)) * stride;
+  const stepBytes = Math.max(1, Math.floor((read.runBytes ?? defaultRunBytes) / stride)) * stride;
   const { offset, lengthBytes } = storedRange(read);
   const end = offset + lengthBytes;
   for (let position = offset; position < end; position += stepBytes) {

@@ -55,6 +55,8 @@ interface Place extends StoredContent, BlockFileShape {
 
 interface ContentFilesOptions {
   readonly blockBytes?: number;
+  /** Most bytes in one read or write of a content file, a multiple of 4 KiB. Default: 1 MiB. */
+  readonly runBytes?: number | undefined;
   /** Content up to this size is stored in its locator. Default: 0. */
   readonly inlineBytes?: number;
   /** Refuses writes before the disk is full. */
@@ -72,6 +74,7 @@ export class ContentFiles implements DataStore {
   readonly directory: ContentDirectory;
   readonly status: DiskStatus;
   readonly #blockBytes: number;
+  readonly #runBytes: number | undefined;
   readonly #inlineBytes: number;
   readonly #space: DiskSpace | undefined;
   readonly #disk: DiskObserver;
@@ -83,6 +86,7 @@ export class ContentFiles implements DataStore {
     this.directory = directory;
     this.status = options.status ?? new DiskStatus();
     this.#blockBytes = options.blockBytes ?? defaultBlockBytes;
+    this.#runBytes = options.runBytes;
     this.#inlineBytes = options.inlineBytes ?? 0;
     this.#space = options.space;
     this.#disk = options.disk ?? unobserved;
@@ -123,7 +127,7 @@ export class ContentFiles implements DataStore {
     const temporary = `${directory.path}/tmp/${hexOf(contentId)}`;
     const file = new NewFile({ final: pathOf(directory, shape), temporary }, this.#newFiles);
     try {
-      const sizeBytes = await writeBlocks(file, body, { ...options, ...shape });
+      const sizeBytes = await writeBlocks(file, body, { ...options, ...shape, runBytes: this.#runBytes });
       this.status.count('writes');
       return { locator: encodePlace({ ...shape, sizeBytes }), sizeBytes, conditions: [], operations: [] };
     } catch (error) {
@@ -142,7 +146,13 @@ export class ContentFiles implements DataStore {
     const inline = readInline(locator, range);
     if (inline !== undefined) return inline;
     const place = decodePlace(locator);
-    const read = { file: place, range: rangeWithin(place.sizeBytes, range), signal, disk: this.#disk };
+    const read = {
+      file: place,
+      range: rangeWithin(place.sizeBytes, range),
+      signal,
+      disk: this.#disk,
+      runBytes: this.#runBytes,
+    };
     const cached = this.#readCached(place, read);
     if (cached !== undefined) return cached;
     const file = await this.#openForReading(place);

@@ -36,6 +36,8 @@ export interface FilesystemBackendOptions extends Pick<
   readonly metadataMemory?: TablesMemory;
   /** Objects up to this size are stored in the metadata instead of files. Default: 0. */
   readonly inlineBytes?: number;
+  /** Most bytes in one read or write of a content file, a multiple of 4 KiB. Default: 1 MiB. */
+  readonly runBytes?: number | undefined;
   /** Returns the maximum size of a new object. Absent or 0: only the limits of S3 apply. */
   readonly maxObjectBytes?: () => number;
   /** Interval between two garbage collections. Default: a tenth of `gcDelayMs`, from 5 s to a minute. */

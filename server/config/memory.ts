@@ -17,6 +17,8 @@ export interface MemoryPlan {
   readonly fixedBytes: number;
   /** Limit of the buffer pool, which all threads share. */
   readonly poolBytes: number;
+  /** Size of the filesystem backend's reads and writes. Smaller ones cost CPU time, but a slow client holds less. */
+  readonly fileRunBytes: number;
   /** Limits of each thread that serves requests. Connections are spread evenly, so the threads need no common counts. */
   readonly ofThread: {
     readonly transferBytes: number;
@@ -45,17 +47,19 @@ export function memoryPlan(
     databases * (metadata.block_cache + metadata.row_cache) +
     (roles.gateway ? cache.size + serving * cache.location_size : 0);
   const spareBytes = Math.max(budgetBytes - fixedBytes, leastSpareShare * budgetBytes);
+  const isSmall = budgetBytes <= 1024 * mib;
   const part = (share: number): number => Math.floor((share * spareBytes) / serving);
   return {
     budgetBytes,
     fixedBytes,
     poolBytes: Math.floor(spareBytes * (shares.transfers + shares.writes + shares.readAhead)),
+    fileRunBytes: isSmall ? 256 * kib : mib,
     ofThread: {
       transferBytes: part(shares.transfers),
       writeBytes: Math.min(512 * mib, part(shares.writes)),
       readAheadBytes: Math.min(256 * mib, part(shares.readAhead)),
       maxConnections: Math.min(4096, Math.floor(budgetBytes / (320 * kib) / threads.gateways)),
-      bodyBufferBytes: budgetBytes < 1024 * mib ? 64 * kib : 256 * kib,
+      bodyBufferBytes: isSmall ? 64 * kib : 256 * kib,
     },
   };
 }

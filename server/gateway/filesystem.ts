@@ -148,6 +148,7 @@ function backendOptions(context: ProcessContext): ServerOptions {
     basePath: config.base_path,
     metadataPath: config.metadata.path,
     inlineBytes: config.objects.inline,
+    runBytes: context.memory?.fileRunBytes,
     region: config.region,
     logger,
     gcDelayMs: config.gc.delay,

@@ -1,5 +1,6 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { native } from '../../base/native.ts';
 
 const checkEveryMs = 15_000;
 /** Share of a core below which the process counts as idle. */
@@ -57,5 +58,8 @@ export function fullCollection(flavor: 'regular' | 'last-resort'): () => void {
   // This is the only way to trigger a collection in a running process. Only the new context gets the function `gc`.
   setFlagsFromString('--expose-gc');
   const gc = runInNewContext('gc') as (options: object) => void;
-  return () => gc({ type: 'major', flavor });
+  return () => {
+    gc({ type: 'major', flavor });
+    native?.trimHeap();
+  };
 }
