@@ -7,7 +7,7 @@ export interface ShardStorage {
    * Stores one shard. `body` is cut into blocks of `blockSizeBytes` (the last may be shorter). Blocks of other puts may
    * be stored between them. Resolves only when everything is durable. If the body throws, the put has no visible
    * effect. A second put of the same shard replaces the first one when it completes. If `signal` aborts, the shard is not
-   * stored, unless its last record was already being written.
+   * stored, unless its last record was already being written. Chunks that are lent from the buffer pool go back to it.
    */
   put(
     shard: ShardKey,

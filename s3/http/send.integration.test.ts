@@ -10,8 +10,13 @@ const chunkBytes = 256 * 1024;
 const chunks = 64;
 
 it('sends parallel downloads from the same few buffers, each with its own bytes', async () => {
+  const slabs = new Set<number | undefined>();
   async function* content(first: number) {
-    for (let i = 0; i < chunks; i++) yield bufferPool.lend(bufferPool.take(chunkBytes).fill(first + i));
+    for (let i = 0; i < chunks; i++) {
+      const chunk = bufferPool.take(chunkBytes).fill(first + i);
+      slabs.add(bufferPool.offsetOf(chunk));
+      yield bufferPool.lend(chunk);
+    }
   }
   await using server = createServer((incoming, outgoing) => {
     const body = { stream: content(Number(incoming.url!.slice(1))), sizeBytes: chunks * chunkBytes };
@@ -28,5 +33,5 @@ it('sends parallel downloads from the same few buffers, each with its own bytes'
       expect(bytes.equals(Buffer.concat(expected))).toBe(true);
     }),
   );
-  expect(bufferPool.allocatedBytes).toBeLessThan((firsts.length * chunks * chunkBytes) / 2);
+  expect(slabs.size + bufferPool.allocatedBytes / chunkBytes).toBeLessThan((firsts.length * chunks) / 2);
 });
