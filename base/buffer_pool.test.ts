@@ -36,3 +36,15 @@ it('takes back a lent chunk when all its bytes were sent, and nothing else', () 
   pool.sent(chunk.subarray(199));
   expect(chunk.length).toBe(0);
 });
+
+it('takes back a buffer with several readers after the last one', () => {
+  const pool = new BufferPool();
+  const whole = pool.take(mib);
+  const parts = [whole.subarray(0, 100), whole.subarray(100)];
+  pool.addReader([whole]);
+  pool.addReader(parts);
+  for (const part of parts) pool.sent(part);
+  expect(whole.length).toBe(mib);
+  pool.sent(whole);
+  expect(whole.length).toBe(0);
+});

@@ -167,10 +167,13 @@ export class BufferPool {
     this.#unsent.set(chunk.buffer, chunk.length);
   }
 
-  /** Like `lend`, for chunks that may be different parts of the same buffer. */
-  lendAll(chunks: readonly Uint8Array[]): void {
+  /**
+   * Like `lend`, for parts of buffers that have several readers. Each call expects one more `sent` for these bytes, and
+   * the memory returns after the last one.
+   */
+  addReader(chunks: readonly Uint8Array[]): void {
     for (const { buffer, length } of chunks) {
-      if (buffer.byteLength >= stepBytes) this.#markLent(buffer, (this.#unsent.get(buffer) ?? 0) + length);
+      if (buffer.byteLength >= stepBytes) this.#unsent.set(buffer, (this.#unsent.get(buffer) ?? 0) + length);
     }
   }
 

@@ -317,7 +317,7 @@ export class WindowReader {
       }
     }
     const rebuilt = codec.reconstruct(present, { wanted, lengthBytes });
-    bufferPool.lendAll(rebuilt);
+    bufferPool.addReader(rebuilt);
     for (const shard of have) if (!needs(part, shard.index)) part.unused.push(...cut(shard, part));
     const blocks: Pieces[] = [];
     for (let block = part.firstBlock; block <= part.lastBlock; block += 1) {

@@ -79,11 +79,6 @@ export class ContentWriter {
   /** Blocks that can be sent again, by stripe and shard index. Undefined once the content is too big. */
   #replay: Pieces[][] | undefined = [];
   #contentBytes = 0;
-  /**
-   * Memory of all blocks so far, which returns to the pool after the write. Undefined once the content is too big for
-   * that.
-   */
-  #memory: Set<ArrayBufferLike> | undefined = new Set();
   #blockSizeBytes = 0;
   /** Bytes of all blocks so far, including parity. */
   #pushedBytes = 0;
@@ -149,7 +144,10 @@ export class ContentWriter {
     }
     this.#pushedBytes += stripe.blockBytes * this.#total;
     this.#retain(blocks, stripe.contentBytes);
-    for (const slot of this.#slots) slot.put?.push(blocks[slot.index] ?? []);
+    // The first node must not free the stripe before the last one has it.
+    this.#options.pool.addReader(pooledOf(blocks));
+    for (const slot of this.#slots) this.#send(slot, blocks);
+    this.#release(blocks);
     this.#account();
     const isTight = this.#options.memory.isTight;
     const room = isTight || stripe.contentBytes >= bigStripeBytes ? 1 : maxQueuedStripes;
@@ -168,7 +166,6 @@ export class ContentWriter {
     this.#stopPolling?.();
     this.#useMemory(0);
     for (const { put } of this.#slots) if (put !== undefined) this.#options.slowNodes.wasInTime(put.node.id);
-    this.#replay = undefined;
     this.#recycle();
     const missing = this.#slots.filter((slot) => slot.put?.phase !== 'stored').map((slot) => slot.index);
     assert(this.#total - missing.length >= this.#minDurable, 'a write ended with too few durable shards');
@@ -181,7 +178,7 @@ export class ContentWriter {
     this.#failure = error;
     this.#stopPolling?.();
     this.#useMemory(0);
-    this.#replay = undefined;
+    this.#dropReplay();
     for (const attempt of this.#attempts) attempt.abandon(error);
     this.#options.onFail(error);
     this.#notify();
@@ -218,22 +215,34 @@ export class ContentWriter {
 
   #retain(blocks: Pieces[], contentBytes: number): void {
     this.#contentBytes += contentBytes;
-    if (this.#contentBytes > maxReplayBytes || this.#options.memory.isTight) {
-      this.#replay = undefined;
-      this.#memory = undefined;
-    }
-    this.#replay?.push(blocks);
-    // Only the first piece of a block is pooled memory. Padding zeros are a separate piece after it.
-    const pooled = blocks.flatMap((block) => block.slice(0, 1));
-    // A block that is not kept has only one reader, which returns it.
-    if (this.#memory === undefined) this.#options.pool.lendAll(pooled);
-    else for (const { buffer } of pooled) this.#memory.add(buffer);
+    if (this.#contentBytes > maxReplayBytes || this.#options.memory.isTight) this.#dropReplay();
+    if (this.#replay === undefined) return;
+    this.#replay.push(blocks);
+    this.#options.pool.addReader(pooledOf(blocks));
+  }
+
+  #dropReplay(): void {
+    this.#release(this.#replay?.flat() ?? []);
+    this.#replay = undefined;
+  }
+
+  #release(blocks: readonly Pieces[]): void {
+    for (const piece of pooledOf(blocks)) this.#options.pool.sent(piece);
+  }
+
+  /** Queues a shard's block of a stripe. The stripe's memory returns to the pool when all its readers are done. */
+  #send({ put, index }: Slot, blocks: readonly Pieces[]): void {
+    if (put?.phase !== 'running') return;
+    const block = blocks[index] ?? [];
+    assert(block[0]?.length !== 0, 'a block went back to the pool too early');
+    this.#options.pool.addReader(pooledOf([block]));
+    put.push(block);
   }
 
   /** Updates how much memory this write uses: all blocks if they are kept, otherwise those that nodes haven't read. */
   #account(): void {
     if (this.#failure !== undefined) return;
-    const isKept = this.#replay !== undefined || this.#memory !== undefined;
+    const isKept = this.#replay !== undefined;
     const backlog = Math.max(...this.#slots.map((slot) => slot.put?.backlog ?? 0));
     const queuedBytes = backlog * this.#blockSizeBytes * this.#total;
     this.#useMemory(isKept ? this.#pushedBytes : Math.min(queuedBytes, this.#pushedBytes));
@@ -244,14 +253,12 @@ export class ContentWriter {
     this.#heldBytes = bytes;
   }
 
-  /**
-   * Returns the blocks' memory to the pool. This is safe only if all attempts succeeded: then no node reads it any
-   * more.
-   */
+  /** Returns kept blocks to the pool, even if a node's transport doesn't. If all attempts succeeded, none reads them. */
   #recycle(): void {
-    if (this.#memory === undefined || this.#attempts.some((attempt) => attempt.phase !== 'stored')) return;
-    for (const memory of this.#memory) this.#options.pool.give(memory);
-    this.#memory = undefined;
+    if (this.#attempts.every((attempt) => attempt.phase === 'stored')) {
+      for (const { buffer } of pooledOf(this.#replay?.flat() ?? [])) this.#options.pool.give(buffer);
+    }
+    this.#dropReplay();
   }
 
   /** Replaces each failed attempt by one on another node, or gives the shard up. */
@@ -275,7 +282,7 @@ export class ContentWriter {
         if (spare === undefined) break;
         slot.node = spare.id;
         slot.put = this.#attempt(slot.index, spare);
-        for (const blocks of this.#replay ?? []) slot.put.push(blocks[slot.index] ?? []);
+        for (const blocks of this.#replay ?? []) this.#send(slot, blocks);
         if (this.#ended) slot.put.end();
       }
     }
@@ -350,6 +357,11 @@ export class ContentWriter {
   #check(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
+}
+
+/** Returns the pieces that are memory of the pool. Padding zeros are a separate piece after the first one. */
+function pooledOf(blocks: readonly Pieces[]): Uint8Array[] {
+  return blocks.flatMap((block) => block.slice(0, 1));
 }
 
 /** Returns the block, padded with zeros to `lengthBytes`. */
