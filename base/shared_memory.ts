@@ -5,7 +5,7 @@ import { native, type Native } from './native.ts';
 import { webAssembly, webAssemblyPageBytes, type WebAssemblyMemory } from './webassembly.ts';
 
 /** Slabs consist of whole units. This is a multiple of the page size of every supported system. */
-export const unitBytes = 64 * 1024;
+const unitBytes = 64 * 1024;
 /** Only the part that is in use takes physical memory. */
 const maxSizeBytes = 1024 ** 3;
 /** Time after which the pages of a free unit go back to the system. */

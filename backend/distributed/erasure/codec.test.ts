@@ -207,7 +207,7 @@ describe('blocks in pieces', () => {
 it('computes the same parity in the memory of the pool, and leaves the stripe as it is', async () => {
   const pooled = await CodecFactory.open((sizeBytes) => bufferPool.take(sizeBytes));
   const shapes = fc.record({ data: fc.integer({ min: 1, max: 6 }), parity: fc.integer({ min: 1, max: 3 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(shapes, fc.integer({ min: 200_000, max: 900_000 }), (shape, sizeBytes) => {
       const content = randomBytes(sizeBytes);
       const stripe = bufferPool.take(sizeBytes).fill(content);
