@@ -44,7 +44,7 @@ function afterLastByte(outgoing: ServerResponse | undefined, release: Release): 
     release();
     return;
   }
-  // An answer that waits behind another one on its connection isn't told when that closes.
+  // An answer that waits behind another one on its connection may not be told when that closes.
   const { socket } = outgoing.req;
   let isDone = false;
   const done = (): void => {

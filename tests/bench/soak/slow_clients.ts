@@ -33,11 +33,13 @@ export class SlowClients {
   }
 
   /** Starts the clients one after the other. Every second one uploads. */
-  async start(count: number, connectPauseMs = 50): Promise<void> {
+  async start(count: number, { connectPauseMs = 50, repeats = true } = {}): Promise<void> {
     (await answerOf(this.#open('PUT', '', 0).end())).resume();
     (await answerOf(this.#open('PUT', '/source', downloadBytes).end(content))).resume();
     for (let i = 0; i < count; i++) {
-      this.#running.push(this.#repeat(() => (i % 2 === 0 ? this.#download() : this.#upload(`/${i}`))));
+      this.#running.push(
+        this.#repeat(() => (i % 2 === 0 ? this.#download() : this.#upload(`/${i}`)), repeats),
+      );
       await sleep(connectPauseMs);
     }
   }
@@ -48,16 +50,16 @@ export class SlowClients {
     await Promise.all(this.#running);
   }
 
-  async #repeat(transfer: () => Promise<void>): Promise<void> {
-    while (!this.#stopped) {
+  async #repeat(transfer: () => Promise<void>, repeats: boolean): Promise<void> {
+    do {
       await transfer().then(
         () => (this.finished += 1),
         (error: unknown) => {
           if (!this.#stopped) this.failures.push(String(error));
-          return sleep(retryPauseMs);
+          return repeats ? sleep(retryPauseMs) : undefined;
         },
       );
-    }
+    } while (repeats && !this.#stopped);
   }
 
   async #download(): Promise<void> {

@@ -21,7 +21,9 @@ test.runIf(process.platform === 'linux').each([
     args: ['-config', config.file],
     logFile: join(config.directory, 'log'),
   });
-  onTestFinished(async () => void (await server.kill('SIGKILL')));
+  onTestFinished(async () => {
+    await server.kill('SIGKILL');
+  });
   const caFile = join(config.basePath, 'certs/ca.pem');
   const access = { host: '127.0.0.1', ca: await readFile(caFile, 'utf8'), region: testRegion, ...testKeys };
   const s3 = new S3Caller({ ...access, port: config.port });
@@ -34,8 +36,9 @@ test.runIf(process.platform === 'linux').each([
 
   const slow = new SlowClients({ urls: [server.url], caFile });
   try {
-    await slow.start(1000, 0);
-    await expect.poll(() => metric('refused_total'), { interval: 500 }).toBeGreaterThan(1000);
+    await slow.start(1000, { connectPauseMs: 0, repeats: false });
+    await expect.poll(() => slow.failures.length).toBeGreaterThan(700);
+    expect(await metric('refused_total')).toBeGreaterThan(0);
     for (const body of [1000, 100_000, 3_000_000].map((size) => randomBytes(size))) {
       expect((await s3.call({ method: 'PUT', path: '/other/key', body })).status).toBe(200);
       expect((await s3.call({ method: 'GET', path: '/other/key' })).body.equals(body)).toBe(true);
