@@ -1,5 +1,6 @@
 /** A shard store that one thread has and another one uses. */
 import type { MessagePort } from 'node:worker_threads';
+import { given } from '../base/given.ts';
 import { Calls } from '../base/threads/calls.ts';
 import * as logErrors from '../wal/errors.ts';
 import {
@@ -10,7 +11,7 @@ import {
   ShardStoreError,
   StoreClosedError,
 } from './errors.ts';
-import type { BackgroundStorage, ShardStorage } from './shard_storage.ts';
+import type { BackgroundStorage, NewShard, ShardKey, ShardStorage, WantedShard } from './shard_storage.ts';
 
 interface Offer extends Omit<ShardStorage, 'background'>, Omit<BackgroundStorage, 'put' | 'get'> {
   readonly backgroundPut: BackgroundStorage['put'];
@@ -47,6 +48,7 @@ export function serveStorage(port: MessagePort, store: ShardStorage): Pick<Calls
   return new Calls(port, { offer, windowBytes: readWindowBytes, handsOverBytes: true });
 }
 
+/** It sends only the fields that the interface names, because callers keep their own beside them. */
 export class ThreadStorage implements ShardStorage {
   /** Set once the store is closed. */
   failure: Error | undefined;
@@ -62,19 +64,44 @@ export class ThreadStorage implements ShardStorage {
     });
   }
 
-  readonly put: ShardStorage['put'] = (...args) => this.#calls.call('put', ...args);
-  readonly get: ShardStorage['get'] = (...args) => this.#calls.call('get', ...args);
-  readonly stat: ShardStorage['stat'] = (...args) => this.#calls.call('stat', ...args);
-  readonly delete: ShardStorage['delete'] = (...args) => this.#calls.call('delete', ...args);
-  readonly scan: ShardStorage['scan'] = (...args) => this.#calls.call('scan', ...args);
-  readonly scanRecent: ShardStorage['scanRecent'] = (...args) => this.#calls.call('scanRecent', ...args);
+  readonly put = this.#putBy('put');
+  readonly get = this.#getBy('get');
+  readonly stat: ShardStorage['stat'] = (shard) => this.#calls.call('stat', keyOf(shard));
+  readonly delete: ShardStorage['delete'] = (shard, options) =>
+    this.#calls.call('delete', keyOf(shard), given({ epoch: options?.epoch }));
+  readonly scan: ShardStorage['scan'] = ({ limit, startAfter }) =>
+    this.#calls.call('scan', { limit, ...(startAfter && { startAfter: keyOf(startAfter) }) });
+  readonly scanRecent: ShardStorage['scanRecent'] = ({ since, startAfter }) =>
+    this.#calls.call('scanRecent', { since, ...(startAfter && { startAfter: keyOf(startAfter) }) });
   readonly usage: ShardStorage['usage'] = () => this.#calls.call('usage');
-  readonly mark: ShardStorage['mark'] = (...args) => this.#calls.call('mark', ...args);
+  readonly mark: ShardStorage['mark'] = (change) => this.#calls.call('mark', change);
   readonly background: BackgroundStorage = {
-    put: (...args) => this.#calls.call('backgroundPut', ...args),
-    get: (...args) => this.#calls.call('backgroundGet', ...args),
-    statMany: (...args) => this.#calls.call('statMany', ...args),
-    getMany: (...args) => this.#calls.call('getMany', ...args),
-    putMany: (...args) => this.#calls.call('putMany', ...args),
+    put: this.#putBy('backgroundPut'),
+    get: this.#getBy('backgroundGet'),
+    statMany: (shards) => this.#calls.call('statMany', shards.map(keyOf)),
+    getMany: (shards, signal) => this.#calls.call('getMany', shards.map(wantedOf), signal),
+    putMany: (shards, signal) => this.#calls.call('putMany', shards.map(newShardOf), signal),
   };
+
+  #putBy(name: 'put' | 'backgroundPut'): ShardStorage['put'] {
+    return (shard, { epoch, blockSizeBytes }, body, signal) =>
+      this.#calls.call(name, keyOf(shard), { epoch, blockSizeBytes }, body, signal);
+  }
+
+  #getBy(name: 'get' | 'backgroundGet'): ShardStorage['get'] {
+    return (shard, range) =>
+      this.#calls.call(name, keyOf(shard), range && { offset: range.offset, lengthBytes: range.lengthBytes });
+  }
+}
+
+function keyOf({ contentId, index }: ShardKey): ShardKey {
+  return { contentId, index };
+}
+
+function wantedOf({ contentId, index, sizeBytes }: WantedShard): WantedShard {
+  return { contentId, index, sizeBytes };
+}
+
+function newShardOf({ contentId, index, sizeBytes, blockSizeBytes, epoch, pieces }: NewShard): NewShard {
+  return { contentId, index, sizeBytes, blockSizeBytes, epoch, pieces };
 }

@@ -54,6 +54,14 @@ test('the calls of one turn, with their small streams, are one message', async (
   expect(messages).toBe(1);
 });
 
+test('a value that cannot be sent fails only its own call', async () => {
+  const { client } = connect({ echo: (value: unknown) => value, wrong: () => new WeakMap() });
+  const beside = client.call('echo', 1);
+  expect(() => client.call('echo', { run: () => 1 })).toThrow(TypeError);
+  await expect(client.call('wrong')).rejects.toThrow('could not be cloned');
+  expect(await beside).toBe(1);
+});
+
 test('an error keeps its nearest known class, its code and its cause', async () => {
   const cause = Object.assign(new Error('disk'), { code: 'EIO' });
   const { client } = connect({ fail: () => Promise.reject(new UnlistedError('outer', { cause })) });

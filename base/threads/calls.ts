@@ -91,7 +91,7 @@ export class Calls<Other extends Functions<Other> = object> {
     return this.#isClosed;
   }
 
-  /** @throws the function's error, or PortClosedError */
+  /** @throws the function's error, or PortClosedError; at once for an argument that can't be sent */
   call<Name extends keyof Other & string>(
     name: Name,
     ...args: Parameters<Other[Name]>

@@ -46,7 +46,9 @@ export class Packer {
     this.#sendStream = sendStream;
   }
 
+  /** @throws for a value that can't be cloned, which would otherwise fail the whole message */
   readonly pack = (value: unknown): unknown => {
+    if (typeof value === 'function') throw new TypeError('a function cannot pass between threads');
     if (typeof value !== 'object' || value === null) return value;
     const isPlain = Object.getPrototypeOf(value) === Object.prototype && !(Symbol.asyncIterator in value);
     return isPlain ? mapFields(value, this.pack) : this.#tag(value);
@@ -67,10 +69,13 @@ export class Packer {
     if (Array.isArray(value)) return [tags.array, value.map(this.pack)];
     if (value instanceof Error) return [tags.error, fieldsOf(value)];
     if (value instanceof AbortSignal) return [tags.signal];
-    if (value instanceof MessagePort || value instanceof Socket) this.#moved.push(value as Transferable);
-    else if (Symbol.asyncIterator in value)
+    if (value instanceof MessagePort || value instanceof Socket) {
+      this.#moved.push(value as Transferable);
+      return [tags.cloned, value];
+    }
+    if (Symbol.asyncIterator in value)
       return [tags.stream, this.#sendStream(value as AsyncIterable<Uint8Array>)];
-    return [tags.cloned, value];
+    return [tags.cloned, structuredClone(value)];
   }
 
   #handOver(bytes: Uint8Array): Tagged {

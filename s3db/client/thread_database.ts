@@ -55,6 +55,7 @@ export function serveDatabase(port: MessagePort, database: Served): Pick<Calls, 
   return withTime(calls);
 }
 
+/** It sends only the fields that the interface names, because callers keep their own beside them. */
 export class ThreadDatabase implements NearReplica {
   readonly #calls: Calls<Offer>;
   readonly #gets = new GatheredReads((rows, options) =>
@@ -83,16 +84,24 @@ export class ThreadDatabase implements NearReplica {
   }
 
   scan(request: ScanRequest, options?: ReadOptions): Promise<ScanPage> {
-    return read(options, (sent) => this.#calls.call('scan', request, sent));
+    const { table, prefix, limit, startAfter, delimiter } = request;
+    const range = { table, prefix, limit, ...given({ startAfter, delimiter }) };
+    return read(options, (sent) => this.#calls.call('scan', range, sent));
   }
 
-  async batch(batch: Batch, { signal, ...options }: WriteOptions = {}): Promise<{ readonly index: number }> {
+  async batch(
+    { conditions, operations }: Batch,
+    { signal, deadlineMs, requestId }: WriteOptions = {},
+  ): Promise<{ readonly index: number }> {
     signal?.throwIfAborted();
     if (this.#calls.isClosed) throw new UnavailableError('the database is closed');
     try {
       // A write that has started is always awaited: only its outcome shows whether it was applied.
-      const result = (await this.#calls.call('batch', batch, options)) as
-        { readonly index: number } | undefined;
+      const result = (await this.#calls.call(
+        'batch',
+        { conditions, operations },
+        given({ deadlineMs, requestId }),
+      )) as { readonly index: number } | undefined;
       return result ?? { index: 0 };
     } catch (error) {
       throw error instanceof PortClosedError ? new UnknownOutcomeError('the database was closed') : error;
