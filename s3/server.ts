@@ -91,7 +91,7 @@ const idleCheckMs = 100;
 const lingerMs = 2000;
 
 /** The app reads a request from `incoming`. If Hono saw a HEAD, it would make a Response that nobody sends. */
-const placeholder = { method: 'GET' } as Request;
+const placeholder = new Request('http://localhost/');
 
 /** Serves the app over HTTP/1.1, with or without TLS. Resolves when the server listens. */
 export async function serveS3(options: ServeS3Options): Promise<S3Server> {
