@@ -1,23 +1,17 @@
 import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hasCode } from '../../base/files/system_errors.ts';
+import { tempFolder, withTempFolder } from '../../base/files/temp_folder.ts';
 
 /**
  * Runs a synchronous function while `TMPDIR` names a folder that only this user can open. The HTTP/3 library passes a
  * listener's private key through a temporary file that everybody may read, and whose name can be predicted.
- *
- * Native code sees the variable only if it is set on the main thread, where all listeners of s3d start.
  */
 export function withPrivateTemp<T>(use: () => T): T {
-  const before = process.env['TMPDIR'];
   const folder = makeFolder();
-  process.env['TMPDIR'] = folder;
   try {
-    return use();
+    return withTempFolder(folder, use);
   } finally {
-    if (before === undefined) delete process.env['TMPDIR'];
-    else process.env['TMPDIR'] = before;
     rmSync(folder, { recursive: true, force: true });
   }
 }
@@ -28,6 +22,6 @@ function makeFolder(): string {
     return mkdtempSync('/dev/shm/s3d-key-');
   } catch (error) {
     if (!hasCode(error, 'ENOENT', 'EACCES', 'EPERM', 'EROFS', 'ENOSPC')) throw error;
-    return mkdtempSync(join(tmpdir(), 's3d-key-'));
+    return mkdtempSync(join(tempFolder(), 's3d-key-'));
   }
 }

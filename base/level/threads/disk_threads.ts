@@ -9,6 +9,7 @@
  */
 import { stat } from 'node:fs/promises';
 import { Worker } from 'node:worker_threads';
+import { tempFolder } from '../../files/temp_folder.ts';
 import { errorOf } from '../../threads/errors.ts';
 import type { DatabaseOptions, LevelCursor, LevelDatabase, LevelRange } from '../level_database.ts';
 import {
@@ -85,7 +86,8 @@ class DiskThread {
   constructor({ onSharedLibrary }: Isolation) {
     // Options of the main program, such as `--eval`, are not for this one.
     const execArgv = ['--disable-warning=ExperimentalWarning'];
-    this.#worker = new Worker(new URL(program, import.meta.url), { name: 'leveldb', execArgv });
+    const env = { ...process.env, TMPDIR: tempFolder() };
+    this.#worker = new Worker(new URL(program, import.meta.url), { name: 'leveldb', execArgv, env });
     this.#worker.on('message', (answer: Answer) => {
       if ('sharesLibrary' in answer) {
         onSharedLibrary(answer.sharesLibrary);

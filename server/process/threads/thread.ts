@@ -1,4 +1,5 @@
 import { MessageChannel, Worker } from 'node:worker_threads';
+import { sharedEnvironment } from '../../../base/files/temp_folder.ts';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
 import { withTimeout } from '../../../base/waiting.ts';
 import type { Settings } from '../../config/settings.ts';
@@ -38,6 +39,8 @@ export class Thread<Offer extends Functions<Offer>> {
     this.#name = name;
     this.#worker = new Worker(new URL(`../../${program}.${extension}`, import.meta.url), {
       name,
+      argv: process.argv.slice(2),
+      env: sharedEnvironment(),
       workerData: {
         name,
         config,

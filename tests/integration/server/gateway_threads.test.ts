@@ -1,4 +1,5 @@
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { watch, type FSWatcher } from 'node:fs';
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -19,6 +20,8 @@ const connections = 40;
 describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
   let config: TestConfig;
   let server: ServerProcess;
+  let watcher: FSWatcher;
+  const temporaryFiles: string[] = [];
   const clients: S3Client[] = [];
 
   const start = async (): Promise<void> => {
@@ -28,6 +31,7 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
       logFile: join(config.directory, 'log'),
       env: {
         NODE_OPTIONS: `--import ${preload}`,
+        TMPDIR: join(config.directory, 'tmp'),
         S3D_TEST_THREAD_FILE: join(config.directory, 'thread'),
       },
     });
@@ -63,12 +67,19 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
       rs: { data: 2, parity: 1 },
       top: 'gateways = 3',
     });
+    await mkdir(join(config.directory, 'tmp'));
+    watcher = watch(join(config.directory, 'tmp'), (_, name) => temporaryFiles.push(String(name)));
     await start();
     await client().send(new CreateBucketCommand({ Bucket: 'threads' }));
   }, 240_000);
   afterAll(async () => {
     await server.kill('SIGTERM');
+    watcher.close();
     await config.remove();
+  });
+
+  test("keeps the private key of a thread's listener out of the temporary folder", () => {
+    expect(temporaryFiles.filter((name) => !name.startsWith('s3d-level-'))).toEqual([]);
   });
 
   test('serves all connections, as many in each thread, and counts all requests', async () => {
