@@ -49,8 +49,8 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
   // Each thread compiles what it imports, so it loads only its own backend.
   const openBackend = async (): Promise<{ backend: Engine; state: GlobalState; jobs: JobBoard }> => {
     if (filesystem !== undefined) {
-      const { joinFilesystem } = await import('./gateway/filesystem.ts');
-      return joinFilesystem(context, { access: filesystem, registry: context.meters.registry });
+      const parts = { access: filesystem, registry: context.meters.registry };
+      return import('./gateway/filesystem.ts').then(({ joinFilesystem }) => joinFilesystem(context, parts));
     }
     const { openDistributed } = await import('./cluster/distributed.ts');
     return openDistributed(context, {

@@ -7,8 +7,24 @@ import { Agent, fetch } from 'undici';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion } from '../../harness/test_config.ts';
 import { configWithCertificates, type ServerFiles } from './certificates.ts';
-import type { Layout } from './modes.ts';
-import type { Peer, RunningStore } from './store.ts';
+import type { Targets } from './comparison.ts';
+import type { Layout, Mode } from './modes.ts';
+import type { RunningStore } from './store.ts';
+
+/** Another store that s3d is compared with. */
+interface Peer {
+  readonly name: string;
+  /** Message that says how to install it. */
+  readonly missing: string;
+  readonly targets: Readonly<Partial<Record<Mode, Targets>>>;
+  /**
+   * Returns what the program says about its version.
+   * @throws if it isn't installed
+   */
+  readonly version: () => Promise<string>;
+  /** Starts an empty store. */
+  readonly start: (layout: Layout) => Promise<RunningStore>;
+}
 
 const program = process.env['MINIO'] ?? 'minio';
 

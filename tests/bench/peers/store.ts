@@ -1,6 +1,3 @@
-import type { Targets } from './comparison.ts';
-import type { Layout, Mode } from './modes.ts';
-
 /** A store that runs on this machine, with the accounts and the region of `tests/harness/test_config.ts`. */
 export interface RunningStore {
   /** One URL for each gateway. */
@@ -12,21 +9,6 @@ export interface RunningStore {
   readonly caFile: string;
   /** Ends its processes and removes its files. */
   readonly stop: () => Promise<void>;
-}
-
-/** Another store that s3d is compared with. */
-export interface Peer {
-  readonly name: string;
-  /** Message that says how to install it. */
-  readonly missing: string;
-  readonly targets: Readonly<Partial<Record<Mode, Targets>>>;
-  /**
-   * Returns what the program says about its version.
-   * @throws if it isn't installed
-   */
-  readonly version: () => Promise<string>;
-  /** Starts an empty store. */
-  readonly start: (layout: Layout) => Promise<RunningStore>;
 }
 
 /** Starts a store. Calls `cleanUp` after it has stopped, or if it doesn't start. */
