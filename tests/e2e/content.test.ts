@@ -130,7 +130,9 @@ test('distributed backend with two threads: a wrong shard is replaced, and hot o
   await put('plain', 'hot', hot);
   const results: boolean[] = [];
   const afterRead = async (name: string): Promise<number> => {
-    results.push(hot.equals(await read('/plain/hot')));
+    // Only connections that are open at the same time are sure to reach both threads.
+    const copies = await Promise.all(Array.from({ length: 6 }, () => read('/plain/hot')));
+    results.push(...copies.map((copy) => hot.equals(copy)));
     return metric(name);
   };
   await expect.poll(() => afterRead('cache_redis_hits_total'), patience).toBeGreaterThan(0);

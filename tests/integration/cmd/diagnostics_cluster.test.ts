@@ -210,7 +210,8 @@ describe('a cluster of a database and two nodes with two gateway threads each', 
     expect(stdout).toContain('responseHeaders');
     expect(stdout).not.toContain('responseBody');
     const lines = jsonLines(stdout);
-    expect(new Set(lines.map(({ thread }) => thread)).size).toBe(2);
+    // Each process has its main thread, one for its disk, and two gateways.
+    expect(new Set(lines.map(({ thread }) => thread)).size).toBe(4);
     expect(lines.map(({ time }) => time)).toEqual(lines.map(({ time }) => time).sort());
     expect(jsonLines((await admin('logs -json -lines 3')).stdout)).toHaveLength(3);
     const problems = (await admin('logs -level warn')).stdout;
