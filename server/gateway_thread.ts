@@ -9,7 +9,7 @@ import { ProviderError } from '../iam/providers/errors.ts';
 import type { S3App } from '../s3/app.ts';
 import type { Health, HealthCheck } from '../s3/middleware/minio_api.ts';
 import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
-import type { S3Server } from '../s3/server.ts';
+import type { S3Server, TlsIdentity } from '../s3/server.ts';
 import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
 import { ThreadStorage } from '../shards/thread_storage.ts';
 import { hostOf } from './config/roles.ts';
@@ -93,8 +93,14 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
         main.flush();
       };
       const certificateFor = await openPublicCertificates(context);
-      const listening = await serveClients(context, { app, certificateFor, sharer: { ...place, pass } });
+      const certificate = (): Promise<TlsIdentity> => context.identity.certificate(hostOf(roles, config));
+      const tls = config.tls ? await certificate() : undefined;
+      const listening = await serveClients(context, { app, tls, certificateFor, sharer: { ...place, pass } });
       server = listening;
+      if (config.tls)
+        context.onReload('gateway of a thread', async () =>
+          listening.reloadCertificates(await certificate()),
+        );
       shutdown.add('S3 listener of a thread', () => listening.close(drainMs), { drainsRequests: true });
     },
     adopt: (socket) => server?.adopt(socket),

@@ -198,11 +198,19 @@ export async function startGateway(
   shutdown.add('admin listener', () => admin.close());
   shutdown.add('streams of diagnostics', async () => context.diagnostics?.close());
 
-  if (isAdminSecure)
-    onReload('gateway', async () => admin.reloadCertificates(await identity.certificate(host)));
+  const reloadCertificatesOf = (secured: readonly Pick<typeof admin, 'reloadCertificates'>[]): void => {
+    if (certificate === undefined) return;
+    onReload('gateway', async () => {
+      const next = await identity.certificate(host);
+      for (const listener of secured) listener.reloadCertificates(next);
+    });
+  };
   const adminUrl = `${isAdminSecure ? 'https' : 'http'}://${formatAddress({ host: config.host, port: admin.port })}`;
   // Shard nodes need the rest of a gateway, because they take part in repair and report their health.
-  if (context.flags.shardsOnly) return { url: adminUrl, lines: [`admin ${adminUrl}`] };
+  if (context.flags.shardsOnly) {
+    reloadCertificatesOf([admin]);
+    return { url: adminUrl, lines: [`admin ${adminUrl}`] };
+  }
 
   await declared.start({ s3: app, directory, state, view: served.view });
   // PostgreSQL may have connections only for the main thread.
@@ -212,7 +220,7 @@ export async function startGateway(
     health,
     shareStorage: served.shareStorage,
     verifyPassword: (login) => identities.providers.verifyPassword(login),
-  }) ?? serveClients(context, { app, certificateFor }));
+  }) ?? serveClients(context, { app, certificateFor, tls: config.tls ? certificate : undefined }));
   s3App = app;
   shutdown.add(
     'S3 listener',
@@ -223,6 +231,7 @@ export async function startGateway(
     },
     { drainsRequests: true },
   );
+  reloadCertificatesOf(config.tls ? [server, admin] : [admin]);
 
   const scheme = config.tls ? 'https' : 'http';
   const url = `${scheme}://${formatAddress({ host: config.host, port: server.port })}`;

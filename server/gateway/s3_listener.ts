@@ -10,7 +10,6 @@ import type { Health } from '../../s3/middleware/minio_api.ts';
 import type { S3Metrics } from '../../s3/observe.ts';
 import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';
 import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
-import { hostOf } from '../config/roles.ts';
 import { accessLogMetrics } from '../metrics/backlogs.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
@@ -81,27 +80,25 @@ export function openS3App(
   });
 }
 
-/** Serves S3 to clients on this thread. The caller closes the server. */
+/** Serves S3 to clients on this thread. The caller closes the server, and gives it new certificates. */
 export async function serveClients(
   context: ProcessContext,
   gateway: {
     readonly app: S3App;
+    /** Certificate for HTTPS. Undefined: plain HTTP. */
+    readonly tls: TlsIdentity | undefined;
     /** Chooses among the certificates of `[tls]`. */
     readonly certificateFor: CertificateFor | undefined;
     readonly sharer?: PortSharer;
   },
 ): Promise<S3Server> {
-  const { config, roles, identity, logger } = context;
+  const { config, logger } = context;
   const { port, proxy } = config;
-  const certificate = (): Promise<TlsIdentity> => identity.certificate(hostOf(roles, config));
-  const tls = config.tls ? await certificate() : undefined;
-  const server = await openListeners(config, [s3Listener(config)], () =>
+  return openListeners(config, [s3Listener(config)], () =>
     listenAny({ host: config.host, bind: config.bind, port }, async (host) => {
       // Another process of this user could otherwise share the port as well, and would get a part of the connections.
       if (gateway.sharer?.position === 0) await requireFreePort(port, host);
-      return serveS3({ ...gateway, host, port, tls, proxy, logger, limits: context.memory?.ofThread ?? {} });
+      return serveS3({ ...gateway, host, port, proxy, logger, limits: context.memory?.ofThread ?? {} });
     }),
   );
-  if (config.tls) context.onReload('S3 listener', async () => server.reloadCertificates(await certificate()));
-  return server;
 }

@@ -71,7 +71,7 @@ export class Threads implements SharedByThreads {
   }
 
   /** Starts the gateway threads. Resolves when all of them serve S3. */
-  async serveClients(host: GatewayHost): Promise<Pick<S3Server, 'port' | 'close'>> {
+  async serveClients(host: GatewayHost): Promise<Omit<S3Server, 'adopt'>> {
     for (let position = 0; position < this.gateways; position += 1) {
       const thread = new Thread<GatewayOffer>(this.#context, {
         name: `gateway-${position + 1}`,
@@ -90,7 +90,8 @@ export class Threads implements SharedByThreads {
     // One after the other, because the first one checks that nobody else has the port.
     for (const [position, { calls }] of this.#gateways.entries())
       await calls.call('listen', { counts, position });
-    return { port: this.#context.config.port, close };
+    // Each thread reads new certificates itself.
+    return { port: this.#context.config.port, close, reloadCertificates: () => undefined };
   }
 
   #offerTo(position: number, { metrics, health, verifyPassword }: GatewayHost): GatewayHostOffer {
