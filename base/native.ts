@@ -18,8 +18,6 @@ export interface Native {
   readCachedFile(path: string, target: Uint8Array, position: number): boolean;
   /** Gives the free memory of the C library's heap back to the system. */
   trimHeap(): void;
-  /** Sets a parameter of mallopt(3). */
-  tuneHeap(parameter: number, value: number): void;
 }
 
 const signatures = {
@@ -28,7 +26,6 @@ const signatures = {
   getpagesize: { arguments: [], return: 'i32' },
   madvise: { arguments: ['pointer', 'u64', 'i32'], return: 'i32' },
   malloc_trim: { arguments: ['u64'], return: 'i32' },
-  mallopt: { arguments: ['i32', 'i32'], return: 'i32' },
   preadv2: { arguments: ['i32', 'pointer', 'i32', 'i64', 'i32'], return: 'i32' },
   syscall: { arguments: ['i64', 'i32', 'pointer', 'pointer', 'u64'], return: 'i32' },
 };
@@ -108,6 +105,5 @@ function callsOf(ffi: Ffi, libc: Libc): Native {
       }
     },
     trimHeap: () => void libc.malloc_trim(0n),
-    tuneHeap: (parameter, value) => void libc.mallopt(parameter, value),
   };
 }

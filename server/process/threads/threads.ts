@@ -4,15 +4,11 @@ import { connectionCounts } from '../../../base/threads/connection_spread.ts';
 import type { Health } from '../../../s3/middleware/minio_api.ts';
 import type { S3Metrics } from '../../../s3/observe.ts';
 import type { S3Server } from '../../../s3/server.ts';
+import type { ThreadPlan } from '../../config/threads.ts';
 import { UsageError } from '../../errors.ts';
 import type { ThreadContext } from '../thread_context.ts';
 import type { GatewayHostOffer, GatewayOffer, SharedByThreads, StorageOffer } from './offers.ts';
 import { Thread } from './thread.ts';
-
-interface Plan {
-  readonly gateways: number;
-  readonly diskThreads: number;
-}
 
 /** Parts of the main thread that the gateway threads need. */
 export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword'> {
@@ -39,7 +35,7 @@ export class Threads implements SharedByThreads {
   #passingSettings: Promise<unknown> | undefined;
 
   /** @throws UsageError if this system can't share a port */
-  constructor(context: ThreadContext, plan: Plan) {
+  constructor(context: ThreadContext, plan: ThreadPlan) {
     if (process.platform !== 'linux')
       throw new UsageError(`${context.config.file}: 'gateways' above 1 needs Linux`);
     this.#context = context;
