@@ -13,7 +13,7 @@ const idleSeconds = 2;
 /** With `S3D_POISON_MEMORY=1`, freed memory is filled with this byte, so that tests notice who still reads it. */
 export const poisonByte = 0xdb;
 
-/** What another thread needs to use the same memory. It can be cloned. */
+/** The memory and its allocation tables, in a form that can be sent to another thread. */
 export interface SharedMemoryHandle {
   readonly memory: WebAssemblyMemory;
   readonly tables: SharedArrayBuffer;

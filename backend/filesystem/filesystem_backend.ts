@@ -75,7 +75,7 @@ export interface ServerOptions
   readonly disk?: DiskObserver;
 }
 
-/** What another thread needs to use the content files. */
+/** Content directory and disk status, in a form that can be sent to another thread. */
 export interface SharedFiles {
   readonly directory: ContentDirectory;
   /** Memory of the `DiskStatus`. */

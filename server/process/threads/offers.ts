@@ -1,4 +1,4 @@
-/** What the threads of a process may ask of each other. */
+/** Interfaces of the calls between the threads of a process. */
 import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
@@ -56,7 +56,7 @@ export interface StorageOffer {
   host(port: MessagePort): void;
 }
 
-/** What a thread needs to use a replica in another one. */
+/** Connection to a database replica that runs on another thread. */
 export interface ReplicaAccess {
   readonly id: number;
   readonly port: MessagePort;
@@ -64,7 +64,7 @@ export interface ReplicaAccess {
   readonly standing: Int32Array;
 }
 
-/** What a thread needs to use the filesystem backend of the main thread. The ports lead to its two databases. */
+/** Content directory of the filesystem backend, and ports to its two databases on the main thread. */
 export interface FilesystemAccess {
   readonly files: SharedFiles;
   readonly metadata: MessagePort;

@@ -3,7 +3,7 @@ export interface RunningStore {
   /** One URL for each gateway. */
   readonly urls: readonly string[];
   readonly pids: readonly number[];
-  /** Those of `pids` that run only a database. */
+  /** Process IDs of the database-only processes. They are also in `pids`. */
   readonly databasePids?: readonly number[];
   /** PEM file with the CA of its certificates. */
   readonly caFile: string;
