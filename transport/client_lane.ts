@@ -18,6 +18,7 @@ import {
 } from './limits.ts';
 import { spanEndOf, writeTraceContext } from './trace_context.ts';
 import type { CallOptions, CallRequest, CallResponse } from './transport.ts';
+import { InFlight } from '../base/in_flight.ts';
 
 export interface OutgoingCall {
   readonly method: string;
@@ -40,7 +41,7 @@ export class ClientLane implements LaneRole {
   readonly #onClosed: (error: TransportError) => void;
   readonly #budget: CreditBudget;
   readonly #deadlines = new Deadlines();
-  readonly #calls = new Map<number, ClientCall>();
+  readonly #calls = new InFlight<ClientCall>();
   readonly #waiting = new Set<ClientCall>();
   readonly #windowBytes: number;
   #lastId = 0;
@@ -158,7 +159,7 @@ export class ClientLane implements LaneRole {
 
   /** Ends a call and starts the one that has waited longest. */
   finished(call: ClientCall): void {
-    if (!this.#calls.delete(call.id)) {
+    if (this.#calls.delete(call.id) === undefined) {
       this.#waiting.delete(call);
       return;
     }

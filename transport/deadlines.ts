@@ -1,3 +1,4 @@
+import { InFlight } from '../base/in_flight.ts';
 import { sweepMs } from './limits.ts';
 
 /** An operation that must make progress before a deadline. */
@@ -5,6 +6,8 @@ export interface Due {
   /** Deadline, by `performance.now()`. It may only be moved to a later time. */
   dueMs: number;
   onDue(): void;
+  /** Set by `Deadlines`. */
+  dueId?: number;
 }
 
 /** Longest time between two checks. Timers can't hold every deadline that a caller may give. */
@@ -15,18 +18,19 @@ const longestWaitMs = 60_000;
  * It fires at the earliest deadline, so calls that end in time hardly ever wake the process.
  */
 export class Deadlines {
-  readonly #dues = new Set<Due>();
+  readonly #dues = new InFlight<Due>();
+  #lastId = 0;
   #timer: NodeJS.Timeout | undefined;
   #sweepAtMs = Infinity;
 
   add(due: Due): void {
-    this.#dues.add(due);
+    this.#dues.set((due.dueId ??= ++this.#lastId), due);
     this.#sweepBy(due.dueMs);
     this.#timer?.ref();
   }
 
   delete(due: Due): void {
-    this.#dues.delete(due);
+    if (due.dueId !== undefined) this.#dues.delete(due.dueId);
     if (this.#dues.size === 0) this.#timer?.unref();
   }
 
@@ -50,7 +54,7 @@ export class Deadlines {
     this.#sweepAtMs = Infinity;
     const nowMs = performance.now();
     let earliestMs = Infinity;
-    for (const due of this.#dues) {
+    for (const due of this.#dues.values()) {
       if (due.dueMs > nowMs) {
         earliestMs = Math.min(earliestMs, due.dueMs);
         continue;

@@ -11,6 +11,7 @@ import type { Lane, LaneRole } from './lane.ts';
 import { bulkWindowBytes, maxActiveRequests, maxHeaderBytes, smallWindowBytes } from './limits.ts';
 import { spanEndOf, TraceContextReader } from './trace_context.ts';
 import type { Handler, IncomingCall, PeerId } from './transport.ts';
+import { InFlight } from '../base/in_flight.ts';
 
 /** The handlers of a server, by method name. */
 interface HandlerTable {
@@ -39,7 +40,7 @@ export class ServerLane implements LaneRole {
   readonly deadlines = new Deadlines();
   readonly windowBytes: number;
   readonly #options: ServerLaneOptions;
-  readonly #calls = new Map<number, ServerCall>();
+  readonly #calls = new InFlight<ServerCall>();
   readonly #traceContext = new TraceContextReader();
   /** Number of running handlers, including those whose call has ended. */
   #running = 0;

@@ -108,7 +108,8 @@ export class SegmentFiles {
       users: 0,
     };
     descriptor.users += 1;
-    this.#descriptors.delete(id);
+    // Moving an entry to the end makes garbage, and the order of use matters only near the limit.
+    if (this.#descriptors.size > this.#maxOpenFiles / 2) this.#descriptors.delete(id);
     this.#descriptors.set(id, descriptor);
     try {
       let file: File;

@@ -1,3 +1,5 @@
+import { InFlight } from '../in_flight.ts';
+
 export interface DiskCallsOptions {
   /** Returns the error for a call that is refused because so many are waiting. */
   readonly busy: (waiting: number) => Error;
@@ -15,6 +17,7 @@ const maxWaitingCalls = 65_536;
 const ticksPerTimeout = 10;
 
 interface Call {
+  readonly id: number;
   readonly start: () => void;
   readonly reject: (error: Error) => void;
   startTick: number;
@@ -28,7 +31,8 @@ interface Call {
 export class DiskCalls {
   readonly #options: DiskCallsOptions;
   /** Calls that have started and not returned, the oldest first. */
-  readonly #running = new Set<Call>();
+  readonly #running = new InFlight<Call>();
+  #lastId = 0;
   #threads = 0;
   #first: Call | undefined;
   #last: Call | undefined;
@@ -67,7 +71,7 @@ export class DiskCalls {
   /** Rejects all running, waiting and later calls. The running ones go on in the kernel; see `idle`. */
   fail(error: Error): void {
     this.#failure ??= error;
-    for (const call of this.#running) call.reject(this.#failure);
+    for (const call of this.#running.values()) call.reject(this.#failure);
     for (let call = this.#take(); call !== undefined; call = this.#take()) call.reject(this.#failure);
   }
 
@@ -93,7 +97,7 @@ export class DiskCalls {
       }
       this.#ended(call, threads);
     };
-    const call: Call = { start: () => void run(), reject, startTick: 0, next: undefined };
+    const call: Call = { id: ++this.#lastId, start: () => void run(), reject, startTick: 0, next: undefined };
     if (threads === 0 || this.#threads < maxRunningCalls) call.start();
     else this.#add(call);
     return promise;
@@ -101,7 +105,7 @@ export class DiskCalls {
 
   #began(call: Call, threads: number): void {
     call.startTick = this.#ticks;
-    this.#running.add(call);
+    this.#running.set(call.id, call);
     this.#threads += threads;
     const { stall } = this.#options;
     if (stall === undefined) return;
@@ -109,7 +113,7 @@ export class DiskCalls {
   }
 
   #ended(call: Call, threads: number): void {
-    this.#running.delete(call);
+    this.#running.delete(call.id);
     this.#threads -= threads;
     if (threads > 0) this.#take()?.start();
     if (this.#running.size > 0) return;
@@ -147,7 +151,7 @@ export class DiskCalls {
   }
 
   #isHanging(): boolean {
-    const [oldest] = this.#running;
+    const [oldest] = this.#running.values();
     return oldest !== undefined && this.#ticks - oldest.startTick > ticksPerTimeout;
   }
 }

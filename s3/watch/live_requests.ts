@@ -1,3 +1,4 @@
+import { InFlight } from '../../base/in_flight.ts';
 import type { Exchange, RequestWatcher } from '../exchange.ts';
 import { matches, recordOf, type RequestFilter, type RequestRecord } from './request_record.ts';
 
@@ -7,14 +8,14 @@ type Listener = (record: RequestRecord) => void;
 const maxRunning = 65_536;
 
 /**
- * The requests of one thread. While nobody listens, a request only costs its entry in a set. That entry is always made,
+ * The requests of one thread. While nobody listens, a request only costs its entry in a map. That entry is always made,
  * because the request that hangs has usually begun before the operator looks.
  */
 export class LiveRequests implements RequestWatcher {
-  /** In the order of their start. */
-  readonly #running = new Set<Exchange>();
+  readonly #running = new InFlight<Exchange>();
   readonly #listeners = new Set<Listener>();
   readonly #inner: RequestWatcher | undefined;
+  #lastId = 0;
 
   /** @param inner another watcher that gets every request */
   constructor(inner?: RequestWatcher) {
@@ -22,8 +23,9 @@ export class LiveRequests implements RequestWatcher {
   }
 
   watch(exchange: Exchange, handle: () => Promise<void>): Promise<void> {
-    if (this.#running.size < maxRunning) this.#running.add(exchange);
-    exchange.onSettled.push(() => this.#finish(exchange));
+    const id = ++this.#lastId;
+    if (this.#running.size < maxRunning) this.#running.set(id, exchange);
+    exchange.onSettled.push(() => this.#finish(id, exchange));
     return this.#inner === undefined ? handle() : this.#inner.watch(exchange, handle);
   }
 
@@ -38,12 +40,12 @@ export class LiveRequests implements RequestWatcher {
 
   /** Returns the number of running requests that match, and the oldest `limit` of them. */
   running(filter: RequestFilter, limit: number): { count: number; oldest: RequestRecord[] } {
-    const found = [...this.#running].map(recordOf).filter((record) => matches(record, filter));
+    const found = [...this.#running.values()].map(recordOf).filter((record) => matches(record, filter));
     return { count: found.length, oldest: found.slice(0, limit) };
   }
 
-  #finish(exchange: Exchange): void {
-    this.#running.delete(exchange);
+  #finish(id: number, exchange: Exchange): void {
+    this.#running.delete(id);
     if (this.#listeners.size === 0) return;
     const record = recordOf(exchange);
     for (const listener of this.#listeners) listener(record);

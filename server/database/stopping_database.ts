@@ -1,4 +1,5 @@
 import { systemClock, type Clock } from '../../base/clock.ts';
+import { InFlight } from '../../base/in_flight.ts';
 import type { Batch, Database, WriteOptions } from '../../s3db/database.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 
@@ -8,6 +9,7 @@ const silenceMs = 3000;
 const lastChanceMs = 100;
 
 interface Call {
+  readonly id: number;
   readonly startedMs: number;
   readonly giveUp: () => void;
 }
@@ -20,7 +22,8 @@ export class StoppingDatabase implements Database {
   readonly #database: Database;
   readonly #drained: AbortSignal;
   readonly #clock: Clock;
-  readonly #calls = new Set<Call>();
+  readonly #calls = new InFlight<Call>();
+  #lastId = 0;
   /** Start of the time in which calls were made and none was answered. */
   #silentSinceMs: number | undefined;
   #isWatching = false;
@@ -67,6 +70,7 @@ export class StoppingDatabase implements Database {
   ): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const call = {
+      id: ++this.#lastId,
       startedMs: this.#clock.monotonicMs(),
       giveUp: () => {
         const error = new Failure('the process is stopping, and the database does not answer');
@@ -75,10 +79,10 @@ export class StoppingDatabase implements Database {
       },
     };
     const settled = (isAnswered: boolean): void => {
-      this.#calls.delete(call);
+      this.#calls.delete(call.id);
       if (isAnswered) this.#silentSinceMs = this.#calls.size === 0 ? undefined : this.#clock.monotonicMs();
     };
-    this.#calls.add(call);
+    this.#calls.set(call.id, call);
     this.#silentSinceMs ??= call.startedMs;
     answer.then(
       (result) => {
@@ -100,9 +104,9 @@ export class StoppingDatabase implements Database {
     this.#clock.after(lastChanceMs, () => {
       const nowMs = this.#clock.monotonicMs();
       const isAway = nowMs - (this.#silentSinceMs ?? nowMs) >= silenceMs;
-      for (const call of this.#calls) {
+      for (const call of this.#calls.values()) {
         if (!isAway || nowMs - call.startedMs < lastChanceMs / 2) continue;
-        this.#calls.delete(call);
+        this.#calls.delete(call.id);
         call.giveUp();
       }
       this.#isWatching = false;

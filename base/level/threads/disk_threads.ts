@@ -22,6 +22,7 @@ import {
   type Packed,
   type Request,
 } from './messages.ts';
+import { InFlight } from '../../in_flight.ts';
 
 const program = import.meta.url.endsWith('.ts') ? './program.ts' : './program.js';
 
@@ -79,7 +80,7 @@ class DiskThread {
   /** Number of databases that are open, opening or closing. */
   databases = 0;
   readonly #worker: Worker;
-  readonly #calls = new Map<number, PromiseWithResolvers<Packed | undefined>>();
+  readonly #calls = new InFlight<PromiseWithResolvers<Packed | undefined>>();
   #numbers = 0;
   #failure: Error | undefined;
 
@@ -93,8 +94,7 @@ class DiskThread {
         onSharedLibrary(answer.sharesLibrary);
         return;
       }
-      const call = this.#calls.get(answer.id);
-      this.#calls.delete(answer.id);
+      const call = this.#calls.delete(answer.id);
       if (this.#calls.size === 0) this.#worker.unref();
       if ('error' in answer) call?.reject(errorOf(answer.error));
       else call?.resolve(answer.result);
