@@ -5,6 +5,7 @@ import type { AccountDirectory, CredentialStore } from '../auth/credentials.ts';
 import type { QueryApi } from '../auth/query_api.ts';
 import type { Backend } from '../backend/backend.ts';
 import { Checksums } from '../backend/checksums/checksums.ts';
+import { endOfTurn } from '../base/end_of_turn.ts';
 import { refuseBeforeBody } from './access/early_refusal.ts';
 import { accessPolicies } from './access/condition_keys.ts';
 import { CorsRules } from './cors/rules.ts';
@@ -116,6 +117,7 @@ export function createS3App(options: S3AppOptions): S3App {
   // The steps are plain calls, because each of Hono's middlewares costs a request several promises.
   app.all('/', async (c) => {
     const exchange = c.get('exchange');
+    if (c.env.incoming !== undefined) await endOfTurn();
     findResource(exchange, c.env, options);
     const answered = await answerForMinio(c);
     if (answered !== undefined) return answered;

@@ -45,7 +45,7 @@ export function serveStorage(port: MessagePort, store: ShardStorage): Pick<Calls
     getMany: (...args) => background.getMany(...args),
     putMany: (...args) => background.putMany(...args),
   };
-  return new Calls(port, { offer, windowBytes: readWindowBytes, handsOverBytes: true });
+  return new Calls(port, { offer, windowBytes: readWindowBytes, handsOverBytes: true, waitsForOthers: true });
 }
 
 /** It sends only the fields that the interface names, because callers keep their own beside them. */
@@ -59,6 +59,7 @@ export class ThreadStorage implements ShardStorage {
     this.#calls = new Calls(port, {
       errors,
       handsOverBytes: true,
+      waitsForOthers: true,
       closedError,
       onClose: () => (this.failure = closedError()),
     });

@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { dirname } from 'node:path';
 import { bufferPool } from '../../base/buffer_pool.ts';
+import { endOfTurn } from '../../base/end_of_turn.ts';
 import { directAlignBytes } from '../../base/files/direct_io.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { syncDirectory } from '../../base/files/durable_files.ts';
@@ -135,7 +136,7 @@ function open(path: string, flags: number): Promise<number> {
 
 /** Awaits a call of `node:fs`. A `FileHandle` can be closed only through the thread pool. */
 function call<T = void>(start: (done: (error: Error | null, result?: T) => void) => void): Promise<T> {
-  return new Promise((resolve, reject) => {
+  return new Promise<T>((resolve, reject) => {
     start((error, result) => (error ? reject(error) : resolve(result as T)));
-  });
+  }).finally(endOfTurn);
 }

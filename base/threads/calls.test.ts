@@ -108,3 +108,16 @@ test('a signal reaches the function', async () => {
   controller.abort(new Error('enough'));
   await expect(answer).rejects.toThrow('enough');
 });
+
+test('a port that waits for others still handles what was sent before it closed', async () => {
+  const { port1, port2 } = new MessageChannel();
+  const heard: number[] = [];
+  const offer = { note: (value: number) => void heard.push(value) };
+  const client = new Calls<typeof offer>(port1);
+  client.tell('note', 1);
+  client.flush();
+  client.tell('note', 2);
+  client.close();
+  await new Promise<void>((onClose) => new Calls(port2, { offer, onClose, waitsForOthers: true }));
+  expect(heard).toEqual([1, 2]);
+});

@@ -1,5 +1,7 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { bufferPool } from '../buffer_pool.ts';
+import { endOfTurn } from '../end_of_turn.ts';
+import { InFlight } from '../in_flight.ts';
 import { errorOf, fieldsOf, type ErrorFields, type ErrorKinds } from './errors.ts';
 import { StreamReader, StreamSender } from './streams.ts';
 import { Packer, unpack, type StreamName } from './values.ts';
@@ -48,6 +50,8 @@ interface CallsOptions {
    * their owner may reuse them. The pool loses the blocks that are under way when the port closes.
    */
   readonly handsOverBytes?: boolean;
+  /** Whether messages wait for `endOfTurn`, to be handled together with those of other ports. */
+  readonly waitsForOthers?: boolean;
   /** A stream that this side sends waits while this many bytes are unread. Default 512 KiB. */
   readonly windowBytes?: number;
   /** Makes the error for calls and streams that end with the port. Default: a PortClosedError. */
@@ -67,10 +71,10 @@ export class Calls<Other extends Functions<Other> = object> {
   readonly #port: MessagePort;
   readonly #options: CallsOptions;
   readonly #packer: Packer;
-  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
-  readonly #aborts = new Map<number, AbortController>();
-  readonly #senders = new Map<number, StreamSender>();
-  readonly #readers = new Map<number, StreamReader>();
+  readonly #waiting = new InFlight<PromiseWithResolvers<unknown>>();
+  readonly #aborts = new InFlight<AbortController>();
+  readonly #senders = new InFlight<StreamSender>();
+  readonly #readers = new InFlight<StreamReader>();
   #items: Item[] = [];
   #lastId = 0;
   #isClosed = false;
@@ -79,12 +83,15 @@ export class Calls<Other extends Functions<Other> = object> {
     this.#port = port;
     this.#options = options;
     this.#packer = new Packer((stream) => this.#sendStream(stream), options.handsOverBytes === true);
-    port.on('message', ([items, gathered]: Message) => {
-      for (const item of items) if (!this.#isClosed) this.#receive(item, gathered);
-    });
+    const handle = (event: () => void): void =>
+      options.waitsForOthers === true ? void endOfTurn().then(event) : event();
+    port.on('message', ([items, gathered]: Message) =>
+      handle(() => {
+        for (const item of items) if (!this.#isClosed) this.#receive(item, gathered);
+      }),
+    );
     // A lost message could be a part of a stream.
-    port.on('messageerror', () => this.close());
-    port.on('close', () => this.close());
+    for (const end of ['messageerror', 'close']) port.on(end, () => handle(() => this.close()));
   }
 
   get isClosed(): boolean {
@@ -164,10 +171,10 @@ export class Calls<Other extends Functions<Other> = object> {
         void this.#run(item, gathered);
         return;
       case kinds.result:
-        take(this.#waiting, id)?.resolve(unpack(item[2], { gathered, errors, stream: this.#readStream }));
+        this.#waiting.delete(id)?.resolve(unpack(item[2], { gathered, errors, stream: this.#readStream }));
         return;
       case kinds.error:
-        take(this.#waiting, id)?.reject(errorOf(item[2], errors));
+        this.#waiting.delete(id)?.reject(errorOf(item[2], errors));
         return;
       case kinds.abort:
         this.#aborts.get(id)?.abort(errorOf(item[2], errors));
@@ -180,7 +187,7 @@ export class Calls<Other extends Functions<Other> = object> {
         return;
       }
       case kinds.end:
-        take(this.#readers, id)?.end(item[2] && errorOf(item[2], errors));
+        this.#readers.delete(id)?.end(item[2] && errorOf(item[2], errors));
         return;
       case kinds.read:
         this.#senders.get(id)?.wasRead(item[2]);
@@ -258,10 +265,4 @@ export function newPort(give: (port: MessagePort) => void): MessagePort {
   const { port1, port2 } = new MessageChannel();
   give(port2);
   return port1;
-}
-
-function take<T>(map: Map<number, T>, id: number): T | undefined {
-  const value = map.get(id);
-  map.delete(id);
-  return value;
 }

@@ -51,7 +51,7 @@ export function serveDatabase(port: MessagePort, database: Served): Pick<Calls, 
     },
     batch: (batch, options) => database.batch(batch, options).then(withTime),
   };
-  const calls = new Calls<TimeOffer>(port, { offer });
+  const calls = new Calls<TimeOffer>(port, { offer, waitsForOthers: true });
   return withTime(calls);
 }
 
@@ -74,7 +74,7 @@ export class ThreadDatabase implements NearReplica {
 
   constructor(port: MessagePort) {
     const offer: TimeOffer = { setTime: (aheadMs) => (this.#aheadMs = aheadMs) };
-    this.#calls = new Calls(port, { offer, errors: Object.values(databaseErrors) });
+    this.#calls = new Calls(port, { offer, errors: Object.values(databaseErrors), waitsForOthers: true });
   }
 
   async get(table: string, key: Uint8Array, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
