@@ -1,12 +1,12 @@
 import { decode, encode } from 'cborg';
+import { given } from './given.ts';
 
 /**
  * Encodes the fields of a metadata record: a version byte, then a CBOR map. Readers accept every version that was ever
  * written. They throw an error for a newer version or an invalid record; its contents are never guessed.
  */
 export function encodeRecord(version: number, fields: Readonly<Record<string, unknown>>): Uint8Array {
-  const present = Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
-  const body = encode(present);
+  const body = encode(given(fields));
   const bytes = new Uint8Array(1 + body.length);
   bytes[0] = version;
   bytes.set(body, 1);

@@ -2,7 +2,7 @@ import { LRUCache } from 'lru-cache';
 import type { Job } from '../../base/job.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
-import { randomBytes } from 'node:crypto';
+import { randomBytes } from '../../base/random_bytes.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LockApi } from '../../s3db/locks/lock_api.ts';
 import { LockService } from '../../s3db/locks/lock_service.ts';

@@ -1,5 +1,5 @@
-import { randomBytes } from 'node:crypto';
 import type { MiddlewareHandler } from 'hono';
+import { randomBytes } from '../../base/random_bytes.ts';
 import { requestClient } from '../../base/request_client.ts';
 import type { Exchange, S3Env, Services } from '../exchange.ts';
 import { IncomingClientBody, WebClientBody } from '../http/client_body.ts';
@@ -20,7 +20,7 @@ interface ExchangeOptions {
  */
 export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env> {
   const { services } = options;
-  const requestId = options.requestId ?? randomIds();
+  const requestId = options.requestId ?? randomId;
   return async function exchange(c, next) {
     const begun = performance.now();
     const { incoming, outgoing, translated } = c.env;
@@ -76,18 +76,8 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
   };
 }
 
-/** Returns a generator of ids: 16 hexadecimal characters each. Random bytes are fetched for many ids at a time. */
-function randomIds(): () => string {
-  let pool = '';
-  let at = 0;
-  return () => {
-    if (at >= pool.length) {
-      pool = randomBytes(4096).toString('hex').toUpperCase();
-      at = 0;
-    }
-    at += 16;
-    return pool.slice(at - 16, at);
-  };
+function randomId(): string {
+  return randomBytes(8).toString('hex').toUpperCase();
 }
 
 /** Counts and logs a finished request. */
