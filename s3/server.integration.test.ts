@@ -185,6 +185,20 @@ describe('a server', () => {
     socket.destroy();
   });
 
+  it('prefers AES-128, also with new certificates, and serves clients that insist on AES-256', async () => {
+    const { port, server } = await serve();
+    const chosen = async (ciphers?: string) => {
+      const socket = connect({ port, host: '127.0.0.1', rejectUnauthorized: false, ciphers });
+      onTestFinished(() => void socket.destroy());
+      await once(socket, 'secureConnect');
+      return socket.getCipher().name;
+    };
+    expect(await chosen()).toBe('TLS_AES_128_GCM_SHA256');
+    server.reloadCertificates(tlsIdentity('renewed'));
+    expect(await chosen()).toBe('TLS_AES_128_GCM_SHA256');
+    expect(await chosen('TLS_AES_256_GCM_SHA384')).toBe('TLS_AES_256_GCM_SHA384');
+  });
+
   it('takes new certificates without a restart', async () => {
     const { port, server } = await serve();
     server.reloadCertificates(tlsIdentity('renewed'));

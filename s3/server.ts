@@ -14,6 +14,7 @@ import { errorElement } from './error_reply.ts';
 import { errorTable, S3Error } from './errors.ts';
 import type { S3Env } from './exchange.ts';
 import { xmlDeclaration } from './xml/write.ts';
+import { tlsPolicy } from './http/tls_policy.ts';
 
 /** Certificate chain and private key of a server, both in PEM format. */
 export interface TlsIdentity {
@@ -153,7 +154,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
             ...serverOptions,
             ...tls,
             ...serverNameOptions(options.certificateFor),
-            minVersion: 'TLSv1.2',
+            ...tlsPolicy(),
             ALPNProtocols: tlsProtocols,
             handshakeTimeout: limits.headersTimeoutMs,
           },
@@ -213,7 +214,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
     },
     reloadCertificates(identity) {
       if (!isHttps(server)) throw new Error('This server has no certificates: it speaks plain HTTP.');
-      server.setSecureContext({ ...identity, minVersion: 'TLSv1.2' });
+      server.setSecureContext({ ...identity, ...tlsPolicy() });
     },
   };
 }
