@@ -80,7 +80,7 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
           backend,
           ldap: { verifyPassword: (login) => main.call('verifyPassword', login) },
         }),
-        metrics: reportedMetrics(context, { main, backend }),
+        metrics: reportedMetrics(context, { main, backend, jobs }),
         health: healthOf(main),
         jobs,
       });
@@ -110,12 +110,16 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
 /** Returns metrics that the main thread counts, because it records the history. */
 function reportedMetrics(
   { shutdown }: RoleContext,
-  { main, backend }: { readonly main: Calls<GatewayHostOffer>; readonly backend: Engine },
+  {
+    main,
+    backend,
+    jobs,
+  }: { readonly main: Calls<GatewayHostOffer>; readonly backend: Engine; readonly jobs: JobBoard },
 ): S3Metrics {
   let started = 0;
   let finished: RequestObservation[] = [];
   const report = (): void => {
-    main.tell('report', { started, finished, content: backend.content.stats() });
+    main.tell('report', { started, finished, content: backend.content.stats(), jobs: jobs.statuses() });
     started = 0;
     finished = [];
   };

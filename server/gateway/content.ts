@@ -43,7 +43,7 @@ export function superviseContent(
     }),
   );
   contentMetrics(registry, (name) => {
-    const all = [backend.content.stats(), ...(context.threads?.contentStats.values() ?? [])];
+    const all = [backend.content.stats(), ...(context.threads?.figures.map(({ content }) => content) ?? [])];
     return all.reduce((sum, stats) => sum + stats[name], 0);
   });
 }

@@ -106,6 +106,7 @@ export async function startGateway(
   const health = healthOf(view);
   const queryApi = openQueryApi(context, { identities, backend });
   const app = openS3App(context, { backend, credentials, queryApi, metrics, health, jobs });
+  jobs.include(() => context.threads?.figures.flatMap((thread) => thread.jobs) ?? []);
   let s3App: S3App | undefined;
   const adminOptions = {
     view,

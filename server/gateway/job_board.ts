@@ -7,11 +7,12 @@ import { jobElsewhere, lateWarnings } from '../../admin/history/shared_jobs.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { readJobOrders, writeJobPause, writeJobRequest, type JobOrders } from '../../backend/job_rows.ts';
 import { systemClock, type Clock } from '../../base/clock.ts';
-import type { Job, JobElsewhere, JobProgress } from '../../base/job.ts';
+import type { Job, JobElsewhere, JobProgress, JobStatus } from '../../base/job.ts';
 import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/work_loop.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { sharedReading } from '../metrics/reading.ts';
+import { summedStatus } from './thread_jobs.ts';
 
 const pollMs = 5000;
 /** Pause after a failed read while jobs wait for their first order. */
@@ -53,6 +54,7 @@ export class JobBoard implements JobControl {
   readonly #clock: Clock;
   #state: GlobalState | undefined;
   #reports: (() => Promise<readonly GatewayReport[] | undefined>) | undefined;
+  #ofThreads: () => readonly JobStatus[] = () => [];
   /** Undefined until they could be read. */
   #orders: JobOrders | undefined;
   /** Numbers of the last read that began and of the last one that was applied, so that a slow read undoes nothing. */
@@ -92,6 +94,15 @@ export class JobBoard implements JobControl {
     this.#reports = sharedReading(read, { keepMs: () => 1000, waitMs: 1000 });
   }
 
+  /** Gives the board the `statuses` of the gateway threads. Each has a board that follows the orders itself. */
+  include(ofThreads: () => readonly JobStatus[]): void {
+    this.#ofThreads = ofThreads;
+  }
+
+  statuses(): JobStatus[] {
+    return [...this.#jobs.keys()].map((job) => job.status());
+  }
+
   /** Follows the orders in the metadata until `close`. No job begins before they could be read once. */
   follow(state: GlobalState): void {
     this.#state = state;
@@ -129,7 +140,8 @@ export class JobBoard implements JobControl {
         pauseRisk,
         hasInterval: interval !== undefined,
       };
-      return { ...job.status(known, others), ...(isPaused === true ? paused : {}), ...about };
+      const status = summedStatus(job.status(known, others), this.#ofThreads());
+      return { ...status, ...(isPaused === true ? paused : {}), ...about };
     });
     return (await Promise.all(listed)).sort(
       (a, b) => a.name.localeCompare(b.name, 'en') || (a.node ?? 0) - (b.node ?? 0),

@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
+import type { JobStatus } from '../../../base/job.ts';
 import type { Providers } from '../../../iam/providers/providers.ts';
 import type { SharedFiles } from '../../../backend/filesystem/filesystem_backend.ts';
 import type { HealthCheck } from '../../../s3/middleware/minio_api.ts';
@@ -81,14 +82,21 @@ export interface GatewayOffer {
   adopt(socket: Socket): void;
 }
 
+/** State of a gateway thread's cache and jobs. */
+export interface GatewayFigures {
+  readonly content: ContentStats;
+  readonly jobs: readonly JobStatus[];
+}
+
 /** Offer of the main thread to a gateway thread. */
 export interface GatewayHostOffer {
   /** Counts the requests since the last report, for the metrics and the history. */
-  report(figures: {
-    readonly started: number;
-    readonly finished: readonly RequestObservation[];
-    readonly content: ContentStats;
-  }): void;
+  report(
+    figures: GatewayFigures & {
+      readonly started: number;
+      readonly finished: readonly RequestObservation[];
+    },
+  ): void;
   /** All threads ask the main one, so that they give a probe the same answer. */
   health(check: HealthCheck): Promise<boolean>;
   /** The main thread counts wrong passwords for all, so that more threads don't allow more guesses. */

@@ -1,4 +1,3 @@
-import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
 import type { Calls } from '../../../base/threads/calls.ts';
 import { connectionCounts } from '../../../base/threads/connection_spread.ts';
 import type { Health } from '../../../s3/middleware/minio_api.ts';
@@ -7,7 +6,13 @@ import type { S3Server } from '../../../s3/server.ts';
 import type { ThreadPlan } from '../../config/threads.ts';
 import { UsageError } from '../../errors.ts';
 import type { ThreadContext } from '../thread_context.ts';
-import type { GatewayHostOffer, GatewayOffer, SharedByThreads, StorageOffer } from './offers.ts';
+import type {
+  GatewayFigures,
+  GatewayHostOffer,
+  GatewayOffer,
+  SharedByThreads,
+  StorageOffer,
+} from './offers.ts';
 import { Thread } from './thread.ts';
 
 /** Parts of the main thread that the gateway threads need. */
@@ -23,8 +28,6 @@ export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword'> {
  * replicas. The main thread keeps the admin listener, the background jobs and the supervision of the disks.
  */
 export class Threads implements SharedByThreads {
-  /** Figures of each gateway thread's cache, as last reported. */
-  readonly contentStats = new Map<number, ContentStats>();
   readonly identityChanges: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   /** Number of gateway threads. It may be lowered until they are started. */
   gateways: number;
@@ -32,6 +35,7 @@ export class Threads implements SharedByThreads {
   readonly #diskThreads: number;
   readonly #gateways: Thread<GatewayOffer>[] = [];
   readonly #storage = new Map<string, Thread<StorageOffer>>();
+  readonly #figures = new Map<number, GatewayFigures>();
   #passingSettings: Promise<unknown> | undefined;
 
   /** @throws UsageError if this system can't share a port */
@@ -48,6 +52,11 @@ export class Threads implements SharedByThreads {
       );
     });
     context.shutdown.add('threads', () => stopAll(this.#all()));
+  }
+
+  /** Figures of each gateway thread, as last reported. */
+  get figures(): GatewayFigures[] {
+    return [...this.#figures.values()];
   }
 
   /** Resolves when every thread has the settings that the main thread has now. */
@@ -92,8 +101,8 @@ export class Threads implements SharedByThreads {
 
   #offerTo(position: number, { metrics, health, verifyPassword }: GatewayHost): GatewayHostOffer {
     return {
-      report: ({ started, finished, content }) => {
-        this.contentStats.set(position, content);
+      report: ({ started, finished, ...figures }) => {
+        this.#figures.set(position, figures);
         for (let i = 0; i < started; i += 1) metrics.requestStarted();
         for (const request of finished) metrics.requestFinished(request);
       },

@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers';
 import {
   CreateBucketCommand,
   DeleteBucketPolicyCommand,
+  PutBucketLoggingCommand,
   PutBucketPolicyCommand,
   PutObjectCommand,
   type S3Client,
@@ -56,7 +57,8 @@ describe('the filesystem backend with `gateways = 2`', { timeout: 120_000 }, () 
     );
 
   beforeAll(async () => {
-    const extra = '[objects]\ninline = "4KiB"\n[[buckets]]\nname = "open"\npublic = true';
+    const extra =
+      '[logging]\ninterval = "1s"\n[objects]\ninline = "4KiB"\n[[buckets]]\nname = "open"\npublic = true';
     config = await writeTestConfig({ ...store, extra });
     await start();
     await client().send(new CreateBucketCommand({ Bucket: bucket }));
@@ -106,6 +108,26 @@ describe('the filesystem backend with `gateways = 2`', { timeout: 120_000 }, () 
     expect(await anonymousStatuses('/open/k')).toEqual([403]);
     await client().send(new DeleteBucketPolicyCommand({ Bucket: 'open' }));
     expect(await anonymousStatuses('/open/k')).toEqual([200]);
+  });
+
+  test('counts the access records of all threads for their job', async () => {
+    const [s3, Bucket] = [client(), 'logged'];
+    await s3.send(new CreateBucketCommand({ Bucket }));
+    const Principal = { Service: 'logging.s3.amazonaws.com' };
+    const Statement = [
+      { Effect: 'Allow', Principal, Action: 's3:PutObject', Resource: `arn:aws:s3:::${bucket}/*` },
+    ];
+    const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
+    await s3.send(new PutBucketPolicyCommand({ Bucket: bucket, Policy }));
+    const BucketLoggingStatus = { LoggingEnabled: { TargetBucket: bucket, TargetPrefix: 'logs/' } };
+    await s3.send(new PutBucketLoggingCommand({ Bucket, BucketLoggingStatus }));
+    const records = async () => {
+      await anonymousStatuses('/logged/k');
+      const { stdout } = await runS3d(['admin', 'jobs', '-json', '-config', config.file]);
+      const { jobs } = JSON.parse(stdout) as { jobs: { name: string; done: number }[] };
+      return jobs.find(({ name }) => name === 'access-log')?.done;
+    };
+    await expect.poll(records, patience).toBeGreaterThanOrEqual(18);
   });
 
   test('knows new and removed keys at once in each thread', async () => {
