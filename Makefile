@@ -201,7 +201,7 @@ else
 	node tests/bench/engines.ts
 endif
 
-ROUND_OPTIONS = --seconds $(SECONDS) $(addprefix --rounds ,$(ROUNDS)) $(addprefix --loads ,$(LOADS))
+ROUND_OPTIONS = --seconds $(SECONDS) $(addprefix --rounds ,$(ROUNDS)) $(addprefix --loads ,$(LOADS)) $(addprefix --warm-up ,$(WARM_UP))
 bench-peers: $(WASM) ## s3d beside MinIO, each ratio with its target: MINIO=/path/to/minio or BESIDE=../other-checkout, MODE=filesystem,one,http3 LOADS=put4m,get16k ROUNDS=3 SECONDS=2 FLOOR=1
 	$(if $(BESIDE),$(PREPARE_BESIDE))
 	node tests/bench/peers.ts $(ROUND_OPTIONS) $(addprefix --mode ,$(MODE)) $(addprefix --other ,$(BESIDE)) $(addprefix --gateways ,$(GATEWAYS)) $(if $(FLOOR),--floor)

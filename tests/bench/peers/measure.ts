@@ -3,13 +3,8 @@ import type { Measured } from '../measured.ts';
 import { cpuByThread, cpuSeconds } from '../process_cpu.ts';
 import { peakMemoryMiB } from '../process_memory.ts';
 import { type LoadName, namedLoads, type S3Load, S3Loads } from './loads.ts';
+import type { RoundOptions } from './options.ts';
 import type { RunningStore } from './store.ts';
-
-/**
- * Warm-up time for each load, as a multiple of the time that counts. The compilers of V8 need it: in its first seconds, a
- * process can use twice as much CPU time for a request as later.
- */
-const warmUpFactor = 1.5;
 
 /** Result of one load. */
 export interface Cell {
@@ -29,30 +24,26 @@ export interface Figures {
   readonly besideUploadsMs?: number | undefined;
 }
 
-export interface MeasureOptions {
+export interface MeasureOptions extends Omit<RoundOptions, 'rounds'> {
   readonly generator: LoadGenerator;
-  readonly loads: readonly LoadName[];
-  /** Time for each load. */
-  readonly seconds: number;
 }
 
 /** Measures a store that was just started and has no bucket yet. */
 export async function measureStore(store: RunningStore, options: MeasureOptions): Promise<Figures> {
-  const { generator, loads, seconds } = options;
+  const { generator, loads, seconds, warmUpSeconds } = options;
   const chosen = loads.map((name): S3Load => namedLoads[name]);
   const sender = await S3Loads.prepare(
     store,
     generator,
     chosen.filter(({ operation }) => operation !== 'put'),
   );
-  for (const load of chosen)
-    await sender.send(
-      { ...load, prefix: load.operation === 'put' ? `warm-up-${load.prefix}` : load.prefix },
-      seconds * warmUpFactor,
-    );
   const cells: Partial<Record<LoadName, Cell>> = {};
-  for (const name of loads)
-    cells[name] = await measureCell(store, () => sender.send(namedLoads[name], seconds));
+  for (const name of loads) {
+    const load = namedLoads[name];
+    const prefix = load.operation === 'put' ? `warm-up-${load.prefix}` : load.prefix;
+    await sender.send({ ...load, prefix }, warmUpSeconds);
+    cells[name] = await measureCell(store, () => sender.send(load, seconds));
+  }
   const [beside] =
     loads.includes('get4k') && loads.includes('put4m')
       ? await Promise.all([

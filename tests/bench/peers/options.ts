@@ -4,6 +4,7 @@ import { type LoadName, namedLoads } from './loads.ts';
 export const roundFlags = {
   rounds: { type: 'string', default: '3' },
   seconds: { type: 'string', default: '2' },
+  'warm-up': { type: 'string', default: '4' },
   loads: { type: 'string', default: Object.keys(namedLoads).join() },
 } as const;
 
@@ -11,16 +12,21 @@ export interface RoundOptions {
   readonly rounds: number;
   /** Time for each load in a turn. */
   readonly seconds: number;
+  /** Time for which a load runs just before it is measured. Until V8 has compiled its path, a request costs up to twice as much. */
+  readonly warmUpSeconds: number;
   readonly loads: readonly LoadName[];
 }
 
 export function roundOptions(values: Readonly<Record<keyof typeof roundFlags, string>>): RoundOptions {
   const rounds = Number(values.rounds);
-  const seconds = Number(values.seconds);
   if (!(Number.isInteger(rounds) && rounds > 0))
     throw new Error(`--rounds: '${values.rounds}' is no positive integer`);
-  if (!(seconds > 0)) throw new Error(`--seconds: '${values.seconds}' is no positive number`);
-  return { rounds, seconds, loads: chosenKeys(values.loads, namedLoads) };
+  const time = (flag: 'seconds' | 'warm-up'): number => {
+    if (Number(values[flag]) > 0) return Number(values[flag]);
+    throw new Error(`--${flag}: '${values[flag]}' is no positive number`);
+  };
+  const loads = chosenKeys(values.loads, namedLoads);
+  return { rounds, seconds: time('seconds'), warmUpSeconds: time('warm-up'), loads };
 }
 
 /**
