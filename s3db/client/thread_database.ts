@@ -28,7 +28,7 @@ interface TimeOffer {
   readonly setTime: (aheadMs: number) => void;
 }
 
-/** Smaller changes of the difference come from rounding. */
+/** Rounding, or a pause between reading the two clocks, makes the difference seem smaller by up to this, but never larger. */
 const timeStepMs = 5;
 
 /** Serves a database to the `ThreadDatabase` at the other end of the port, until either side closes. */
@@ -38,7 +38,7 @@ export function serveDatabase(port: MessagePort, database: Served): Pick<Calls, 
     const timeMs = database.timeMs();
     if (timeMs === undefined) return result;
     const aheadMs = timeMs - processMs();
-    if (Math.abs(aheadMs - toldMs) > timeStepMs) calls.tell('setTime', (toldMs = aheadMs));
+    if (aheadMs > toldMs || aheadMs < toldMs - timeStepMs) calls.tell('setTime', (toldMs = aheadMs));
     return result;
   };
   const offer: Offer = {
