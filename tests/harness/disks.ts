@@ -1,11 +1,11 @@
 /** Real disks for tests and campaigns: ext4 in a sparse image on a loop device. They need root. */
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, realpath, rename, rm, statfs, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { startScript } from './waiting_script.ts';
 
 const run = promisify(execFile);
 
@@ -38,30 +38,6 @@ const cleanUpScript = `
     umount --lazy "$1" || exit
   fi
   rm -r "$2"`;
-
-/**
- * Starts a script that waits for the end of its input, and returns the function that ends it. The input also ends when
- * this process dies, and the script has a session of its own, so it does its work after SIGKILL and Ctrl-C too.
- */
-async function startScript(script: string, ...args: string[]): Promise<() => Promise<void>> {
-  const child = spawn('bash', ['-c', script, 's3d-test-disk', ...args], {
-    detached: true,
-    stdio: ['pipe', 'pipe', 'ignore'],
-  });
-  const exited = once(child, 'exit');
-  const failure = (): Error =>
-    new Error(`a script for the disk ${args[0]} ended with status ${child.exitCode}:${script}`);
-  await Promise.race([once(child.stdout, 'data'), exited]);
-  if (child.exitCode !== null) throw failure();
-  child.stdout.destroy();
-  child.unref();
-  return async () => {
-    child.ref();
-    child.stdin.end();
-    await exited;
-    if (child.exitCode !== 0) throw failure();
-  };
-}
 
 /**
  * A file system at a mount point, with the faults of a real disk. All of them work while files are open. Like a real
