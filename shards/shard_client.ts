@@ -38,6 +38,7 @@ import {
   encodePut,
   encodeRecentScan,
   encodeScan,
+  encodeUsageRequest,
   foundEpochList,
   foundStatList,
   keyList,
@@ -213,7 +214,7 @@ export class ShardClient implements ShardStorage {
   }
 
   async usage(): Promise<StorageUsage> {
-    return decodeUsage((await this.#call(shardMethods.usage, {})).header);
+    return decodeUsage((await this.#call(shardMethods.usage, { header: encodeUsageRequest() })).header);
   }
 
   /**

@@ -99,3 +99,11 @@ describe('the headers of the shard methods', () => {
     expect(() => protocol.decodeUsage(Buffer.from(`01${'ff'.repeat(32)}`, 'hex'))).toThrow(TransportError);
   });
 });
+
+it('only a caller that can read it is told that a node is unchecked', () => {
+  const unchecked = { ...usage, isUnchecked: true } as const;
+  expect(protocol.decodeUsage(protocol.encodeUsage(unchecked, protocol.encodeUsageRequest()))).toEqual(
+    unchecked,
+  );
+  expect(protocol.encodeUsage(unchecked, new Uint8Array(0))).toEqual(protocol.encodeUsage(usage));
+});

@@ -12,7 +12,8 @@
  * shard.delete  key, has epoch (8), epoch (64)                  found (8)
  * shard.scan    limit (32), has start (8), start: key           body: stats, one after the other
  * shard.recent  since epoch (64), has start (8), start: key      has next (8), next: key; body: as for scan
- * shard.usage   nothing                                         live, used, free bytes, shards (64 each)
+ * shard.usage   nothing; earlier versions omit the version too  live, used, free bytes, shards (64 each); 1 (8) if it is
+ *                                                               unchecked and the request has a version
  * shard.mark    has change (8), then mark from, mark to         mark
  * shard.ping    nothing                                         nothing
  *
@@ -312,12 +313,18 @@ export function decodeStats(body: Uint8Array): ShardStat[] {
   });
 }
 
-export function encodeUsage(usage: StorageUsage): Uint8Array {
-  return encode(32, (out) => {
+export function encodeUsageRequest(): Uint8Array {
+  return Uint8Array.of(version);
+}
+
+/** @param request header of the call. Earlier versions leave it empty, and refuse a longer answer. */
+export function encodeUsage(usage: StorageUsage, request: Uint8Array = encodeUsageRequest()): Uint8Array {
+  return encode(33, (out) => {
     writeCount(out, usage.liveBytes);
     writeCount(out, usage.usedBytes);
     writeCount(out, usage.freeBytes);
     writeCount(out, usage.shards);
+    if (usage.isUnchecked === true && request.length > 0) out.u8(1);
   });
 }
 
@@ -327,7 +334,13 @@ export function decodeUsage(header: Uint8Array): StorageUsage {
     usedBytes: readCount(input),
     freeBytes: readCount(input),
     shards: readCount(input),
+    ...(input.remaining > 0 && { isUnchecked: readUnchecked(input) }),
   }));
+}
+
+function readUnchecked(input: ByteReader): true {
+  if (input.u8() !== 1) throw new TransportError('protocol', 'the usage of a node has an unknown flag');
+  return true;
 }
 
 export function encodeMarkChange(change: MarkChange | undefined): Uint8Array {

@@ -51,7 +51,9 @@ export function shardHandlers(storage: ShardStorage): Handlers {
         const { shards, next } = await storage.scanRecent(decodeRecentScan(call.header));
         return { header: encodeNext(next), body: bodyOf(encodeStats(shards)) };
       }),
-      [shardMethods.usage]: typed(async () => ({ header: encodeUsage(await storage.usage()) })),
+      [shardMethods.usage]: typed(async (call) => ({
+        header: encodeUsage(await storage.usage(), call.header),
+      })),
       [shardMethods.mark]: typed(async (call) => ({
         header: encodeMark(await storage.mark(decodeMarkChange(call.header))),
       })),

@@ -140,4 +140,6 @@ export interface StorageUsage {
   readonly usedBytes: number;
   readonly freeBytes: number;
   readonly shards: number;
+  /** True while the node may have lost shards without the metadata saying so. Earlier versions don't report it. */
+  readonly isUnchecked?: true;
 }

@@ -82,7 +82,8 @@ const audit = named('Audit', {
 });
 
 export const repair = named('Repair', {
-  objects: z.int().describe('Number of objects with missing shards.'),
+  objects: z.int().describe('Number of objects with shards that are missing, or on nodes that are down.'),
+  estimated: z.boolean().optional().describe('True if the figures come from a sample.'),
   bytes: z.number(),
   eta_s: z.number(),
   by_spare: z.array(z.int()).describe('Entry i counts those objects that can lose i more shards.'),
@@ -142,18 +143,28 @@ export const risks = z.object({
 });
 export type Risks = Json<typeof risks>;
 
+/** Fields that earlier versions lack. */
+const judgement = {
+  verdict: z
+    .enum(['good', 'bad', 'unknown'])
+    .optional()
+    .describe('unknown: nothing is known to be wrong, but not everything could be checked.'),
+  summary: text.optional().describe('One line: the disks that are online, what works, and what may fail.'),
+};
+
 const nodeList = named('NodeList', {
   nodes: z.array(shardNode),
   repair: repair.nullable().describe('Null while the database does not answer.'),
   sets: z.array(erasureSet).optional(),
   ...risks.shape,
+  summary: judgement.summary,
 });
 export type NodeList = Json<typeof nodeList>;
 
 const clusterState = named('Cluster', {
   cluster_id: text,
   db: z.array(databaseReplica),
-  ...nodeList.shape,
+  ...nodeList.omit({ summary: true }).shape,
   ring: ring.optional(),
 });
 export type Cluster = Json<typeof clusterState>;
@@ -162,7 +173,9 @@ const finding = named('Finding', {
   severity: z
     .enum(['error', 'warning', 'note'])
     .describe('error: requests fail. warning: they work, but the operator is needed. note: good to know.'),
+  unknown: z.boolean().optional().describe('True for a warning that something could not be checked.'),
   problem: text,
+  effect: text.optional().describe('What the problem means for the objects.'),
   remedy: text.optional().describe('Absent if problem says what to do.'),
   commands: z.array(text).describe('Arguments of s3d for the next step. They only show things.'),
   failed_disk: failedDisk.optional(),
@@ -170,6 +183,7 @@ const finding = named('Finding', {
 export type Finding = Json<typeof finding>;
 
 const findingList = named('FindingList', {
+  ...judgement,
   findings: z.array(finding).describe('The gravest first. The store is healthy if all are notes.'),
   whole: z
     .boolean()
@@ -380,6 +394,11 @@ const healthDetails = named('Health', {
   nodes: z.array(shardNode).optional(),
   repair: repair.nullish(),
   ...risks.shape,
+  unknown: z
+    .array(text)
+    .optional()
+    .describe('What could not be read, one line each. Its fields are empty or null.'),
+  ...judgement,
 });
 export type Health = Json<typeof healthDetails>;
 

@@ -1,6 +1,7 @@
 import type { ContentLayout } from '../../backend/distributed/locator.ts';
 import type { MayFail, ProtectionView } from './protection.ts';
 import type { MovingView, RingView, SetView } from './ring_view.ts';
+import type { Problem } from './verdict.ts';
 
 /** State of the cluster for the admin listener. `server/` collects it from the parts of the system. */
 export interface ClusterView {
@@ -18,14 +19,14 @@ export interface ClusterView {
   /** Reasons why requests can't be served now, one line each. Empty if they can. */
   obstacles(): Promise<readonly string[]>;
   /** Further reasons why new objects can't be stored now, one line each. Everybody may read them. */
-  writeObstacles(): Promise<readonly string[]>;
+  writeObstacles(): Promise<readonly Problem[]>;
   disks(): Promise<readonly DiskView[]>;
   /** Directories that hold data, as far as they are known. */
   directories?(): Promise<readonly DirectoryView[]>;
-  /** Directories of all hosts that are out of service while their processes run. Absent for the filesystem backend. */
-  failedDisks?(): Promise<readonly FailedDiskView[]>;
+  /** Directories of all hosts that are out of service while their processes run; undefined if unknown. Only in a cluster. */
+  failedDisks?(): Promise<readonly FailedDiskView[] | undefined>;
   /** Problems that don't stop requests but need the operator, one line each. */
-  warnings?(): Promise<readonly string[]>;
+  warnings?(): Promise<readonly Problem[]>;
   /** Weaknesses of the layout that the operator may have chosen, one line each. Only for administrators. */
   notes?(): Promise<readonly string[]>;
   /** What may fail now. Absent for the filesystem backend, like `protectionOf`. */
@@ -111,12 +112,16 @@ export interface NodeView {
   readonly usedBytes?: number;
   readonly freeBytes?: number;
   readonly shards?: number;
+  /** True while the node may have lost shards without the metadata saying so. */
+  readonly isUnchecked?: true;
 }
 
 /** State of the repair of missing shards, of rebalancing and of the orphan audit. */
 export interface RepairView {
-  /** Number of objects known to have missing shards. */
+  /** Number of objects with shards that are missing, or on nodes that are down. */
   readonly objects: number;
+  /** Whether the figures come from a sample. */
+  readonly isEstimated?: boolean;
   /** Bytes of the shards to rebuild. */
   readonly bytes: number;
   /** Estimated seconds until all objects are repaired, at the configured repair rate. */

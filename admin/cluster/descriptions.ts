@@ -1,5 +1,12 @@
-import type { Cluster, Disk, NodeList, Rebalance, Repair, Risks, ShardNode } from './api.ts';
-import type { ClusterView, DiskView, NodeView, RebalanceView, RepairView } from './cluster_view.ts';
+import type { Cluster, Disk, FailedDisk, Rebalance, Repair, Risks, ShardNode } from './api.ts';
+import type {
+  ClusterView,
+  DiskView,
+  FailedDiskView,
+  NodeView,
+  RebalanceView,
+  RepairView,
+} from './cluster_view.ts';
 import { knownProtection, knownRepair } from './known_repair.ts';
 import { describeRing, describeSets } from './ring_view.ts';
 
@@ -20,35 +27,21 @@ export async function describeCluster(view: ClusterView): Promise<Cluster> {
   };
 }
 
-export async function describeNodes(view: ClusterView): Promise<NodeList> {
-  const [nodes, repair, risks] = await Promise.all([view.nodes(), knownRepair(view), describeRisks(view)]);
-  return {
-    nodes: nodes.map(describeNode),
-    repair: repair === undefined ? null : describeRepair(repair),
-    ...describeSets(view.sets?.()),
-    ...risks,
-  };
-}
-
 /**
  * Returns the fields `failed_disks`, `protection` and `notes`, which only a cluster has. They name paths and weak points,
  * so they are for administrators only.
  */
-export async function describeRisks(view: ClusterView): Promise<Risks> {
+async function describeRisks(view: ClusterView): Promise<Risks> {
   const [disks, protection, notes] = await Promise.all([
     view.failedDisks?.(),
     knownProtection(view),
     view.notes?.(),
   ]);
-  const failed = disks?.map(({ role, id, host, path, state, reason }) => ({
-    role,
-    id,
-    host,
-    path,
-    state,
-    reason,
-  }));
-  return { failed_disks: failed, protection, notes };
+  return { failed_disks: view.failedDisks && (disks ?? []).map(describeFailedDisk), protection, notes };
+}
+
+export function describeFailedDisk({ role, id, host, path, state, reason }: FailedDiskView): FailedDisk {
+  return { role, id, host, path, state, reason };
 }
 
 export function describeDisk({ name, freeBytes, isFull }: DiskView): Disk {
@@ -87,6 +80,7 @@ export function describeRepair(repair: RepairView): Repair {
   const { rebalance, audit } = repair;
   return {
     objects: repair.objects,
+    estimated: repair.isEstimated === true || undefined,
     bytes: repair.bytes,
     eta_s: repair.etaSeconds,
     by_spare: repair.bySpare,

@@ -3,15 +3,32 @@ import type { Health, MayFailAnswer } from './api.ts';
 import type { DirectoryView } from './cluster_view.ts';
 import { tolerable } from './protection.ts';
 
-/**
- * Returns the line that says how many disks may fail. A disk is a file system, and takes all its nodes and replicas with it.
- * There is no line unless the disk of each one that is up is known.
- */
-export function diskToleranceLines(
-  { protection, nodes = [], replication = [] }: Pick<Health, 'protection' | 'nodes' | 'replication'>,
+type Members = Pick<Health, 'protection' | 'nodes' | 'replication'>;
+
+/** Numbers of disks that may fail. A disk is a file system, and takes all its nodes and replicas with it. */
+interface DiskTolerance {
+  readonly reads: number;
+  readonly writes: number;
+  /** Clause that explains low numbers, with its semicolon; empty if there is none. */
+  readonly reason: string;
+}
+
+/** Returns the line that says how many disks may fail, if that is known. */
+export function diskToleranceLines(health: Members, directories: readonly DirectoryView[]): string[] {
+  const found = diskTolerance(health, directories);
+  if (found === undefined) return [];
+  const disks = (count: number): string => (count > 0 ? counted(count, 'disk') : 'no disk');
+  return [
+    `${disks(found.reads)} may fail now with all objects readable, and ${disks(found.writes)} with writes going on${found.reason}`,
+  ];
+}
+
+/** Returns how many disks may fail. Undefined unless the disk of each node and replica that is up is known. */
+export function diskTolerance(
+  { protection, nodes = [], replication = [] }: Members,
   directories: readonly DirectoryView[],
-): string[] {
-  if (protection === undefined || protection === null || protection.may_fail.nodes < 0) return [];
+): DiskTolerance | undefined {
+  if (protection === undefined || protection === null || protection.may_fail.nodes < 0) return undefined;
   const hasReplicas = protection.may_fail.databases !== undefined;
   const ofNodes = usersPerDisk(
     nodes.filter(({ state }) => state === 'up'),
@@ -21,19 +38,16 @@ export function diskToleranceLines(
     replication.filter(({ up }) => up && hasReplicas),
     directories.filter(({ role }) => role === 'db'),
   );
-  if (ofNodes === undefined || ofReplicas === undefined) return [];
-  const disks = ({ nodes: spareNodes, hosts, databases }: MayFailAnswer): string => {
+  if (ofNodes === undefined || ofReplicas === undefined) return undefined;
+  const disks = ({ nodes: spareNodes, hosts, databases }: MayFailAnswer): number => {
     const ofMetadata = databases === undefined ? Infinity : tolerable(ofReplicas, databases);
     // Where a host may fail, so may one of its disks.
-    const count = Math.max(hosts, Math.min(tolerable(ofNodes, spareNodes), ofMetadata));
-    return count > 0 ? counted(count, 'disk') : 'no disk';
+    return Math.max(hosts, Math.min(tolerable(ofNodes, spareNodes), ofMetadata));
   };
   // Folders of one file system look like separate disks in the config.
   const [most = 0] = ofNodes;
   const reason = most > 1 ? `; ${most} nodes share one file system, and fail together` : '';
-  return [
-    `${disks(protection.may_fail)} may fail now with all objects readable, and ${disks(protection.may_fail_for_writes)} with writes going on${reason}`,
-  ];
+  return { reads: disks(protection.may_fail), writes: disks(protection.may_fail_for_writes), reason };
 }
 
 /** Returns how many of the nodes or replicas each disk has, the most first. Undefined if the disk of one is unknown. */

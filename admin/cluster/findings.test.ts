@@ -3,6 +3,7 @@ import type { Health } from './api.ts';
 import { describeRepair } from './descriptions.ts';
 import { nothingToMove, nothingToRepair, type RepairView } from './cluster_view.ts';
 import { findingsOf, isWhole } from './findings.ts';
+import { verdictOf, type Verdict } from './verdict.ts';
 
 const repair = (view: Partial<RepairView>): object => ({
   repair: describeRepair({ ...nothingToRepair, ...view }),
@@ -104,7 +105,7 @@ it('advises one command for the node and the replica of one disk', () => {
     failed_disks: ['/mnt/b/shards', '/mnt/b/db', '/mnt/c/db'].map((path) => ({ ...failed, path })),
   };
   const paths = findingsOf(answer as Health).map(({ remedy = '' }) => /replace (\S+)`/.exec(remedy)?.[1]);
-  expect(paths).toEqual(['/mnt/b', '/mnt/b', '/mnt/c/db']);
+  expect(paths).toEqual(['/mnt/b', '/mnt/c/db']);
 });
 
 it('warns until a replaced disk has its shards and its vote again', () => {
@@ -137,4 +138,16 @@ it.each<[object, boolean]>([
   [{ protection: { may_fail: {}, at_best: {}, nodes_with_losses: [], unverified: ['x'] } }, false],
 ])('says whether %j is whole', (answer, expected) => {
   expect(isWhole({ ...repair({}), ...answer })).toBe(expected);
+});
+
+it.each<[object, Verdict]>([
+  [{ repair: null }, 'unknown'],
+  [{ ...repair({}), protection: null }, 'unknown'],
+  [repair({ comparing: ['node 1: it did not stop in order'] }), 'unknown'],
+  [repair({ rebalance: { ...nothingToMove, unchecked: true } }), 'unknown'],
+  [{ ...repair({}), nodes: [{ ...node, state: 'up', shards: null }] }, 'unknown'],
+  [{ repair: null, nodes: [node] }, 'bad'],
+  [{ ...repair({}), nodes: [{ ...node, state: 'up', shards: 5 }] }, 'good'],
+])('judges an earlier version by what it reports: %j is %s', (answer, verdict) => {
+  expect(verdictOf(findingsOf(answer as Health))).toBe(verdict);
 });

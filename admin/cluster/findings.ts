@@ -2,9 +2,11 @@
 import { isLoopback } from '../../base/address.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
 import { counted } from '../../base/counted.ts';
+import { readableSeconds } from '../../base/durations.ts';
 import { inText, shellQuote } from '../../base/shell_quote.ts';
-import type { Disk, FailedDisk, Finding, Health } from './api.ts';
-import { failedDiskText, replacedPath } from './failed_disks.ts';
+import type { Disk, FailedDisk, Finding, Health, Repair } from './api.ts';
+import { diskFaults, diskFaultText, holdsShards, replacedPath, type DiskFault } from './failed_disks.ts';
+import { unread } from './verdict.ts';
 
 const severities = ['error', 'warning', 'note'];
 const lowDiskBytes = 1024 ** 3;
@@ -36,7 +38,7 @@ export function findingsOf(health: Health): Finding[] {
   return [
     ...obstacles.map((text) => obstacle('requests fail', text)),
     ...ofWrites.map((text) => obstacle('uploads fail', text)),
-    ...(health.failed_disks ?? []).map((disk, _, all) => failedDiskFinding(disk, all)),
+    ...diskFaults(health.failed_disks ?? []).map((fault) => failedDiskFinding(fault, health)),
     ...refillFindings(health),
     ...databaseFindings(health),
     ...nodeFindings(health),
@@ -45,6 +47,8 @@ export function findingsOf(health: Health): Finding[] {
     ...repairFindings(health),
     ...placementFindings(health),
     ...warnings.map((problem): Finding => ({ severity: 'warning', problem, commands: [] })),
+    ...unreadFindings(health),
+    ...uncheckedFindings(health),
     ...(health.notes ?? []).map((problem): Finding => ({ severity: 'note', problem, commands: [] })),
   ];
 }
@@ -55,7 +59,46 @@ export function isWhole(details: Omit<Health, 'status'>): boolean {
   if (protection === null || repair?.objects !== 0) return false;
   const health = { ...details, status: 'ok' } as const;
   const gaps = [failed, refillFindings(health), databaseFindings(health), nodeFindings(health)];
-  return [...gaps, protection?.unverified ?? []].every(({ length }) => length === 0);
+  return [...gaps, unreadFindings(health), uncheckedFindings(health), protection?.unverified ?? []].every(
+    ({ length }) => length === 0,
+  );
+}
+
+/** Returns a finding about something that could not be checked. It is a warning, so that all readers take it for not ok. */
+export function unknownFinding(problem: string, remedy: string): Finding {
+  return { severity: 'warning', unknown: true, problem, remedy, commands: [] };
+}
+
+/** Returns what could not be read. Null means unknown in all versions; a field that an earlier one lacks is not judged. */
+function unreadFindings(health: Health): Finding[] {
+  const { repair, protection, replication = [], obstacles = [] } = health;
+  // One cause is enough.
+  if (obstacles.some((text) => text.startsWith('the metadata database does not answer'))) return [];
+  const { unknown = repair === null || protection === null ? [unread('the state of repair').unknown] : [] } =
+    health;
+  const isLagUnknown =
+    protection?.at_best.databases !== undefined &&
+    replication.length > 0 &&
+    replication.every(({ up, lag_entries: lag }) => up && lag === null);
+  const lines = [...unknown, ...(isLagUnknown ? ['no database says that it leads'] : [])];
+  if (lines.length === 0) return [];
+  const remedy = 'the store may only be busy, so ask again; take no disk out until this is known';
+  return [{ ...unknownFinding(lines.join('; '), remedy), commands: [recentProblems] }];
+}
+
+/** Returns the checks that may still find missing or crowded shards, unless another finding mentions them. */
+function uncheckedFindings({ repair, protection, nodes = [] }: Health): Finding[] {
+  if (repair?.objects !== 0 || (protection?.nodes_with_losses.length ?? 0) > 0) return [];
+  const silent = nodes.filter((node) => holdsShards(node) && node.state === 'up' && node.shards === null);
+  const reasons = [
+    ...(repair.comparing ?? silent.map(({ id }) => `node ${id}: it did not report on its disk in time`)),
+    ...(repair.rebalance.unchecked === true ? ['the places of the shards are being checked'] : []),
+  ];
+  if (reasons.length === 0) return [];
+  const problem = `it is not known yet whether all objects are fully protected (${reasons.join('; ')})`;
+  return [
+    { ...unknownFinding(problem, 'wait, and take no disk out until then'), commands: ['admin heal status'] },
+  ];
 }
 
 function obstacle(effect: string, text: string): Finding {
@@ -77,7 +120,9 @@ function obstacle(effect: string, text: string): Finding {
   return { ...found, commands: [recentProblems] };
 }
 
-function failedDiskFinding(disk: FailedDisk, all: readonly FailedDisk[]): Finding {
+function failedDiskFinding(fault: DiskFault, health: Health): Finding {
+  const [disk] = fault;
+  const { repair, failed_disks: all = [] } = health;
   const command = `s3d disk replace ${shellQuote(replacedPath(disk, all))}`;
   // A command in single quotes is completed for this shell, which would be wrong for another host.
   const replace = isLoopback(disk.host) ? inText(command) : `\`${command}\``;
@@ -86,7 +131,28 @@ function failedDiskFinding(disk: FailedDisk, all: readonly FailedDisk[]): Findin
       ? 'wait; it is used as soon as it has been read'
       : `mount the disk again, and it is used by itself; or mount an empty one, and run ${replace} on ${disk.host}`;
   const commands = [disk.role === 'db' ? dbStatus : nodeStatus];
-  return { severity: 'warning', problem: failedDiskText(disk), remedy, commands, failed_disk: disk };
+  const effect =
+    disk.role === 'node' && repair !== undefined && repair !== null && isShortOfOneDisk(health)
+      ? `${shortageText(repair)}; a new disk gets ${readableBytes(repair.bytes)}, which takes about ${readableSeconds(repair.eta_s)}`
+      : undefined;
+  return { severity: 'warning', problem: diskFaultText(fault), effect, remedy, commands, failed_disk: disk };
+}
+
+/** Returns whether one failed disk is the only reason why objects lack shards. Its finding then counts them. */
+function isShortOfOneDisk({ repair, failed_disks: failed = [] }: Health): boolean {
+  const [reason, ...others] = repair?.reasons ?? [];
+  return (
+    others.length === 0 &&
+    failed.some(({ role, id }) => role === 'node' && reason?.includes(`for node ${id},`) === true)
+  );
+}
+
+function shortageText({ objects, estimated, comparing, by_spare: [atRisk = 0] }: Repair): string {
+  return [
+    `${estimated === true ? 'about ' : ''}${counted(objects, 'object or part lacks', 'objects or parts lack')} shards`,
+    atRisk === 0 ? '' : `, and ${atRisk} of them can't lose another`,
+    comparing === undefined ? '' : '; s3d is still counting',
+  ].join('');
 }
 
 /** Returns whether the finding about its disk explains why a node or database doesn't answer. Its process runs then. */
@@ -95,7 +161,7 @@ function hasFailedDisk(health: Health, user: Pick<FailedDisk, 'role' | 'id'>): b
 }
 
 /** Returns what answers again after the loss of its disk, but can't stand in for another failure yet. */
-function refillFindings({ protection, replication = [] }: Health): Finding[] {
+function refillFindings({ protection, repair, replication = [] }: Health): Finding[] {
   if (protection === undefined || protection === null) return [];
   const found = { severity: 'warning', remedy: 'wait, and take no other disk out until then' } as const;
   // A read replica is a learner too, but its absence costs nothing.
@@ -103,8 +169,10 @@ function refillFindings({ protection, replication = [] }: Health): Finding[] {
     (protection.may_fail.databases ?? 0) < (protection.at_best.databases ?? 0) &&
     replication.every(({ up }) => up) &&
     replication.some(({ role }) => role === 'learner');
+  // The finding about repair names the nodes too.
+  const emptied = (repair?.objects ?? 0) > 0 ? [] : protection.nodes_with_losses;
   return [
-    ...protection.nodes_with_losses.map((id) => ({
+    ...emptied.map((id) => ({
       ...found,
       problem: `node ${id} has lost shards, which are being looked for and rebuilt`,
       commands: ['admin heal status'],
@@ -131,9 +199,8 @@ function databaseFindings(health: Health): Finding[] {
 
 function nodeFindings(health: Health): Finding[] {
   const { nodes = [] } = health;
-  // A drained node holds nothing, and is meant to be switched off.
-  const needed = nodes.filter(({ membership }) => membership !== 'removed' && membership !== 'drained');
-  return needed
+  return nodes
+    .filter(holdsShards)
     .filter(({ id, state }) => state !== 'up' && !hasFailedDisk(health, { role: 'node', id }))
     .map(({ id, host, state }) => ({
       severity: 'warning',
@@ -160,13 +227,13 @@ function smallDiskFindings({ disks = [] }: Health): Finding[] {
   return [{ severity: 'note', problem, remedy, commands: [] }];
 }
 
-function diskFindings({ disks = [], nodes = [] }: Health): Finding[] {
+function diskFindings({ disks = [], nodes = [], replication = [] }: Health): Finding[] {
   return disks
     .filter((disk) => !isSmall(disk))
     .flatMap(({ name, free_bytes: freeBytes, full }): Finding[] => {
       if (freeBytes === null) {
         // In a cluster, this is a node or a database that has its own finding.
-        if (nodes.length > 0) return [];
+        if (nodes.length > 0 || replication.length > 0) return [];
         const remedy = 'check that it is mounted and works';
         return [
           {
@@ -192,21 +259,16 @@ function diskFindings({ disks = [], nodes = [] }: Health): Finding[] {
     });
 }
 
-function repairFindings({ repair, nodes = [] }: Health): Finding[] {
+function repairFindings(health: Health): Finding[] {
+  const { repair, nodes = [] } = health;
   if (repair === undefined || repair === null) return [];
-  const {
-    objects,
-    by_spare: [atRisk = 0],
-    reasons,
-    rebalance,
-  } = repair;
+  const { objects, reasons, rebalance } = repair;
   const findings: Finding[] = [];
-  if (objects > 0) {
-    const risk = atRisk === 0 ? '' : `, and ${atRisk} of them can't lose another`;
+  if (objects > 0 && !isShortOfOneDisk(health)) {
     const when = nodes.some(({ state }) => state === 'down') ? ' once the nodes are up' : '';
     findings.push({
       severity: 'warning',
-      problem: `${counted(objects, 'object or part lacks', 'objects or parts lack')} shards${risk} (${reasons.join('; ')})`,
+      problem: `${shortageText(repair)} (${reasons.join('; ')})`,
       remedy: `repair needs about ${repair.eta_s} s${when}; stop no node until then`,
       commands: ['admin heal status'],
     });

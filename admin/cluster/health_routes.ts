@@ -1,14 +1,10 @@
 import type { Context, Hono, MiddlewareHandler } from 'hono';
 import { BackendError } from '../../backend/errors.ts';
 import { Router } from '../http/router.ts';
-import { health, type FindingList, type Health, type Readiness } from './api.ts';
-import { diskNameOf } from './capacity.ts';
+import { health, type Health, type Readiness } from './api.ts';
 import type { ClusterView } from './cluster_view.ts';
-import { describeDisk, describeNode, describeRepair, describeRisks } from './descriptions.ts';
-import { diskToleranceLines } from './disk_tolerance.ts';
-import { bySeverity, findingsOf, isWhole } from './findings.ts';
-import { knownRepair } from './known_repair.ts';
-import { protectionLines } from './protection.ts';
+import { examine } from './examination.ts';
+import { problemText, type Problem } from './verdict.ts';
 import type { AdminEnv } from '../options.ts';
 
 /**
@@ -22,11 +18,10 @@ export function healthRoutes(view: ClusterView, login: MiddlewareHandler<AdminEn
   router.serve('GET /health/ready', async (_, c) => answer(c, await readiness(view, view.obstacles())));
   router.serve('GET /health/write', async (_, c) => answer(c, await readiness(view, writeObstacles(view))));
   router.serve('GET /health', async (_, c) => {
-    const [ready, details] = await Promise.all([
-      readiness(view, view.obstacles()),
-      isAdministrator(c, login).then((isAllowed) => (isAllowed ? describeHealth(view) : {})),
-    ]);
-    return answer(c, { ...ready, ...details });
+    // Both may wait for a database that is away, so they wait together.
+    const ready = readiness(view, view.obstacles());
+    void Promise.allSettled([ready]);
+    return answer(c, (await isAdministrator(c, login)) ? (await examine(view)).health : await ready);
   });
   return router;
 }
@@ -36,33 +31,20 @@ export function healthOf(view: ClusterView): (check: 'ready' | 'write') => Promi
   return async (check) => (await (check === 'ready' ? view.obstacles() : writeObstacles(view))).length === 0;
 }
 
-/** Returns the answer to `GET /findings`. */
-export async function describeFindings(view: ClusterView): Promise<FindingList> {
-  const [ready, details, directories = []] = await Promise.all([
-    readiness(view, view.obstacles()),
-    describeHealth(view),
-    view.directories?.(),
-  ]);
-  return {
-    findings: findingsOf({ ...ready, ...details }).sort(bySeverity),
-    whole: ready.status === 'ok' && isWhole(details),
-    may_fail: [...diskToleranceLines(details, directories), ...protectionLines(details.protection)],
-  };
-}
-
 function answer(c: Context, body: Health): Health {
   if (body.status !== 'ok') c.status(503);
   return body;
 }
 
-async function readiness(view: ClusterView, found: Promise<readonly string[]>): Promise<Readiness> {
-  const obstacles = await found;
+async function readiness(view: ClusterView, found: Promise<readonly Problem[]>): Promise<Readiness> {
+  const obstacles = (await found).map(problemText);
   if (obstacles.length > 0) return { status: 'unavailable', obstacles };
-  const warnings = (await view.warnings?.()) ?? [];
+  // Readiness is no verdict on the store, so it leaves out what could not be checked.
+  const warnings = ((await view.warnings?.()) ?? []).filter((one) => typeof one === 'string');
   return { status: 'ok', warnings: warnings.length === 0 ? undefined : warnings };
 }
 
-async function writeObstacles(view: ClusterView): Promise<readonly string[]> {
+async function writeObstacles(view: ClusterView): Promise<readonly Problem[]> {
   return (await Promise.all([view.obstacles(), view.writeObstacles()])).flat();
 }
 
@@ -82,35 +64,4 @@ async function isAdministrator(
     if (!(error instanceof BackendError && error.code === 'ServiceUnavailable')) throw error;
   }
   return hasPassed;
-}
-
-async function describeHealth(view: ClusterView): Promise<Omit<Health, keyof Readiness>> {
-  const [obstacles, disks, databases, nodes, repair, risks, directories = []] = await Promise.all([
-    writeObstacles(view),
-    view.disks(),
-    view.databases(),
-    view.nodes(),
-    knownRepair(view),
-    describeRisks(view),
-    view.directories?.(),
-  ]);
-  const sizes = new Map(directories.map((one) => [diskNameOf(one), one.sizeBytes]));
-  const leader = databases.find(({ role }) => role === 'leader')?.progress;
-  return {
-    writable: obstacles.length === 0,
-    write_obstacles: obstacles,
-    disks: disks.map((disk) => ({ ...describeDisk(disk), size_bytes: sizes.get(disk.name) })),
-    replication: databases.map(({ id, role, up, progress }) => ({
-      id,
-      role,
-      up,
-      lag_entries:
-        leader === undefined || progress === undefined
-          ? null
-          : Math.max(0, leader.commitIndex - progress.appliedIndex),
-    })),
-    nodes: nodes.map(describeNode),
-    repair: repair === undefined ? null : describeRepair(repair),
-    ...risks,
-  };
 }

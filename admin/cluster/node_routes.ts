@@ -3,8 +3,8 @@ import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { cluster } from './api.ts';
 import { describeDisks } from './capacity.ts';
-import { describeCluster, describeNodes } from './descriptions.ts';
-import { describeFindings } from './health_routes.ts';
+import { describeCluster } from './descriptions.ts';
+import { describeFindings, describeNodes } from './examination.ts';
 
 /** Routes that show the cluster, change its shard nodes and erasure sets, and decide about orphans. */
 export function nodeRoutes({ view, control, maintenance }: AdminOptions): Hono<AdminEnv> {

@@ -57,9 +57,10 @@ export function mayFailText(figures: MayFailAnswer): string {
   return `${parts.slice(0, -1).join(', ')} or ${parts.at(-1)}`;
 }
 
-/** Returns the lines that say what may fail. There are none if that is unknown. */
+/** Returns the lines that say what may fail. There are none without shard nodes. */
 export function protectionLines(protection: Protection | null | undefined): string[] {
-  if (protection === null || protection === undefined) return [];
+  if (protection === undefined) return [];
+  if (protection === null) return ['what may fail is unknown: the metadata could not be read in time'];
   const { may_fail: reads, may_fail_for_writes: writes, less_protected_objects: objects } = protection;
   const atBest = mayFailText(protection.at_best);
   const stopping = kinds.find((kind) => writes[`${kind}s`] === 0 && (reads[`${kind}s`] ?? 0) > 0);

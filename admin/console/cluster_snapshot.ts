@@ -1,9 +1,10 @@
 import type { Registry } from 'prom-client';
 import { describeNode, describeRepair } from '../cluster/descriptions.ts';
-import { failedDiskText } from '../cluster/failed_disks.ts';
+import { failedDiskLines } from '../cluster/failed_disks.ts';
 import { knownProtection, knownRepair } from '../cluster/known_repair.ts';
 import type { AdminOptions } from '../options.ts';
 import { protectionLines } from '../cluster/protection.ts';
+import { problemText } from '../cluster/verdict.ts';
 import type { Snapshot } from './api.ts';
 
 type Sources = Pick<AdminOptions, 'view' | 'registry'>;
@@ -40,7 +41,7 @@ async function readSnapshot({ view, registry }: Sources): Promise<string> {
   return JSON.stringify({
     cluster_id: view.clusterId,
     obstacles,
-    warnings: [...failedDisks.map(failedDiskText), ...warnings],
+    warnings: [...failedDiskLines(failedDisks), ...warnings.map(problemText)],
     db,
     nodes: nodes.map(describeNode),
     repair: repair === undefined ? null : describeRepair(repair),

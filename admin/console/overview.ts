@@ -3,11 +3,11 @@ import type { HtmlEscapedString } from 'hono/utils/html';
 import { readableDuration } from '../../base/durations.ts';
 import { counted } from '../../base/counted.ts';
 import type { BucketInfo } from '../../backend/backend.ts';
-import type { ClusterView, DatabaseView, NodeView, RepairView } from '../cluster/cluster_view.ts';
+import type { ClusterView, DatabaseView, NodeView } from '../cluster/cluster_view.ts';
 import { readableBytes } from '../../base/byte_sizes.ts';
-import { failedDiskText } from '../cluster/failed_disks.ts';
-import { knownProtection, knownRepair } from '../cluster/known_repair.ts';
-import { protectionLines } from '../cluster/protection.ts';
+import type { Health } from '../cluster/api.ts';
+import { examine } from '../cluster/examination.ts';
+import { findingsOf, isWhole } from '../cluster/findings.ts';
 import { page } from './page.ts';
 
 /** Renders the overview: health, nodes, missing shards, database replicas and the administrator's buckets. */
@@ -15,30 +15,18 @@ export async function overviewPage(
   view: ClusterView,
   buckets: readonly BucketInfo[] | undefined,
 ): Promise<HtmlEscapedString> {
-  const [obstacles, databases, nodes, repair, failedDisks = [], protection] = await Promise.all([
-    view.obstacles(),
-    view.databases(),
-    view.nodes(),
-    knownRepair(view),
-    view.failedDisks?.(),
-    knownProtection(view),
-  ]);
-  const health =
-    obstacles.length === 0
-      ? html`<p class="ok">Serving requests.</p>`
-      : html`<ul class="wrong">
-          ${obstacles.map((obstacle) => html`<li>${obstacle}</li>`)}
-        </ul>`;
-  const short = describeShortage(repair);
+  const [databases, nodes, { health }] = await Promise.all([view.databases(), view.nodes(), examine(view)]);
+  const problems = findingsOf(health).filter(({ severity }) => severity !== 'note');
   return page(
     'Overview',
     html`<p class="quiet">Cluster ${view.clusterId}</p>
-      ${health} ${failedDisks.map((disk) => html`<p class="wrong">${failedDiskText(disk)}</p>`)}
+      <p class="${health.verdict === 'good' ? 'ok' : 'suspect'}">${health.summary}</p>
+      ${problems.map(({ problem }) => html`<p class="wrong">${problem}</p>`)}
       ${
         nodes.length === 0
           ? ''
           : html`<h2>Shard nodes</h2>
-              ${nodeTable(nodes)}${short} ${protectionLines(protection).map((line) => html`<p>${line}</p>`)}`
+              ${nodeTable(nodes)}${describeShortage(health)}`
       }
       ${
         databases.length === 0
@@ -52,15 +40,17 @@ export async function overviewPage(
 }
 
 /** Tells how many objects have missing shards. */
-function describeShortage(repair: RepairView | undefined): ReturnType<typeof html> {
-  if (repair === undefined) {
+function describeShortage(health: Health): ReturnType<typeof html> {
+  const { repair = null } = health;
+  if (repair === null) {
     return html`<p class="suspect">The database doesn't answer, so missing shards are unknown.</p>`;
   }
-  if (repair.objects === 0) return html`<p>Every object has all of its shards.</p>`;
+  if (isWhole(health)) return html`<p>Every object has all of its shards.</p>`;
+  if (repair.objects === 0) return html``;
   const verb = repair.objects === 1 ? 'has' : 'have';
   return html`<p class="suspect">
     ${counted(repair.objects, 'object')} (${readableBytes(repair.bytes)}) ${verb} fewer shards than promised;
-    whole again in about ${readableDuration(repair.etaSeconds)}.
+    whole again in about ${readableDuration(repair.eta_s)}.
   </p>`;
 }
 

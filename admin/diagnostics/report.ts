@@ -1,3 +1,4 @@
+import { problemText } from '../cluster/verdict.ts';
 import { withTimeout } from '../../base/waiting.ts';
 import { describeNode, describeRepair } from '../cluster/descriptions.ts';
 import { knownProtection } from '../cluster/known_repair.ts';
@@ -22,8 +23,8 @@ export async function makeReport(
 ): Promise<DiagnosticReport> {
   const parts: Readonly<Record<string, () => Promise<unknown>>> = {
     obstacles: () => view.obstacles(),
-    write_obstacles: () => view.writeObstacles(),
-    warnings: async () => (await view.warnings?.()) ?? [],
+    write_obstacles: async () => (await view.writeObstacles()).map(problemText),
+    warnings: async () => ((await view.warnings?.()) ?? []).map(problemText),
     databases: () => view.databases(),
     nodes: async () => (await view.nodes()).map(describeNode),
     disks: () => view.disks(),

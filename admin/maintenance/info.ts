@@ -1,8 +1,8 @@
 import { withTimeout } from '../../base/waiting.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import { describeDisk, describeNode, describeRepair, describeRisks } from '../cluster/descriptions.ts';
-import { failedDiskText } from '../cluster/failed_disks.ts';
-import { knownRepair } from '../cluster/known_repair.ts';
+import { examine } from '../cluster/examination.ts';
+import { describeDisk, describeNode } from '../cluster/descriptions.ts';
+import { findingsOf } from '../cluster/findings.ts';
 import type { AdminOptions } from '../options.ts';
 import type { StoreInfo } from './api.ts';
 import type { Maintenance } from './ports.ts';
@@ -12,31 +12,16 @@ const usageMs = 3000;
 /** Returns the answer to `GET /info`. What needs the metadata database is null while that doesn't answer. */
 export async function describeStore(options: AdminOptions, maintenance: Maintenance): Promise<StoreInfo> {
   const { view, backend, region } = options;
-  const [
-    version,
-    nodes,
-    databases,
-    disks,
-    repair,
-    usage,
-    obstacles,
-    writeObstacles,
-    warnings = [],
-    failedDisks = [],
-    risks,
-  ] = await Promise.all([
+  const [version, nodes, databases, disks, usage, { health }] = await Promise.all([
     maintenance.version(),
     view.nodes(),
     view.databases(),
     view.disks(),
-    knownRepair(view),
     totalUsage(options),
-    view.obstacles(),
-    view.writeObstacles(),
-    view.warnings?.(),
-    view.failedDisks?.(),
-    describeRisks(view),
+    examine(view),
   ]);
+  const { repair = null, failed_disks, protection, notes, write_obstacles: obstacles = [] } = health;
+  const warnings = findingsOf(health).filter(({ severity }) => severity === 'warning');
   return {
     version,
     uptime_s: Math.floor(process.uptime()),
@@ -49,11 +34,11 @@ export async function describeStore(options: AdminOptions, maintenance: Maintena
     postgres: view.usesPostgres === true || undefined,
     disks: disks.map(describeDisk),
     usage,
-    repair: repair === undefined ? null : describeRepair(repair),
-    ...risks,
-    problems: [
-      ...new Set([...obstacles, ...writeObstacles, ...failedDisks.map(failedDiskText), ...warnings]),
-    ],
+    repair,
+    failed_disks,
+    protection,
+    notes,
+    problems: [...new Set([...obstacles, ...warnings.map(({ problem }) => problem)])],
   };
 }
 

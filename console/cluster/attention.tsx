@@ -9,29 +9,40 @@ import { failedDiskOf } from './finding_groups.ts';
 /** Event on `window` by which a page that has newer findings updates the mark. */
 const eventName = 's3d-verdict';
 const everyMs = 30_000;
+/** Time for which the last verdict stays on the page while the gateway gives no new one. */
+const answerMs = 10_000;
 
-type Verdict = 'good' | 'warn' | 'disk' | 'bad';
-const labels = { warn: 'needs attention', disk: 'a disk has failed', bad: 'requests fail' };
+type Verdict = 'good' | 'unknown' | 'warn' | 'disk' | 'bad';
+const labels = {
+  unknown: 'the state is unknown',
+  warn: 'needs attention',
+  disk: 'a disk has failed',
+  bad: 'requests fail',
+};
 
 export function verdictOf(findings: readonly Finding[]): Verdict {
   if (findings.some(({ severity }) => severity === 'error')) return 'bad';
   if (findings.some(failedDiskOf)) return 'disk';
-  return findings.some(({ severity }) => severity === 'warning') ? 'warn' : 'good';
+  const open = findings.filter(({ severity }) => severity !== 'note');
+  if (open.length === 0) return 'good';
+  return open.every(({ unknown }) => unknown === true) ? 'unknown' : 'warn';
 }
 
 export function toneOf(verdict: Verdict): Tone {
+  if (verdict === 'unknown') return 'warn';
   return verdict === 'disk' ? 'bad' : verdict;
 }
 
 export async function loadFindings(session: Session, signal: AbortSignal): Promise<FindingList> {
   const announce = (detail: Verdict): boolean => dispatchEvent(new CustomEvent(eventName, { detail }));
+  const late = AbortSignal.timeout(answerMs);
   try {
-    const list = await session.json<FindingList>('/findings', { signal });
+    const list = await session.json<FindingList>('/findings', { signal: AbortSignal.any([signal, late]) });
     announce(verdictOf(list.findings));
     return list;
   } catch (error) {
-    if (!signal.aborted) announce('bad');
-    throw error;
+    if (!signal.aborted) announce(late.aborted ? 'unknown' : 'bad');
+    throw late.aborted ? new Error('The gateway did not answer in time.', { cause: error }) : error;
   }
 }
 

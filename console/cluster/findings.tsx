@@ -10,6 +10,7 @@ import { failedDiskOf, groupsOf, plainly } from './finding_groups.ts';
 
 const verdicts = {
   good: ['Everything is fine', 'Reads and writes work, and nothing needs you.'],
+  unknown: ['The state of the store is unknown', 'Take no disk out until it is known.'],
   warn: ['The store works, but needs attention', 'Requests are served. Look after the points below.'],
   disk: [
     'A disk has failed',
@@ -17,7 +18,7 @@ const verdicts = {
   ],
   bad: ['Requests are failing', 'Begin with the first point below.'],
 } as const;
-const badges = { good: 'Note', warn: 'Warning', disk: 'Failed disk', bad: 'Error' };
+const badges = { good: 'Note', unknown: 'Unknown', warn: 'Warning', disk: 'Failed disk', bad: 'Error' };
 const maxProblems = 3;
 const shownAtFirst = 6;
 
@@ -60,7 +61,11 @@ export function Verdict({ loaded, onReplace }: Props & { readonly loaded: Loaded
         const rest = groups.slice(shownAtFirst);
         return (
           <section class="card stack" aria-label="Health">
-            <Headline tone={toneOf(verdict)} title={verdicts[verdict][0]} hint={verdicts[verdict][1]} />
+            <Headline
+              tone={toneOf(verdict)}
+              title={verdicts[verdict][0]}
+              hint={list.summary ?? verdicts[verdict][1]}
+            />
             <Findings groups={groups.slice(0, shownAtFirst)} onReplace={onReplace} />
             {rest.length > 0 && (
               <details>
@@ -83,7 +88,7 @@ function Headline(props: { readonly tone: string; readonly title: string; readon
       </span>
       <div class="grow">
         <h2>{props.title}</h2>
-        <p class="quiet">{props.hint}</p>
+        <p>{props.hint}</p>
       </div>
     </div>
   );
@@ -117,6 +122,7 @@ function Findings({ groups, onReplace }: Props & { readonly groups: readonly Fin
                   ))}
                 </details>
               )}
+              {finding.effect !== undefined && <Sentence text={finding.effect} />}
               {remedy !== undefined && <Sentence class="quiet" text={remedy} />}
             </div>
             {disk !== undefined ? (

@@ -52,12 +52,12 @@ export function Overview({ session }: PageProps): VNode {
       <Alert message={saving.error} />
       <Verdict loaded={findings} onReplace={setReplaced} />
       {mayFail.length > 0 && (
-        <section class="card" aria-label="What may fail">
-          <h2>What may fail</h2>
-          {mayFail.map((line, at) => (
-            <Sentence class={at === 0 ? '' : 'quiet'} text={line} />
+        <details class="card">
+          <summary>What may fail, in detail</summary>
+          {mayFail.map((line) => (
+            <Sentence text={line} />
           ))}
-        </section>
+        </details>
       )}
       {findings.error === undefined && (
         <When loaded={info}>

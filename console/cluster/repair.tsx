@@ -60,8 +60,11 @@ export function Repairs(props: {
         {props.down > 0 && <p class="bad">The shards of {counted(props.down, 'node')} are out of reach.</p>}
         <p>
           {objects === 0
-            ? props.down === 0 && 'No shard is known to be missing.'
-            : `${counted(objects, 'object')} to repair: ${readableBytes(bytes)}, about ${readableSeconds(seconds)}.`}
+            ? props.down === 0 &&
+              (comparing.length === 0
+                ? 'No shard is known to be missing.'
+                : 'Still counting the missing shards.')
+            : `${props.repair.estimated === true ? 'About ' : ''}${counted(objects, 'object')} to repair: ${readableBytes(bytes)}, about ${readableSeconds(seconds)}.`}
         </p>
         {[...reasons, ...comparing].slice(0, 10).map((text) => (
           <Sentence class="quiet" text={text} />

@@ -77,9 +77,10 @@ function Swap({
   );
 }
 
-function isAboutRebuild({ severity, problem, commands, failed_disk: disk }: Finding): boolean {
+function isAboutRebuild({ severity, unknown, problem, commands, failed_disk: disk }: Finding): boolean {
   return (
     severity === 'error' ||
+    unknown === true ||
     disk !== undefined ||
     [problem, ...commands].some((text) => text.includes('admin heal'))
   );
@@ -99,11 +100,11 @@ function Rebuild({ session, done, onClose }: Props & { readonly done: DiskReplac
       ))}
       <div class="stack" role="status">
         <When loaded={loaded}>
-          {({ whole, findings, may_fail: [mayFail] }) =>
+          {({ whole, findings, summary }) =>
             whole ? (
               <div class="notice good">
                 <strong>Safe again.</strong> Every object has all its shards.
-                {mayFail !== undefined && <Sentence text={mayFail} />}
+                {summary !== undefined && <p>{summary}</p>}
               </div>
             ) : (
               <>

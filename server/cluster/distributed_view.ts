@@ -21,7 +21,7 @@ import {
   type RebalanceView,
   type RepairView,
 } from '../../admin/cluster/cluster_view.ts';
-import { clusterDisks, clusterWriteObstacles } from './write_readiness.ts';
+import { clusterDisks, clusterWriteProblems } from './write_readiness.ts';
 import { ringViewer, viewMoving } from './placement_view.ts';
 import { setWarnings } from '../../admin/cluster/ring_view.ts';
 import { setReadObstacles, viewSets } from './set_health.ts';
@@ -33,6 +33,9 @@ import { countOf, placementReader, type StoredPlacements } from './stored_placem
 const usageMs = 1000;
 /** Time for which a result is reused, because one request for metrics needs it several times. */
 const keptMs = 1000;
+
+/** Speed that is assumed for small objects until one is measured. Their repair is not limited by their bytes. */
+const expectedRepairsPerSecond = 500;
 
 export interface ViewSources extends LayoutSources {
   readonly clusterId: string;
@@ -54,22 +57,26 @@ export function distributedView(sources: ViewSources): ClusterView {
     return { nodes: seen, databases, setSize: sources.members().setSize };
   });
   const readPlacements = placementReader(sources);
-  const metadata = reusedFor(keptMs, async () => {
-    const stored = await readPlacements();
-    return { stored, repair: await viewRepair(sources, stored) };
+  const metadata = reusedFor(keptMs, async (expire) => {
+    const seen = await viewNodes(sources);
+    const stored = await readPlacements(seen);
+    const repair = await viewRepair(sources, stored);
+    // Good news must not be old, and an empty queue is cheap to read.
+    if (stored.lessProtected === 0 && stored.comparing.length === 0) expire();
+    return { seen, stored, repair };
   });
   return {
     clusterId: sources.clusterId,
     databases: sources.databases,
     nodes,
     disks: async () => clusterDisks(await hosts()),
-    writeObstacles: async () => clusterWriteObstacles(await hosts(), sources.rs),
+    writeObstacles: async () => clusterWriteProblems(await hosts(), sources.rs),
     ring: ringViewer(sources),
     sets: () => viewSets(sources),
     repair: async () => (await metadata()).repair,
     protection: async () => {
-      const [seen, { stored }] = await Promise.all([hosts(), metadata()]);
-      return viewProtection(seenSituation(sources, seen), stored);
+      const [{ databases }, { seen, stored }] = await Promise.all([hosts(), metadata()]);
+      return viewProtection(seenSituation(sources, { nodes: seen, databases }), stored);
     },
     protectionOf: async (content, usable) =>
       viewContent(seenSituation(sources, await hosts()), { content, usable }),
@@ -97,13 +104,14 @@ async function viewNodes(sources: ViewSources): Promise<readonly NodeView[]> {
 
 async function viewNode(
   node: ShardNode,
-): Promise<Pick<NodeView, 'state' | 'usedBytes' | 'freeBytes' | 'shards'>> {
+): Promise<Pick<NodeView, 'state' | 'usedBytes' | 'freeBytes' | 'shards' | 'isUnchecked'>> {
   const state = node.state();
   if (state === 'down') return { state };
   try {
     const usage = await withTimeout(node.storage.usage(), { ms: usageMs, late: () => undefined });
     if (usage === undefined) return { state };
-    return { state, usedBytes: usage.usedBytes, freeBytes: usage.freeBytes, shards: usage.shards };
+    const { liveBytes: _liveBytes, ...figures } = usage;
+    return { state, ...figures };
   } catch {
     // The node has just become unreachable. Report its new state without figures.
     return { state: node.state() };
@@ -134,7 +142,7 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
   const shortOn = new Map<number | null, number>();
   let bytes = 0;
   let movedBytes = 0;
-  for (const { content, missing, weight } of [...stored.short, ...(stored.unqueued ?? [])]) {
+  for (const { content, missing, weight } of stored.short) {
     const spare = Math.max(content.parity - missing.length, 0);
     while (bySpare.length <= spare) bySpare.push(0);
     bySpare[spare] = (bySpare[spare] ?? 0) + weight;
@@ -147,7 +155,12 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
     }
   }
   const objects = bySpare.map(Math.round);
-  const found = await sources.state.get('state', rebalanceKey);
+  const [found, stopped, fullNodes, audit] = await Promise.all([
+    sources.state.get('state', rebalanceKey),
+    isRebalanceStopped(sources.state),
+    fullNodesInTheWay(sources.state),
+    viewAudit(sources.state),
+  ]);
   const row = found === undefined ? undefined : decodeRebalanceRow(found);
   const reasons = [
     ...[...shortOn].map(([id, count]) => reasonOf(sources, id, Math.round(count))),
@@ -161,18 +174,23 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
   return {
     objects: total,
     bytes: Math.round(bytes),
-    etaSeconds: Math.ceil(perSecond === undefined ? movedBytes / sources.repairRate() : total / perSecond),
+    etaSeconds: Math.ceil(
+      perSecond === undefined
+        ? Math.max(movedBytes / sources.repairRate(), total / expectedRepairsPerSecond)
+        : total / perSecond,
+    ),
+    isEstimated: stored.short.some(({ weight }) => weight > 1),
     bySpare: objects,
     reasons,
     comparing: stored.comparing,
     rebalance: {
       ...viewRebalance(row, sources),
-      stopped: await isRebalanceStopped(sources.state),
+      stopped,
       crowded: countOf(stored.crowded),
       unchecked: !stored.isChecked,
-      fullNodes: await fullNodesInTheWay(sources.state),
+      fullNodes,
     },
-    audit: await viewAudit(sources.state),
+    audit,
   };
 }
 

@@ -17,19 +17,22 @@ interface DiskSources {
   readonly database: Pick<ConnectedDatabase, 'status' | 'replicas'>;
 }
 
-/** Returns a function that lists the failed disks of all processes. Without the metadata, it knows only this one's. */
+/**
+ * Returns a function that lists the failed disks of all processes. Without the metadata, it knows only this one's, and
+ * returns undefined if there are none.
+ */
 export function viewFailedDisks({
   state,
   disks,
   nodes,
   database,
-}: DiskSources): () => Promise<FailedDiskView[]> {
+}: DiskSources): () => Promise<FailedDiskView[] | undefined> {
   const ofOthers = reusedFor(keptMs, async () => {
     const recorded = await readFailedDisks(state).catch((error: unknown) => {
-      // The obstacles of `/health` report a database that is away.
-      if (error instanceof UnavailableError) return [];
+      if (error instanceof UnavailableError) return undefined;
       throw error;
     });
+    if (recorded === undefined) return undefined;
     const others = recorded.filter((disk) => !disks.directories.some((own) => isSame(own, disk)));
     const replicas = others.some(({ role }) => role === 'db') ? await database.status.read() : [];
     // A row is outdated if its process couldn't delete it yet, or was replaced by a version that doesn't know such rows.
@@ -42,5 +45,9 @@ export function viewFailedDisks({
   /** Nobody needs the disk of a member that was removed. */
   const isMember = ({ role, id }: FailedDiskView): boolean =>
     (role === 'db' ? database.replicas() : nodes.members).some((member) => member.id === id);
-  return async () => [...disks.failed, ...(await ofOthers())].filter(isMember);
+  return async () => {
+    const others = await ofOthers();
+    const all = [...disks.failed, ...(others ?? [])].filter(isMember);
+    return others === undefined && all.length === 0 ? undefined : all;
+  };
 }

@@ -39,6 +39,8 @@ function metadataNote({ members, codes, voters = [] }: Situation): string | unde
     const losesAll = sizes.length <= survived;
     const stopping = tolerable(sizes, voters.length - majorityOf(voters)) + 1;
     if (stopping > survived) return [];
+    // Three replicas beside two parity shards are the usual layout, and the status counts the disks that may fail.
+    if (level === 'node' && stopping > 1 && !losesAll) return [];
     const kind = level === 'node' ? 'disk' : level;
     const effect = losesAll
       ? `${counted(sizes.length, kind)} can take all of it`

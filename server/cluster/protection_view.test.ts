@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { describeNodes } from '../../admin/cluster/descriptions.ts';
+import { describeNodes } from '../../admin/cluster/examination.ts';
 import { encodeLocator } from '../../backend/distributed/locator.ts';
 import { crowdedOperation, repairOperation } from '../../backend/distributed/repair/repair_rows.ts';
 import { scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
@@ -133,7 +133,8 @@ test('objects with three shards on a host are counted, and no host may fail', as
 });
 
 test('a node that has lost its shards counts as failed until it has been compared', async () => {
-  const { apply, protection } = clusterOf(threeByThree);
+  const { apply, store, protection } = clusterOf(threeByThree);
+  await store([0, 1, 3, 4, 6, 7]);
   await apply(scanWanted({ node: 1, why: 'asked', nonce: randomBytes(8) }));
   expect(await protection()).toMatchObject({
     reads: { node: 2 },
@@ -185,17 +186,11 @@ test.each<[Layout, string | undefined]>([
     { hosts: 'aaaa', dbs: 'a', rs: [2, 2] },
     'the loss of 1 disk can take all of it, while the content survives the loss of 2 disks',
   ],
-  [
-    { hosts: 'aaaa', dbs: 'aaa', rs: [2, 2] },
-    'the loss of 2 disks can stop it, while the content survives the loss of 2 disks',
-  ],
+  [{ hosts: 'aaaa', dbs: 'aaa', rs: [2, 2] }, undefined],
   [{ hosts: 'aaaa', dbs: 'a', rs: [4, 0] }, undefined],
   [{ hosts: 'aaaa', dbs: '', rs: [2, 2] }, undefined],
   [{ hosts: 'aaaaaaaa', dbs: 'aaa', rs: [4, 4] }, 'the loss of 3 disks can take all of it'],
-  [
-    threeByThree,
-    'on a, b, c: the loss of 2 disks can stop it, while the content survives the loss of 2 disks. Keep',
-  ],
+  [threeByThree, undefined],
   [{ hosts: 'abcde', dbs: 'abcde', rs: [3, 2] }, undefined],
   [{ ...threeByThree, dbs: 'aab' }, 'the loss of 1 host can stop it'],
   [{ ...inZones, dbs: 'abc' }, 'the loss of 1 zone can stop it'],

@@ -6,7 +6,7 @@ import { domainsFor } from '../../backend/distributed/members/failure_domains.ts
 import type { MemberSet } from '../../backend/distributed/members/members.ts';
 import { isCrowded } from '../../backend/distributed/repair/crowding.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
-import { countOf, type StoredPlacements } from './stored_placements.ts';
+import type { StoredPlacements } from './stored_placements.ts';
 import { domainNodes, readTolerance, withMetadata, writeTolerance, type Situation } from './tolerance.ts';
 import { databaseWriteObstacles, isFull } from './write_readiness.ts';
 
@@ -43,6 +43,7 @@ export function seenSituation(
     ...best,
     voters: best.voters.map((voter) => ({ ...voter, isUp: voting.includes(voter.id) })),
     down: nodes.filter(({ state }) => state !== 'up').map(({ id }) => id),
+    unchecked: nodes.filter(({ isUnchecked }) => isUnchecked).map(({ id }) => id),
     full: nodes.filter(isFull).map(({ id }) => id),
     isDatabaseFull: databaseWriteObstacles(databases).length > 0,
   };
@@ -55,7 +56,7 @@ export function viewProtection(situation: Situation, stored: StoredPlacements): 
     reads: readTolerance({ ...situation, stored }),
     writes: writeTolerance(situation),
     atBest: readTolerance({ members, codes: [...codes, ...stored.codes], voters: allUp }),
-    lessProtected: countOf(stored.queued),
+    lessProtected: stored.lessProtected,
     nodesWithLosses: stored.nodesWithLosses,
     unverified: whatIsUnknown(stored),
   };

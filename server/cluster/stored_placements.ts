@@ -1,3 +1,5 @@
+import type { NodeView } from '../../admin/cluster/cluster_view.ts';
+import { holdsShards } from '../../admin/cluster/failed_disks.ts';
 import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { decodeLocator, type ContentLayout } from '../../backend/distributed/locator.ts';
@@ -13,7 +15,12 @@ import {
   nodesWithLosses,
   pendingComparisons,
 } from '../../backend/distributed/repair/scan_cursor.ts';
-import { sampleUnqueued } from '../../backend/distributed/repair/unqueued_repairs.ts';
+import {
+  idOf,
+  isSmallAndWhole,
+  sampleUnqueued,
+  withAbsentShards,
+} from '../../backend/distributed/repair/unqueued_repairs.ts';
 import type { GlobalState } from '../../backend/global_state.ts';
 import { foregroundClock } from '../../base/clock.ts';
 import { sharedReading } from '../metrics/reading.ts';
@@ -24,13 +31,13 @@ const sampleKeptMs = 60_000;
 
 /** What the metadata says about the places of the shards. */
 export interface StoredPlacements {
-  /** Content that lacks shards. */
+  /** Content that lacks shards, also what no scan has queued yet, and what has shards on nodes that are down. */
   readonly short: readonly QueuedRepair[];
-  /** Estimate of further content that lacks shards, which the comparison after a loss has not reached yet. */
-  readonly unqueued?: readonly QueuedRepair[];
   /** Content with more shards in one failure domain than the members require. */
   readonly crowded: readonly QueuedRepair[];
-  /** The content of both lists, each once. */
+  /** Number of objects that are short or crowded. */
+  readonly lessProtected: number;
+  /** The content in both parts of the repair queue, each once. */
   readonly queued: readonly QueuedRepair[];
   /** Whether all other content is known to be spread as well as the members allow. */
   readonly isChecked: boolean;
@@ -47,48 +54,66 @@ interface Sample {
   readonly isAll: boolean;
 }
 
-/** Returns a function that reads the repair queue, and how far it can be trusted to be complete. */
+/**
+ * Returns a function that reads the repair queue, and how far it can be trusted to be complete. It takes the nodes as they
+ * were seen before: one that called itself checked then has recorded its losses, so the reading has them.
+ */
 export function placementReader({
   state,
   nodes,
 }: {
   readonly state: GlobalState;
   readonly nodes: Membership;
-}): () => Promise<StoredPlacements> {
+}): (seen?: readonly NodeView[]) => Promise<StoredPlacements> {
   const keptSample = sharedReading(() => sampleContents(state), { keepMs: () => sampleKeptMs });
-  return async () => {
+  const ports = { state, nodes, contents: new EngineContentIndex(state), clock: foregroundClock };
+  return async (seen = []) => {
     const members = nodes();
     // Read the state of the passes before the queue. A pass fills the queue before it ends, so its findings are never
     // missed.
     const [unqueued, comparing, withLosses, hasPassed] = await Promise.all([
-      sampleUnqueued({ state, nodes, contents: new EngineContentIndex(state), clock: foregroundClock }),
+      sampleUnqueued(ports),
       pendingComparisons(state),
       nodesWithLosses(state),
       arePlacementsChecked(state, members),
     ]);
-    const [short, crowded, { contents, isAll }] = await Promise.all([
+    const [inQueue, crowded, { contents, isAll }, isCompared] = await Promise.all([
       sampleRepairs(state),
       sampleCrowded(state),
-      (hasPassed ? await keptSample() : undefined) ?? sampleContents(state),
+      hasPassed ? keptSample().then((kept) => kept ?? sampleContents(state)) : sampleContents(state),
+      // After a crash, the scan waits for the lease of the process that has ended.
+      comparing.length === 0 || (withLosses.length === 0 && isSmallAndWhole(ports)),
     ]);
+    const queuedIds = new Set(inQueue.map(({ content }) => idOf(content)));
+    const holders = seen.filter(holdsShards);
+    const short = await withAbsentShards(ports, {
+      known: [...inQueue, ...unqueued.filter((one) => one.weight > 1 || !queuedIds.has(idOf(one.content)))],
+      down: holders.filter((node) => node.state === 'down').map(({ id }) => id),
+    });
     const isSpread = (content: ContentLayout): boolean =>
       !domainsFor(members, content).isLessProtected(content.placement);
-    const idOf = ({ content }: QueuedRepair): string => Buffer.from(content.contentId).toString('hex');
-    const byId = new Map([...crowded, ...short].map((one) => [idOf(one), one]));
-    const shortIds = new Set(short.map(idOf));
+    const byId = new Map([...crowded, ...inQueue].map((one) => [idOf(one.content), one]));
+    const shortIds = new Set(short.map(({ content }) => idOf(content)));
     const codes = new Map(contents.map(({ data, parity }) => [`${data} ${parity}`, { data, parity }]));
     return {
       short,
-      unqueued: unqueued.filter((one) => one.weight > 1 || !shortIds.has(idOf(one))),
+      lessProtected: countOf([...short, ...crowded.filter(({ content }) => !shortIds.has(idOf(content)))]),
       crowded,
       queued: [...byId.values()],
       // A new or small store needn't wait for the pass.
       isChecked: hasPassed || (isAll && contents.every(isSpread)),
-      comparing,
+      comparing: [...holders.flatMap(doubtsOf), ...(isCompared ? [] : comparing)],
       nodesWithLosses: withLosses,
       codes: [...codes.values()],
     };
   };
+}
+
+/** Returns why a node may lack shards of which the metadata knows nothing. */
+function doubtsOf({ id, state, shards, isUnchecked }: NodeView): string[] {
+  if (state === 'down') return [];
+  if (shards === undefined) return [`node ${id}: it did not report on its disk in time`];
+  return isUnchecked === true ? [`node ${id}: its disk has not been checked yet`] : [];
 }
 
 /** Returns the number of objects that these entries of the queue stand for. */

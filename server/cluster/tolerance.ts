@@ -33,6 +33,8 @@ export interface Situation {
   readonly voters?: readonly Voter[];
   /** IDs of the nodes that don't answer. */
   readonly down?: readonly number[];
+  /** IDs of the nodes that answer, but may be empty. */
+  readonly unchecked?: readonly number[];
   readonly full?: readonly number[];
   /** Whether the database refuses new objects for lack of space. */
   readonly isDatabaseFull?: boolean;
@@ -45,9 +47,9 @@ export function readTolerance(situation: Situation): MayFail {
 }
 
 /** Like `readTolerance`, but as if the metadata could not fail. */
-export function contentTolerance({ members, codes, down = [], stored }: Situation): MayFail {
+export function contentTolerance({ members, codes, down = [], unchecked = [], stored }: Situation): MayFail {
   const nodes = domainNodes(members);
-  const lost = [...down, ...(stored?.nodesWithLosses ?? [])];
+  const lost = [...down, ...unchecked, ...(stored?.nodesWithLosses ?? [])];
   const { isChecked = true, queued = [] } = stored ?? {};
   const groups = groupsWithContent(members);
   const ofOthers = groups.flatMap((group) =>

@@ -1,4 +1,5 @@
 import type { DatabaseView, DiskView, NodeView } from '../../admin/cluster/cluster_view.ts';
+import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets } from '../../backend/distributed/members/erasure_sets.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
@@ -18,6 +19,15 @@ export function clusterDisks({ nodes, databases }: Hosts): DiskView[] {
       .map((node) => ({ name: `node ${node.id}`, freeBytes: node.freeBytes, isFull: isFull(node) })),
     ...databases.map(({ id, disk }) => ({ name: `db ${id}`, freeBytes: undefined, isFull: false, ...disk })),
   ];
+}
+
+/** Like `clusterWriteObstacles`, but writes are unknown if they depend on nodes that have not told their free space. */
+export function clusterWriteProblems(hosts: Hosts, rs: CodeShape): Problem[] {
+  const obstacles = clusterWriteObstacles(hosts, rs);
+  if (obstacles.length > 0) return obstacles;
+  const nodes = hosts.nodes.map((node) => ({ ...node, freeBytes: node.freeBytes ?? 0 }));
+  const isCertain = clusterWriteObstacles({ ...hosts, nodes }, rs).length === 0;
+  return isCertain ? [] : [unread('the free space of the disks')];
 }
 
 /** Returns the reasons why a cluster that serves reads can't store an object with this erasure code. */

@@ -1,3 +1,4 @@
+import type { Problem } from '../../admin/cluster/verdict.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
 import { ReplicaFollower } from '../../s3db/client/replica_follower.ts';
@@ -31,7 +32,7 @@ export interface ConnectedDatabase extends Database {
   /** Whether writes fail although reads may work. That can't happen in s3db, where both need the leader and a quorum. */
   readonly isFailing?: boolean;
   /** Returns what slows the database down, one line each. */
-  readonly warnings?: () => Promise<readonly string[]>;
+  readonly warnings?: () => Promise<readonly Problem[]>;
   /** Returns the replicas that belong to the cluster at present. */
   readonly replicas: () => readonly DbAddress[];
 }

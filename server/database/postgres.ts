@@ -1,5 +1,6 @@
 import type { Registry } from 'prom-client';
 import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
+import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import { reusedFor } from '../../base/reused_for.ts';
 import { withTimeout } from '../../base/waiting.ts';
 import { isPassing, PostgresSetupError } from '../../s3db/postgres/failures.ts';
@@ -48,15 +49,16 @@ export async function connectPostgres(
     (await statuses()).map((status, at) => ({ id: at + 1, ...viewOf(status, database.isDiskFull) }));
   // Each server is asked by itself, so that a silent standby doesn't hide the answer of the primary.
   const answers = reusedFor(warningTimes.reusedMs, () =>
-    login.url.hosts.map((host) =>
-      serverStatuses({ ...login, url: { ...login.url, hosts: [host] } }).then((found) =>
-        found.flatMap((status) => (status.role === 'down' ? [] : (status.oldSnapshots ?? []))),
-      ),
-    ),
+    login.url.hosts.map((host) => serverStatuses({ ...login, url: { ...login.url, hosts: [host] } })),
   );
-  const warnings = async (): Promise<string[]> => {
+  const warnings = async (): Promise<Problem[]> => {
     const limit = { ms: warningTimes.waitMs, late: () => [] };
-    return (await Promise.all(answers().map((answer) => withTimeout(answer, limit)))).flat();
+    const hasPrimary = (all: readonly ServerStatus[]): boolean => all.some(({ role }) => role === 'primary');
+    const kept = (await Promise.all(answers().map((answer) => withTimeout(answer, limit)))).flat();
+    // An answer from the time of an outage must not count for long.
+    const found = hasPrimary(kept) ? kept : await withTimeout(statuses(), limit);
+    if (!hasPrimary(found)) return [unread("the state of PostgreSQL's primary")];
+    return found.flatMap((status) => (status.role === 'down' ? [] : (status.oldSnapshots ?? [])));
   };
   return Object.assign(database, { status: { read }, warnings, replicas: () => [] });
 }

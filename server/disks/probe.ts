@@ -38,12 +38,17 @@ export async function probe(
     } finally {
       await mark.close();
     }
-    const { dev, ino } = await stat(path);
-    return { volume: `${dev}:${ino}` };
+    return { volume: await volumeOf(path) };
   } catch (error) {
     if (isNoDescriptor(error) || hasCode(error, 'ENOMEM')) throw error;
     return problemOf(error);
   }
+}
+
+/** Returns a text that changes if another file system or directory appears at the path. */
+export async function volumeOf(path: string): Promise<string> {
+  const { dev, ino } = await stat(path);
+  return `${dev}:${ino}`;
 }
 
 /** Opens the first file that can be opened. Returns undefined if none exists. */

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import type { GatewayReport } from '../../admin/history/source.ts';
 import type { JobControl, JobOrder, ListedJob } from '../../admin/jobs/ports.ts';
@@ -155,9 +156,13 @@ export class JobBoard implements JobControl {
   }
 
   /** Returns a line for each job of any process that can't keep its interval. */
-  async delays(): Promise<string[]> {
+  async delays(): Promise<Problem[]> {
     const own = [...this.#jobs].map(([job, { node }]) => describeJob({ ...job.status(), node }));
-    return lateWarnings(own, { reports: (await this.#reports?.()) ?? [], nowMs: this.#clock.nowMs() });
+    const reports = this.#reports === undefined ? [] : await this.#reports();
+    return [
+      ...lateWarnings(own, { reports: reports ?? [], nowMs: this.#clock.nowMs() }),
+      ...(reports === undefined ? [unread('the jobs of other gateways')] : []),
+    ];
   }
 
   /** Returns whether a job without a linked pause is paused, by the orders that were last read. */
@@ -166,7 +171,8 @@ export class JobBoard implements JobControl {
   }
 
   /** Returns a line for each pause that endangers data. */
-  warnings(): string[] {
+  warnings(): Problem[] {
+    if (this.#orders === undefined) return [unread('the list of paused jobs')];
     return [...this.#jobs.keys()].flatMap(({ isPaused, options: { name, pauseRisk } }) =>
       isPaused && pauseRisk !== undefined
         ? `the job ${name} is paused, so ${pauseRisk}; run 's3d admin jobs resume ${name}'`

@@ -9,7 +9,7 @@ import type {
 import type { ProtectionView } from '../../admin/cluster/protection.ts';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
 import { readCounter, readGauge, type Sample } from '../metrics/instruments.ts';
-import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
+import { sharedReading } from '../metrics/reading.ts';
 
 /** Registers the metrics that only the filesystem backend has, and those of its audit. */
 export function filesystemMetrics(
@@ -45,15 +45,12 @@ export function clusterMetrics(registry: Registry, { view, skewsMs }: ClusterSou
   nodeMetrics(registry, async (samples) => ((await nodes()) ?? []).flatMap(samples));
   failedDiskMetrics(
     registry,
-    sharedReading(async () => (await view.failedDisks?.()) ?? []),
+    sharedReading(async () => view.failedDisks?.() ?? []),
   );
-  const repair = sharedReading(() => view.repair(), {
-    keepMs: ({ objects, rebalance }) => keepMsOfRows(objects + (rebalance.crowded ?? 0)),
-  });
+  // Nothing is kept between scrapes, because that would hide a further failure.
+  const repair = sharedReading(() => view.repair());
   repairMetrics(registry, repair);
-  const protection = sharedReading(async () => view.protection?.(), {
-    keepMs: (known) => keepMsOfRows(known?.lessProtected ?? 0),
-  });
+  const protection = sharedReading(async () => view.protection?.());
   protectionMetrics(registry, protection);
   auditMetrics(registry, async () => (await repair())?.audit);
   readGauge(registry, {
@@ -166,11 +163,11 @@ function protectionMetrics(registry: Registry, protection: () => Promise<Protect
     'Objects that lack shards or are crowded',
     (view) => view.lessProtected,
   );
-  gauge(
-    's3d_protection_verified',
-    '0 while a pass or comparison that may find less protected objects has not completed',
-    (view) => (view.unverified.length === 0 ? 1 : 0),
-  );
+  readGauge(registry, {
+    name: 's3d_protection_verified',
+    help: '0 while a pass or comparison that may find less protected objects has not completed',
+    read: async () => [[{}, (await protection())?.unverified.length === 0 ? 1 : 0]],
+  });
 }
 
 function auditMetrics(registry: Registry, audit: () => Promise<AuditView | undefined>): void {

@@ -1,3 +1,4 @@
+import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import type { MigrationPorts } from '../../admin/migration/ports.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
@@ -33,10 +34,10 @@ export class GatewayMigration {
   }
 
   /** Returns the warnings for `/health`. They name no bucket and no remote, because they are public. */
-  async warnings(): Promise<string[]> {
-    const stuck = ((await this.#statuses()) ?? []).filter(
-      ({ error, isPaused }) => error !== undefined && !isPaused,
-    );
+  async warnings(): Promise<Problem[]> {
+    const statuses = await this.#statuses();
+    if (statuses === undefined) return [unread('the state of migrations')];
+    const stuck = statuses.filter(({ error, isPaused }) => error !== undefined && !isPaused);
     if (stuck.length === 0) return [];
     return [
       `the migration of ${counted(stuck.length, 'bucket')} does not advance; see 's3d admin migrate status'`,

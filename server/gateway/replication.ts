@@ -1,3 +1,4 @@
+import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import type { Registry } from 'prom-client';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import type { RouteStatus } from '../../backend/replication/control.ts';
@@ -43,8 +44,9 @@ export class GatewayReplication {
     };
   }
 
-  async warnings(): Promise<string[]> {
-    return replicationWarnings((await this.#routes()) ?? []);
+  async warnings(): Promise<Problem[]> {
+    const routes = await this.#routes();
+    return routes === undefined ? [unread('the state of replication')] : replicationWarnings(routes);
   }
 }
 

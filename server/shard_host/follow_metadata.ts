@@ -18,6 +18,8 @@ interface OpenNode {
   readonly scrubber: Scrubber;
   /** ID and end of the node's log when it was opened, before any write. */
   readonly opened: NodeDisk;
+  /** Returns whether the node's path still leads to the directory that was opened. */
+  readonly isInPlace: () => Promise<boolean>;
   /** Closes the node, so that its log doesn't change any more until the next start. */
   readonly stop: () => Promise<void>;
 }
@@ -28,12 +30,13 @@ interface OpenNode {
  * @returns the function that closes the node, and records the end of its log last
  */
 export function followMetadata(
-  { id: node, store, scrubber, opened, stop }: OpenNode,
+  { id: node, store, scrubber, opened, isInPlace, stop }: OpenNode,
   { state, logger }: { readonly state: GlobalState; readonly logger: Logger },
 ): () => Promise<void> {
   const ports = { node, state, clock: systemClock, logger };
   const found = doubtOfRecovery(store.recovery, opened);
   const keeper = PositionKeeper.open({ ...ports, opened, found, disk: () => diskOf(store), randomBytes });
+  store.isChecked = async () => keeper.hasReported && (await isInPlace());
   const contents = new EngineContentIndex(state);
   const damage = DamageWatch.open({ ...ports, contents, damaged: () => store.damaged() });
   scrubber.follow(() =>

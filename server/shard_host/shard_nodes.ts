@@ -17,6 +17,7 @@ import { isIndexLost } from '../../shards/store/level_index.ts';
 import { reindexReporter } from './reindex_progress.ts';
 import { DiskFailedError, ReopeningNeededError } from '../disks/disk_errors.ts';
 import type { DiskContext } from '../disks/own_disks.ts';
+import { volumeOf } from '../disks/probe.ts';
 import { UsageError } from '../errors.ts';
 import { openListeners } from '../process/listener_failure.ts';
 import { reloadListener } from '../process/reload_listener.ts';
@@ -51,6 +52,12 @@ export async function openLocalNode(context: DiskContext, node: NodeConfig): Pro
   const store = await openStore(context, node);
   add('shard store', () => store.close());
   const opened = diskOf(store);
+  // An empty disk looks like any other until `followMetadata` has compared it.
+  store.isChecked = () => Promise.resolve(false);
+  // The watch of the disk notices an exchange only at its next probe.
+  const volume = await volumeOf(node.path);
+  const currentVolume = sharedReading(() => volumeOf(node.path));
+  const isInPlace = async (): Promise<boolean> => (await currentVolume()) === volume;
   const upkeep = startUpkeep(context, { node, store });
   add('upkeep', () => upkeep.stop());
   if (!context.roles.isWholeStore) {
@@ -79,7 +86,10 @@ export async function openLocalNode(context: DiskContext, node: NodeConfig): Pro
     ],
     scrubStatus: () => scrubber.report(),
     follow: (state) =>
-      followMetadata({ id: node.id, store, scrubber, opened, stop }, { state, logger: context.logger }),
+      followMetadata(
+        { id: node.id, store, scrubber, opened, isInPlace, stop },
+        { state, logger: context.logger },
+      ),
     serve: (port) => {
       const served = serveStorage(port, store);
       add('connection of a thread', async () => served.close());

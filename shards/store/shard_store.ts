@@ -150,6 +150,8 @@ export class ShardStore implements ShardStorage {
   readonly recovery: StoreRecovery;
   readonly activity = new StoreActivity();
   readonly pace: DiskPace;
+  /** Tells `usage` whether any loss of this store is known to the metadata. The owner of the store sets it. */
+  isChecked: () => Promise<boolean> = () => Promise.resolve(true);
   /** These calls keep to `pace`, which counts the ordinary ones as clients. */
   readonly background: BackgroundStorage = {
     statMany: (shards) => statMany(this.#batchSource(), shards),
@@ -500,7 +502,8 @@ export class ShardStore implements ShardStorage {
     const { shards, liveBytes } = this.#index.totals;
     let usedBytes = 0;
     for (const segment of this.#log.segments) usedBytes += segment.sizeBytes;
-    return { shards, liveBytes, usedBytes, freeBytes: await this.#log.freeBytes() };
+    const [freeBytes, isChecked] = await Promise.all([this.#log.freeBytes(), this.isChecked()]);
+    return { shards, liveBytes, usedBytes, freeBytes, ...(!isChecked && { isUnchecked: true }) };
   }
 
   async mark(change?: MarkChange): Promise<LineageMark | undefined> {

@@ -107,6 +107,7 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
   test('each disk in turn is lost and replaced by one command, without a restart', async () => {
     for (const [at, disk] of disks.entries()) {
       await disk.vanish();
+      expect((await health()).verdict).toMatch(/bad|unknown/);
       await use();
       await expect.poll(failed).toEqual(directories(at, 'missing'));
       await use();
@@ -118,6 +119,9 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
       expect(await readdir(disk.path)).toEqual(['lost+found']);
       const replaced = await s3d('disk', 'replace', disk.path);
       expect(replaced.stdout, replaced.stderr).toContain(`marked ${disk.path}/shards for shard node ${at}`);
+      // The first answer that calls the store well must be right.
+      await expect.poll(async () => (await health()).verdict, { interval: 20 }).toBe('good');
+      expect((await s3d('admin', 'object', 'inspect', 'data', 'object-1')).code).toBe(0);
       await untilWhole();
     }
     await use();
@@ -134,7 +138,9 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
     expect((await admin('/health/ready')).status).toBe(200);
     expect((await admin('/metrics')).text).toContain(`path="${disk.path}/shards"`);
     const report = await s3d('admin', 'health');
-    expect([report.code, report.stdout]).toEqual([1, expect.stringContaining(`${disk.path}/db, is missing`)]);
+    expect([report.code, report.stdout]).toEqual([1, expect.stringContaining(`${disk.path}, is missing`)]);
+    expect(report.stdout).toMatch(/^3 of 4 disks online. Reads and writes work. No further disk may fail.\n/);
+    expect(report.stdout.match(/^warning: .*(?:missing|lack|down)/gm)).toHaveLength(1);
     expect(await readdir(disk.path)).toEqual([]);
     await disk.restore();
     await untilWhole();

@@ -97,6 +97,19 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
     expect(sha256).toBe(acknowledged.get('big'));
   };
 
+  // It comes first, because only the objects of a small store are counted exactly.
+  test('objects that lack a shard count as short until they are deleted, also while the node is down', async () => {
+    await store.cluster.nodes.get(2)?.kill('SIGKILL');
+    // The earlier objects lack their shards on this node too.
+    const earlier = await vi.waitUntil(short, { timeout: 60_000, interval: 200 });
+    const keys = Array.from({ length: 20 }, (_, i) => `short-${i}`);
+    for (const key of keys) await putRandom(gateway(0), { bucket: 'failures', key, sizeBytes: 10_000 });
+    await expect.poll(short, { timeout: 60_000, interval: 500 }).toBe(earlier + keys.length);
+    const Objects = keys.map((Key) => ({ Key }));
+    await gateway(0).send(new DeleteObjectsCommand({ Bucket: 'failures', Delete: { Objects } }));
+    await expect.poll(short, { timeout: 60_000, interval: 500 }).toBe(earlier);
+  });
+
   test('two shard processes and the leading database killed at once during a download: reads go on', async () => {
     await downloadDuring(() => killWithLeader([3, 4]));
     await expectAllRight(1);
@@ -120,16 +133,6 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
       await writers;
     }
     await expectAllRight(0);
-  });
-
-  test('objects that lack a shard count as short until they are deleted, also while the node is down', async () => {
-    await store.cluster.nodes.get(2)?.kill('SIGKILL');
-    const keys = Array.from({ length: 20 }, (_, i) => `short-${i}`);
-    for (const key of keys) await putRandom(gateway(0), { bucket: 'failures', key, sizeBytes: 10_000 });
-    await expect.poll(short, { timeout: 60_000, interval: 500 }).toBe(keys.length);
-    const Objects = keys.map((Key) => ({ Key }));
-    await gateway(0).send(new DeleteObjectsCommand({ Bucket: 'failures', Delete: { Objects } }));
-    await expect.poll(short, { timeout: 60_000, interval: 500 }).toBe(0);
   });
 
   test.each([1, 2, 3])('database process %i killed: writes and reads go on', async (id) => {

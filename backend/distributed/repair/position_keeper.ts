@@ -79,6 +79,11 @@ export class PositionKeeper {
     return keeper;
   }
 
+  /** Whether the disk was compared with the row, and a scan is requested if it needs one. */
+  get hasReported(): boolean {
+    return this.#written !== undefined;
+  }
+
   /** Stops updating the row. */
   async close(): Promise<void> {
     await this.#loop.close();

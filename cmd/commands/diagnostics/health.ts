@@ -1,6 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Finding, Health } from '../../../admin/cluster/api.ts';
-import { bySeverity, findingsOf } from '../../../admin/cluster/findings.ts';
-import { protectionLines } from '../../../admin/cluster/protection.ts';
+import { bySeverity, findingsOf, unknownFinding } from '../../../admin/cluster/findings.ts';
+import { summaryOf } from '../../../admin/cluster/summary.ts';
+import { verdictOf } from '../../../admin/cluster/verdict.ts';
 import type { Call } from '../../cli/call.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
@@ -9,10 +11,16 @@ import { askEach, Gateway } from './gateway.ts';
 /** A finding with the gateways that have it. Its commands are whole command lines. */
 export type SharedFinding = Finding & { readonly gateways: readonly string[] };
 
+/** A gateway that has just started, or is busy, is asked again for this long while its verdict is unknown. */
+const patienceMs = 5000;
+const retryMs = 500;
+
+type Examined = Health & { readonly findings: Finding[] };
+
 /** `s3d admin health`. */
 export async function health(call: Call): Promise<number> {
   const gateways = await Gateway.select(call);
-  const { answers, failures } = await askEach(gateways, examine);
+  const { answers, failures } = await askEach(gateways, examinePatiently);
   // A wrong key or address says nothing about the store.
   const mistake = failures.find(({ error }) => error.kind !== 'unreachable' && error.kind !== 'unavailable');
   if (mistake !== undefined && answers.length === 0) throw mistake.error;
@@ -26,33 +34,57 @@ export async function health(call: Call): Promise<number> {
     }
   }
   const findings = [...byProblem.values()].sort(bySeverity);
-  const healthy = findings.every(({ severity }) => severity === 'note');
+  const verdict = verdictOf(findings);
+  const healthy = verdict === 'good';
   const names = gateways.map(({ name }) => name);
   // Gateways may not reach the same nodes. The one that sees the least is right for its clients.
   const [protection] = answers
     .flatMap(({ answer }) => answer.protection ?? [])
     .sort((a, b) => a.may_fail.nodes - b.may_fail.nodes || a.may_fail.hosts - b.may_fail.hosts);
-  call.output.result({ healthy, gateways: names, findings, protection }, [
+  const [worst] = answers.map(({ answer }) => answer).sort(worstFirst);
+  const summary = worst && (worst.summary ?? summaryOf(worst));
+  call.output.result({ healthy, verdict, summary, gateways: names, findings, protection }, [
+    // The filesystem backend has no disks to count.
+    ...(summary === undefined || worst?.nodes?.length === 0 ? [] : [summary]),
     ...findings.flatMap((finding) => findingText(finding, gateways.length)),
     ...(healthy ? [`ok: nothing is wrong, as seen from ${names.join(', ')}`] : []),
-    ...protectionLines(protection),
   ]);
   return healthy ? exitCodes.ok : exitCodes.failure;
 }
 
-async function examine(
-  gateway: Gateway,
-): Promise<Pick<Health, 'protection'> & { readonly findings: Finding[] }> {
+function worstFirst(a: Examined, b: Examined): number {
+  const isGood = ({ findings }: Examined): number => Number(verdictOf(findings) === 'good');
+  const spare = ({ protection }: Examined): number => protection?.may_fail.nodes ?? -1;
+  return (
+    Number(a.status === 'ok') - Number(b.status === 'ok') || isGood(a) - isGood(b) || spare(a) - spare(b)
+  );
+}
+
+async function examinePatiently(gateway: Gateway): Promise<Examined> {
+  const endMs = performance.now() + patienceMs;
+  for (;;) {
+    const examined = await examine(gateway);
+    if (verdictOf(examined.findings) !== 'unknown' || performance.now() >= endMs) return examined;
+    await sleep(retryMs);
+  }
+}
+
+async function examine(gateway: Gateway): Promise<Examined> {
   const answer = await gateway.json<Health>('/health', { alsoStatus: 503 });
   if (answer.nodes !== undefined) return { ...answer, findings: findingsOf(answer) };
   // `/health` leaves out its details for a key that it doesn't accept, and in older versions. This route says why.
   try {
-    return { findings: findingsOf({ ...answer, ...(await gateway.client.call('GET /nodes')) }) };
+    const list = await gateway.client.call('GET /nodes');
+    const both = { ...answer, ...list };
+    // A version with a summary has details too. So it could not look up the key a moment ago.
+    const lacking =
+      list.summary === undefined ? [] : [unknownFinding('the gateway gives no details', 'ask again')];
+    return { ...both, findings: [...findingsOf(both), ...lacking] };
   } catch (error) {
     if (!(error instanceof UsageError) || error.kind !== 'unavailable') throw error;
     const problem = `the gateway gives no details: ${error.message}`;
     const remedy = 'while the database is down, only the keys in the config file work; use one of those';
-    return { findings: [...findingsOf(answer), { severity: 'warning', problem, remedy, commands: [] }] };
+    return { ...answer, findings: [...findingsOf(answer), unknownFinding(problem, remedy)] };
   }
 }
 
@@ -75,12 +107,12 @@ function commandLine(
 }
 
 function findingText(
-  { severity, problem, remedy, commands, gateways }: SharedFinding,
+  { severity, unknown, problem, effect, remedy, commands, gateways }: SharedFinding,
   asked: number,
 ): string[] {
   return [
-    `${severity}: ${problem}${gateways.length < asked ? ` (at ${gateways.join(', ')})` : ''}`,
-    ...(remedy === undefined ? [] : [`  ${remedy}`]),
+    `${unknown === true ? 'unknown' : severity}: ${problem}${gateways.length < asked ? ` (at ${gateways.join(', ')})` : ''}`,
+    ...[effect, remedy].flatMap((line) => (line === undefined ? [] : [`  ${line}`])),
     ...commands.map((line) => `    ${line}`),
   ];
 }

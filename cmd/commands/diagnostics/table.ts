@@ -26,7 +26,8 @@ export const diagnosticCommands: readonly Command[] = [
   {
     name: 'admin health',
     summary: 'say what is wrong with the store, and what to do',
-    details: 'The exit code is 1 if something needs the operator, or if a gateway does not answer.',
+    details:
+      'The exit code is 1 if something needs the operator or could not be checked, or if a gateway does not answer.',
     flags: all,
     shared: gatewayFlags,
     load: () => import('./health.ts').then(({ health }) => health),

@@ -1,7 +1,7 @@
 import { roomText } from '../../../admin/cluster/findings.ts';
 import { auditWarnings } from '../../../admin/cluster/audit_view.ts';
 import type { NodeList, Rebalance, Repair } from '../../../admin/cluster/api.ts';
-import { failedDiskText } from '../../../admin/cluster/failed_disks.ts';
+import { failedDiskLines } from '../../../admin/cluster/failed_disks.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
 import { setWarnings } from '../../../admin/cluster/ring_view.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
@@ -11,7 +11,7 @@ import { formatAddress } from '../../../base/address.ts';
 
 /** Returns a table of the nodes, and lines about missing or misplaced data with reasons and the estimated time. */
 export function nodeStatus(answer: NodeList): string[] {
-  const { nodes, sets, repair, failed_disks: failedDisks = [], notes = [] } = answer;
+  const { nodes, sets, repair, failed_disks: failedDisks = [], notes = [], summary } = answer;
   const domains = (['zone', 'rack'] as const).filter((level) =>
     nodes.some((node) => node[level] !== undefined),
   );
@@ -29,7 +29,13 @@ export function nodeStatus(answer: NodeList): string[] {
       ...domains.map((level) => node[level] ?? '-'),
     ]),
   ];
-  const table = [...columns(rows), ...setLines(sets), '', ...failedDisks.map(failedDiskText)];
+  const table = [
+    ...columns(rows),
+    ...setLines(sets),
+    '',
+    ...(summary === undefined ? [] : [summary]),
+    ...failedDiskLines(failedDisks),
+  ];
   if (repair === null) {
     return [...table, 'the metadata database does not answer: what the nodes lack is unknown'];
   }
@@ -38,7 +44,10 @@ export function nodeStatus(answer: NodeList): string[] {
     ...table,
     ...shortness(repair, nodes),
     ...moves(repair),
-    ...protectionLines(answer.protection),
+    // On one host, the summary says it all.
+    ...(summary !== undefined && new Set(nodes.map(({ host }) => host)).size === 1
+      ? []
+      : protectionLines(answer.protection)),
     ...notes,
     ...auditWarnings(audit, { hasNodes: nodes.length > 0 }),
   ];
@@ -74,7 +83,7 @@ export function shortness(repair: Repair, nodes: NodeList['nodes']): string[] {
   );
   return [
     ...missing,
-    `${repair.objects} objects are short of shards: ${spares.join(', ')}; ${readableBytes(repair.bytes)} to rebuild, about ${repair.eta_s} s`,
+    `${repair.estimated === true ? 'about ' : ''}${repair.objects} objects are short of shards: ${spares.join(', ')}; ${readableBytes(repair.bytes)} to rebuild, about ${repair.eta_s} s`,
     ...repair.reasons.map((reason) => `  ${reason}`),
     ...(open.length === 0 ? [] : ['more objects may be short:', ...open]),
   ];

@@ -13,6 +13,8 @@ test.each([
   [{}, {}, { comparing: ['node 1 was away'] }, ['still being checked']],
   [{}, {}, { rebalance: { crowded: 1 } }, ['or moved']],
   [{}, {}, null, ['unknown']],
+  [{}, { shards: null }, {}, ['node 1 did not report']],
+  [{ state: 'down' }, {}, null, ['unknown']],
   [{ state: 'down' }, {}, { objects: 2 }, []],
   [{ membership: 'removed' }, { state: 'down' }, {}, []],
 ])('the node %j, beside %j and with the repair %j, is held by %j', (own, other, repair, reasons) => {

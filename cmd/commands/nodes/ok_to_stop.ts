@@ -1,5 +1,6 @@
 /** Commands that tell a rolling update whether it may stop the next shard node or database. */
 import type { NodeList, ShardNode } from '../../../admin/cluster/api.ts';
+import { holdsShards } from '../../../admin/cluster/failed_disks.ts';
 import { counted } from '../../../base/counted.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import type { Call } from '../../cli/call.ts';
@@ -12,7 +13,7 @@ import { isHealed } from '../maintenance/heal.ts';
 const maxLagEntries = 1000;
 
 type Replica = Pick<StatusInfo, 'role' | 'leader_id' | 'commit_index' | 'last_index' | 'read_replicas'>;
-type Node = Pick<ShardNode, 'id' | 'state' | 'membership'>;
+type Node = Pick<ShardNode, 'id' | 'state' | 'membership' | 'shards'>;
 
 /** Runs `s3d admin node ok-to-stop`. */
 export async function node(call: Call): Promise<number> {
@@ -55,10 +56,14 @@ export function nodeReasons(
 ): string[] {
   const own = nodes.find((one) => one.id === id);
   if (own === undefined) throw new UsageError(`there is no node ${id}`, { kind: 'not_found' });
-  if (own.state === 'down' || !holdsShards(own)) return [];
+  // A gateway that is cut off takes every node for down.
+  if ((own.state === 'down' && repair !== null) || !holdsShards(own)) return [];
   const away = nodes
-    .filter((one) => one !== own && holdsShards(one) && one.state !== 'up')
-    .map((one) => `node ${one.id} is ${one.state}`);
+    .filter((one) => one !== own && holdsShards(one) && (one.state !== 'up' || one.shards === null))
+    .map(
+      (one) =>
+        `node ${one.id} ${one.state === 'up' ? 'did not report on its disk in time' : `is ${one.state}`}`,
+    );
   if (repair === null) return [...away, 'the state of repair is unknown: the database does not answer'];
   if (isHealed(repair)) return away;
   const left =
@@ -66,10 +71,6 @@ export function nodeReasons(
       ? `${counted(repair.objects, 'object is', 'objects are')} short of shards`
       : 'objects are still being checked or moved';
   return [...away, `${left}; see: s3d admin heal status`];
-}
-
-function holdsShards({ membership }: Node): boolean {
-  return membership !== 'removed' && membership !== 'drained';
 }
 
 /**

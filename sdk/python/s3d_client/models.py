@@ -372,7 +372,11 @@ FailedDisk = TypedDict("FailedDisk", {
 Finding = TypedDict("Finding", {
     # error: requests fail. warning: they work, but the operator is needed. note: good to know.
     "severity": Literal["error", "warning", "note"],
+    # True for a warning that something could not be checked.
+    "unknown": NotRequired[bool],
     "problem": str,
+    # What the problem means for the objects.
+    "effect": NotRequired[str],
     # Absent if problem says what to do.
     "remedy": NotRequired[str],
     # Arguments of s3d for the next step. They only show things.
@@ -381,6 +385,10 @@ Finding = TypedDict("Finding", {
 })
 
 FindingList = TypedDict("FindingList", {
+    # unknown: nothing is known to be wrong, but not everything could be checked.
+    "verdict": NotRequired[Literal["good", "bad", "unknown"]],
+    # One line: the disks that are online, what works, and what may fail.
+    "summary": NotRequired[str],
     # The gravest first. The store is healthy if all are notes.
     "findings": "list[Finding]",
     # Whether all disks, nodes and replicas serve, and all shards are verified to exist.
@@ -477,6 +485,12 @@ Health = TypedDict("Health", {
     "protection": NotRequired["Protection | None"],
     # Weaknesses of the layout.
     "notes": NotRequired[list[str]],
+    # What could not be read, one line each. Its fields are empty or null.
+    "unknown": NotRequired[list[str]],
+    # unknown: nothing is known to be wrong, but not everything could be checked.
+    "verdict": NotRequired[Literal["good", "bad", "unknown"]],
+    # One line: the disks that are online, what works, and what may fail.
+    "summary": NotRequired[str],
 })
 
 HeldPolicy = TypedDict("HeldPolicy", {
@@ -768,6 +782,8 @@ NodeList = TypedDict("NodeList", {
     "protection": NotRequired["Protection | None"],
     # Weaknesses of the layout.
     "notes": NotRequired[list[str]],
+    # One line: the disks that are online, what works, and what may fail.
+    "summary": NotRequired[str],
 })
 
 NodeOrphans = TypedDict("NodeOrphans", {
@@ -1045,8 +1061,10 @@ RemoteTest = TypedDict("RemoteTest", {
 })
 
 Repair = TypedDict("Repair", {
-    # Number of objects with missing shards.
+    # Number of objects with shards that are missing, or on nodes that are down.
     "objects": int,
+    # True if the figures come from a sample.
+    "estimated": NotRequired[bool],
     "bytes": float,
     "eta_s": float,
     # Entry i counts those objects that can lose i more shards.

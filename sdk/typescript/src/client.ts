@@ -373,7 +373,11 @@ export interface FailedDisk {
 export interface Finding {
   /** error: requests fail. warning: they work, but the operator is needed. note: good to know. */
   severity: 'error' | 'warning' | 'note';
+  /** True for a warning that something could not be checked. */
+  unknown?: boolean | undefined;
   problem: string;
+  /** What the problem means for the objects. */
+  effect?: string | undefined;
   /** Absent if problem says what to do. */
   remedy?: string | undefined;
   /** Arguments of s3d for the next step. They only show things. */
@@ -382,6 +386,10 @@ export interface Finding {
 }
 
 export interface FindingList {
+  /** unknown: nothing is known to be wrong, but not everything could be checked. */
+  verdict?: 'good' | 'bad' | 'unknown' | undefined;
+  /** One line: the disks that are online, what works, and what may fail. */
+  summary?: string | undefined;
   /** The gravest first. The store is healthy if all are notes. */
   findings: Finding[];
   /** Whether all disks, nodes and replicas serve, and all shards are verified to exist. */
@@ -478,6 +486,12 @@ export interface Health {
   protection?: Protection | null | undefined;
   /** Weaknesses of the layout. */
   notes?: string[] | undefined;
+  /** What could not be read, one line each. Its fields are empty or null. */
+  unknown?: string[] | undefined;
+  /** unknown: nothing is known to be wrong, but not everything could be checked. */
+  verdict?: 'good' | 'bad' | 'unknown' | undefined;
+  /** One line: the disks that are online, what works, and what may fail. */
+  summary?: string | undefined;
 }
 
 export interface HeldPolicy {
@@ -769,6 +783,8 @@ export interface NodeList {
   protection?: Protection | null | undefined;
   /** Weaknesses of the layout. */
   notes?: string[] | undefined;
+  /** One line: the disks that are online, what works, and what may fail. */
+  summary?: string | undefined;
 }
 
 export interface NodeOrphans {
@@ -1046,8 +1062,10 @@ export interface RemoteTest {
 }
 
 export interface Repair {
-  /** Number of objects with missing shards. */
+  /** Number of objects with shards that are missing, or on nodes that are down. */
   objects: number;
+  /** True if the figures come from a sample. */
+  estimated?: boolean | undefined;
   bytes: number;
   eta_s: number;
   /** Entry i counts those objects that can lose i more shards. */

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import type { Page } from 'playwright-core';
 import { expect, onTestFinished, test } from 'vitest';
+import { findingsOf } from '../../../admin/cluster/findings.ts';
 import type { Cluster } from '../../../admin/cluster/api.ts';
 import { isOnSystemDisk } from '../../../server/disks/marks.ts';
 import { awsSdk } from '../../harness/aws_sdk.ts';
@@ -43,6 +44,18 @@ onEachBackend((visit) => {
   const hasNodes = visit.backend !== 'filesystem';
   const isShown = (text: string): Promise<boolean> => visit.page.getByText(text).first().isVisible();
 
+  test('a store that could not be checked is not green', async () => {
+    const { page } = visit;
+    const findings = findingsOf({ status: 'ok', repair: null });
+    await page.route('**/findings', (route) =>
+      route.fulfill({ json: { findings, whole: false, may_fail: [] } }),
+    );
+    onTestFinished(() => page.unroute('**/findings'));
+    await visit.open('cluster');
+    await page.getByText('The state of the store is unknown').waitFor();
+    expect(await page.locator('.verdict .good').count()).toBe(0);
+  });
+
   test('the overview and the disks show what the backend has', async () => {
     const { page } = visit;
     await store(visit.s3, 'shown');
@@ -53,7 +66,7 @@ onEachBackend((visit) => {
       .getByText(/free of .* usable$/)
       .waitFor();
     await page.getByLabel('Contents').getByText('4, with old versions').waitFor(patience);
-    expect(await isShown('may fail now')).toBe(hasNodes);
+    expect(await isShown('disks online')).toBe(hasNodes);
     expect(await isShown('leader')).toBe(visit.backend === 'distributed');
     await inspect(visit, 'overview');
     const [download] = await Promise.all([
@@ -255,10 +268,9 @@ test.skipIf(!canMountDisks)(
     await page.getByText('Everything is fine').waitFor();
 
     await disk.vanish();
-    await page.getByText(`${disk.path}/shards, is missing`).waitFor();
-    await page.getByText(`${disk.path}/db, is missing`).waitFor();
+    await page.getByText(`${disk.path}, is missing`).waitFor();
     expect(await button(page, 'Replace disk').count()).toBe(1);
-    await page.getByText('no disk may fail now').waitFor();
+    await page.getByText('4 of 5 disks online. Reads and writes work. No further disk may fail').waitFor();
     await inspect(visit, 'failed-overview');
     await page.getByRole('link', { name: 'Disks', exact: true }).click();
     await button(page, 'Replace the disk of Node 2').waitFor();

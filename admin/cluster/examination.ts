@@ -1,0 +1,129 @@
+import { withTimeout } from '../../base/waiting.ts';
+import type { FindingList, Health, NodeList } from './api.ts';
+import { diskNameOf } from './capacity.ts';
+import type { ClusterView, DatabaseView, DirectoryView } from './cluster_view.ts';
+import { describeDisk, describeFailedDisk, describeNode, describeRepair } from './descriptions.ts';
+import { diskToleranceLines } from './disk_tolerance.ts';
+import { bySeverity, findingsOf, isWhole } from './findings.ts';
+import { describeProtection, protectionLines } from './protection.ts';
+import { describeSets } from './ring_view.ts';
+import { summaryOf } from './summary.ts';
+import { unread, verdictOf, type Problem } from './verdict.ts';
+
+/** Time after which a source counts as unknown. A silent replica takes up to three seconds. */
+const readMs = 4000;
+
+interface Examination {
+  readonly health: Health;
+  readonly directories: readonly DirectoryView[];
+}
+
+/** Reads all sources of the verdict. Each one that fails or is late is named in `unknown`, so the verdict isn't good then. */
+export async function examine(view: ClusterView): Promise<Examination> {
+  const unknown = new Set<string>();
+  const read = async <T>(
+    what: string,
+    reading: Promise<T | undefined> | undefined,
+  ): Promise<T | undefined> => {
+    // The backend has no such source.
+    if (reading === undefined) return undefined;
+    try {
+      const value = await withTimeout(reading, { ms: readMs, late: () => undefined });
+      if (value === undefined) unknown.add(unread(what).unknown);
+      return value;
+    } catch (error) {
+      unknown.add(`${what} could not be read: ${error instanceof Error ? error.message : String(error)}`);
+      return undefined;
+    }
+  };
+  const [
+    obstacles,
+    ofWrites,
+    problems = [],
+    disks = [],
+    databases = [],
+    nodes = [],
+    repair,
+    protection,
+    failed = [],
+    notes,
+    directories = [],
+  ] = await Promise.all([
+    read('the readiness for requests', view.obstacles()),
+    read('the readiness for uploads', view.writeObstacles()),
+    read('the warnings', view.warnings?.()),
+    read('the free space of the disks', view.disks()),
+    read('the state of the databases', view.databases()),
+    read('the state of the nodes', view.nodes()),
+    read('the state of repair', view.repair()),
+    read('the state of repair', view.protection?.()),
+    read('the list of failed disks', view.failedDisks?.()),
+    read('the layout', view.notes?.()),
+    read('the paths of the disks', view.directories?.()),
+  ]);
+  for (const one of [...(ofWrites ?? []), ...problems]) if (typeof one !== 'string') unknown.add(one.unknown);
+  const isReady = obstacles?.length === 0;
+  const warnings = known(problems);
+  const sizes = new Map(directories.map((one) => [diskNameOf(one), one.sizeBytes]));
+  const found: Health = {
+    status: isReady ? 'ok' : 'unavailable',
+    obstacles: isReady ? undefined : (obstacles ?? []),
+    warnings: isReady && warnings.length > 0 ? warnings : undefined,
+    writable: isReady && ofWrites?.length === 0,
+    write_obstacles: [...(obstacles ?? []), ...known(ofWrites ?? [])],
+    disks: disks.map((disk) => ({ ...describeDisk(disk), size_bytes: sizes.get(disk.name) })),
+    replication: describeLags(databases),
+    nodes: nodes.map(describeNode),
+    repair: repair === undefined ? null : describeRepair(repair),
+    failed_disks: view.failedDisks && failed.map(describeFailedDisk),
+    protection: view.protection && (protection === undefined ? null : describeProtection(protection)),
+    notes,
+    unknown: unknown.size === 0 ? undefined : [...unknown].sort(),
+  };
+  const health = { ...found, verdict: verdictOf(findingsOf(found)), summary: summaryOf(found, directories) };
+  return { health, directories };
+}
+
+/** Returns the answer to `GET /findings`. */
+export async function describeFindings(view: ClusterView): Promise<FindingList> {
+  const { health, directories } = await examine(view);
+  return {
+    verdict: health.verdict,
+    summary: health.summary,
+    findings: findingsOf(health).sort(bySeverity),
+    whole: health.status === 'ok' && isWhole(health),
+    may_fail: [...diskToleranceLines(health, directories), ...protectionLines(health.protection)],
+  };
+}
+
+/** Returns the answer to `GET /nodes`. It fails without the nodes, because an empty list would mean that there are none. */
+export async function describeNodes(view: ClusterView): Promise<NodeList> {
+  const [nodes, { health }] = await Promise.all([view.nodes(), examine(view)]);
+  const { repair = null, failed_disks, protection, notes, summary } = health;
+  return {
+    nodes: nodes.map(describeNode),
+    repair,
+    ...describeSets(view.sets?.()),
+    failed_disks,
+    protection,
+    notes,
+    summary,
+  };
+}
+
+function known(problems: readonly Problem[]): string[] {
+  return problems.filter((problem) => typeof problem === 'string');
+}
+
+function describeLags(databases: readonly DatabaseView[]): Health['replication'] {
+  const leader = databases.find(({ role }) => role === 'leader')?.progress;
+  return databases.map(({ id, role, up, progress }) => ({
+    id,
+    role,
+    up,
+    lag_entries:
+      leader === undefined || progress === undefined
+        ? null
+        : Math.max(0, leader.commitIndex - progress.appliedIndex),
+  }));
+}
