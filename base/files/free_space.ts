@@ -17,8 +17,10 @@ export function diskOf(path: string): Promise<Disk> {
 }
 
 async function measure(path: string): Promise<Disk> {
-  const { bavail, blocks, bsize } = await statfs(path);
-  return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
+  const { bavail, blocks, bsize, frsize } = await statfs(path);
+  // `bsize` is the best size for a write, which with FUSE can be many times the unit. Older runtimes tell nothing else.
+  const unitBytes = frsize || bsize;
+  return { freeBytes: bavail * unitBytes, sizeBytes: blocks * unitBytes };
 }
 
 /** Returns the free space of the disk with this file or directory, in bytes, as far as this process may use it. */
