@@ -62,8 +62,8 @@ export class BufferPool {
    * Creates the shared memory, if the runtime can, for this thread and all that it starts from now on. The library
    * doesn't call it, because it hands chunks to code that may transfer them.
    */
-  useSharedMemory(): void {
-    this.#shared ??= SharedMemory.create({ poisons });
+  useSharedMemory(sizeBytes: number = Infinity): void {
+    this.#shared ??= SharedMemory.create({ poisons, sizeBytes });
     if (this.#shared !== undefined) setEnvironmentData(environmentKey, this.#shared.handle);
   }
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { totalmem } from 'node:os';
 import { setTimeout } from 'node:timers';
+import { getHeapStatistics } from 'node:v8';
 import { native, type Native } from './native.ts';
 import { webAssembly, webAssemblyPageBytes, type WebAssemblyMemory } from './webassembly.ts';
 
@@ -8,6 +8,11 @@ import { webAssembly, webAssemblyPageBytes, type WebAssemblyMemory } from './web
 const unitBytes = 64 * 1024;
 /** Only the part that is in use takes physical memory. */
 const maxSizeBytes = 1024 ** 3;
+/**
+ * Largest size, as a share of the limit of V8's heap. V8 counts all of the memory as used, and collects garbage without a
+ * pause once heap and buffers together near twice that limit.
+ */
+const maxHeapShare = 0.5;
 /** Time after which the pages of a free unit go back to the system. */
 const idleSeconds = 2;
 /** With `S3D_POISON_MEMORY=1`, freed memory is filled with this byte, so that tests notice who still reads it. */
@@ -57,9 +62,16 @@ export class SharedMemory {
   }
 
   /** Returns undefined if the runtime has no `node:ffi`, or the process has no address space for the memory. */
-  static create({ poisons }: { readonly poisons: boolean }): SharedMemory | undefined {
+  static create({
+    poisons,
+    sizeBytes = Infinity,
+  }: {
+    readonly poisons: boolean;
+    readonly sizeBytes?: number;
+  }): SharedMemory | undefined {
     if (native === undefined) return undefined;
-    const units = Math.floor(Math.min(maxSizeBytes, totalmem() / 4) / unitBytes);
+    const heapBytes = getHeapStatistics().heap_size_limit;
+    const units = Math.floor(Math.min(sizeBytes, maxSizeBytes, maxHeapShare * heapBytes) / unitBytes);
     const pages = (units * unitBytes) / webAssemblyPageBytes;
     try {
       const shared = new SharedMemory({

@@ -50,7 +50,6 @@ const exitMs = 3000;
  * @returns the exit code
  */
 export async function serve(flags: Flags, print: (line: string) => void): Promise<number> {
-  bufferPool.useSharedMemory();
   const config = withEmbeddedDatabase(flags, await loadConfig(flags.configFile, flags));
   const roles = chooseRoles(flags, config);
   refuseExampleKeys(config, roles);
@@ -60,6 +59,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
   const machine = thisMachine();
   const plan = flags.shardsOnly ? oneThread : threadPlan(config, roles, machine);
   const memory = memoryPlan(config, { roles, threads: plan, machine });
+  bufferPool.useSharedMemory(memory.poolBytes);
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: plan.gateways > 1, history: log });
   for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);

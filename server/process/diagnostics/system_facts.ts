@@ -2,6 +2,7 @@ import { readFile, statfs } from 'node:fs/promises';
 import * as os from 'node:os';
 import { withTimeout } from '../../../base/waiting.ts';
 import type { Config } from '../../config/config.ts';
+import { thisMachine } from '../../config/machine.ts';
 import { readVersion } from '../../version.ts';
 
 /** Files of Linux with limits that s3d can run into. */
@@ -18,6 +19,7 @@ const readMs = 2000;
 /** Returns versions, and facts about this process and its machine. Arguments and variables may hold secrets and are left out. */
 export async function systemFacts(config: Config): Promise<object> {
   const limits = limitFiles.map(async (file) => [file, await orReason(linesOf(file))] as const);
+  const usable = thisMachine();
   return {
     time: new Date().toISOString(),
     versions: { s3d: await readVersion(), ...process.versions },
@@ -25,6 +27,8 @@ export async function systemFacts(config: Config): Promise<object> {
       pid: process.pid,
       uptime_s: Math.round(process.uptime()),
       memory_bytes: process.memoryUsage(),
+      usable_cores: usable.cores,
+      usable_memory_bytes: usable.limitBytes,
       resources: process.resourceUsage(),
     },
     machine: {
