@@ -35,6 +35,7 @@ nodes:
     size: 100Gi
     # Default: the default class of the cluster.
     className: ''
+  # A pod plans its threads and buffers with its limits, or else with its requests.
   resources:
     requests:
       cpu: 500m

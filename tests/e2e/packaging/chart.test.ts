@@ -46,6 +46,18 @@ test.each([
   expect(text.match(/(?<=\{ storage: )\w+/g)).toEqual([size, '100Gi']);
 });
 
+test.each([
+  ['nodes.replicas=5', 'requests.memory'],
+  ['nodes.resources.requests=null', 'requests.memory'],
+  ['nodes.resources.limits.memory=4Gi', 'limits.memory'],
+])('with %s, a node plans with %s', async (value, memory) => {
+  const text = await run([helm, 'template', ...chart, `--set=${value}`]);
+  const sources = (name: string) =>
+    [...text.matchAll(new RegExp(`${name}\\n.* resource: ([\\w.]+)`, 'g'))].map(([, source]) => source);
+  expect(sources('S3D_MEMORY_BYTES')).toEqual(['requests.memory', memory]);
+  expect(sources('S3D_CORES')).toEqual(['requests.cpu', 'requests.cpu']);
+});
+
 test('both roles hold their pods for updates.maxHoldSeconds, also with the values of an earlier chart', async () => {
   const render = (value: string) => run([helm, 'template', ...chart, `--set=${value}`]);
   const held = await render('updates=null');

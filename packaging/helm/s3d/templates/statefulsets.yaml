@@ -81,6 +81,11 @@ spec:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - { name: S3D_CONFIG, value: /run/s3d/cluster.toml }
+            # No cgroup shows a request, so a pod without limits would plan with the whole machine.
+            {{- range $variable, $resource := dict "S3D_CORES" "cpu" "S3D_MEMORY_BYTES" "memory" }}
+            - name: {{ $variable }}
+              valueFrom: { resourceFieldRef: { resource: {{ if get (default dict $values.resources.limits) $resource }}limits{{ else }}requests{{ end }}.{{ $resource }}, divisor: "1" } }
+            {{- end }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

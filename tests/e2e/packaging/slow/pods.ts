@@ -31,7 +31,12 @@ interface PodSpec {
     {
       readonly command: string[];
       readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: string[] } } };
-      readonly env: { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[];
+      readonly env: {
+        name: string;
+        value?: string;
+        valueFrom?: { fieldRef?: { fieldPath: string }; resourceFieldRef?: { resource: string } };
+      }[];
+      readonly resources: Record<string, Record<string, string>>;
       readonly ports: { readonly name: string; readonly containerPort: number }[];
       readonly volumeMounts: {
         readonly name: string;
@@ -80,7 +85,9 @@ export async function createPod(
   const env = Object.fromEntries(
     variables.map((one) => [
       one.name,
-      one.valueFrom?.fieldRef.fieldPath === 'metadata.name' ? name : one.value!,
+      one.valueFrom?.fieldRef?.fieldPath === 'metadata.name'
+        ? name
+        : (one.value ?? amountOf(spec, one.valueFrom!.resourceFieldRef!.resource)),
     ]),
   );
   const expand = (text: string): string => text.replaceAll(/\$\((\w+)\)/g, (_all, key: string) => env[key]!);
@@ -105,6 +112,14 @@ export async function createPod(
     user: `${runAsUser}:${runAsGroup}`,
   });
   return { container, command: command.map(expand) };
+}
+
+/** Returns a resource such as `requests.cpu` in whole cores or bytes. */
+function amountOf({ containers: [{ resources }] }: PodSpec, resource: string): string {
+  const [kind, name] = resource.split('.');
+  const quantity = resources[kind!]?.[name!] ?? '0';
+  const units: Record<string, number> = { '': 1, m: 1e-3, Mi: 2 ** 20, Gi: 2 ** 30 };
+  return String(Math.ceil(parseInt(quantity) * units[quantity.replace(/^\d+/, '')]!));
 }
 
 async function fill(folder: string, { volume, read }: { volume: Volume; read: ReadData }): Promise<void> {
