@@ -19,8 +19,11 @@ export interface MemoryPlan {
   readonly poolBytes: number;
   /** Size of the filesystem backend's reads and writes. Smaller ones cost CPU time, but a slow client holds less. */
   readonly fileRunBytes: number;
-  /** Limits of each thread that serves requests. Connections are spread evenly, so the threads need no common counts. */
-  readonly ofThread: {
+  /**
+   * Limits of each thread that serves requests. Connections are spread evenly, so the threads need no common counts.
+   * Whoever lowers the number of threads replaces them, before the backend is opened.
+   */
+  ofThread: {
     readonly transferBytes: number;
     readonly writeBytes: number;
     readonly readAheadBytes: number;

@@ -58,10 +58,9 @@ export function memoryBudget(config: Config, roles: Roles, machine: Machine): nu
 
 /** Returns the bytes that the threads need under load, without caches and transfers. */
 export function memoryOfThreads({ gateways, diskThreads }: ThreadPlan, roles: Roles): number {
-  if (gateways === 1) return threadBytes.main;
-  return (
-    threadBytes.main + gateways * threadBytes.gateway + (diskThreads + roles.dbs.length) * threadBytes.storage
-  );
+  if (gateways === 1 && diskThreads === 0) return threadBytes.main;
+  const gatewayBytes = gateways === 1 ? 0 : gateways * threadBytes.gateway;
+  return threadBytes.main + gatewayBytes + (diskThreads + roles.dbs.length) * threadBytes.storage;
 }
 
 /** Returns how many threads of each process can serve S3 with PostgreSQL's `max_connections`. 1 is the main thread. */

@@ -10,7 +10,9 @@ import { postgresLogin } from '../config/postgres.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { ConnectedDatabase } from './databases.ts';
-import { gatewaysWithin } from '../config/threads.ts';
+import { thisMachine } from '../config/machine.ts';
+import { memoryPlan } from '../config/memory.ts';
+import { gatewaysWithin, threadPlan } from '../config/threads.ts';
 
 /** Time for which the state of the servers is reused. Each reading costs them a new process. */
 const statusMs = 5000;
@@ -65,13 +67,16 @@ export async function connectPostgres(
 
 /** Lowers the default number of gateway threads, so that all processes of the cluster find connections. */
 function fitGatewayThreads(context: ProcessContext, statuses: readonly ServerStatus[]): void {
-  const { config, threads, logger } = context;
+  const { config, roles, threads, memory, logger } = context;
   if (threads === undefined || config.gateways !== undefined) return;
   const limits = statuses.flatMap((status) => (status.role === 'down' ? [] : (status.maxConnections ?? [])));
   const maxConnections = limits.length === 0 ? usualMaxConnections : Math.min(...limits);
   const gateways = gatewaysWithin(maxConnections, context);
   if (gateways >= threads.gateways) return;
   threads.gateways = gateways;
+  const machine = thisMachine();
+  const fewer = { ...threadPlan(config, roles, machine), gateways };
+  if (memory !== undefined) memory.ofThread = memoryPlan(config, { roles, machine, threads: fewer }).ofThread;
   logger.info(
     { gateways, maxConnections },
     "fewer threads serve S3 than the cores allow; raise PostgreSQL's max_connections for more",
