@@ -1,7 +1,7 @@
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { DirectoryLockedError } from '../level/lock_holder.ts';
-import { destroyLevel, holdLevelLock, isLevelFull } from '../level/level_store.ts';
+import { holdLevelLock, isLevelFull } from '../level/level_store.ts';
 import { native } from '../native.ts';
 import { freeSpaceOf } from './free_space.ts';
 import type { DirectoryLock, File, FileSystem } from './file_system.ts';
@@ -64,29 +64,13 @@ export class NodeFileSystem implements FileSystem {
   async lock(directory: string): Promise<DirectoryLock> {
     const name = path.join(directory, 'lock');
     try {
-      return await holdLock(directory, name);
+      return await holdLevelLock(name);
     } catch (error) {
-      if (error instanceof DirectoryLockedError) throw error;
-      if (isLevelFull(error)) {
-        throw Object.assign(new Error(`no space left for ${name}`, { cause: error }), { code: 'ENOSPC' });
-      }
-      // LevelDB takes the lock before it reads anything, so this error does not mean that somebody holds it. The lock's
-      // database is damaged. It contains no data, so delete it.
-      await destroyLevel(name);
+      // The error names the directory, because operators don't know the lock.
+      if (error instanceof DirectoryLockedError) throw new DirectoryLockedError(directory, error.holder);
+      if (!isLevelFull(error)) throw error;
+      throw Object.assign(new Error(`no space left for ${name}`, { cause: error }), { code: 'ENOSPC' });
     }
-    return holdLock(directory, name);
-  }
-}
-
-/**
- * Locks a directory. `name` is the path of the lock in it. Errors name the directory, because operators don't know the
- * lock.
- */
-async function holdLock(directory: string, name: string): Promise<DirectoryLock> {
-  try {
-    return await holdLevelLock(name);
-  } catch (error) {
-    throw error instanceof DirectoryLockedError ? new DirectoryLockedError(directory, error.holder) : error;
   }
 }
 

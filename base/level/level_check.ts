@@ -4,7 +4,7 @@ import { MalformedBytesError } from '../byte_codec.ts';
 import { hasCode } from '../files/system_errors.ts';
 import { LevelDamagedError } from './damage.ts';
 import { readLogFile } from './log_file.ts';
-import { readManifest, type LevelVersion, type TableFacts } from './manifest.ts';
+import { firstManifest, readManifest, type LevelVersion, type TableFacts } from './manifest.ts';
 import { checkTableFile } from './table_file.ts';
 
 /**
@@ -101,10 +101,9 @@ async function readVersion(
     const { records, end } = readLogFile(await readFile(path));
     if (end === 'damaged' || records.length === 0) throw new LevelDamagedError('it is damaged');
     const version = readManifest(records);
-    const newest = logs.at(-1)?.number ?? 0;
     // LevelDB deletes a log only when the MANIFEST durably says that the log is not needed any more. So if a needed log
     // is missing, rows are lost.
-    if (newest > version.logNumber && !logs.some((log) => log.number === version.logNumber)) {
+    if (name !== firstManifest && !logs.some((log) => log.number === version.logNumber)) {
       throw new LevelDamagedError(`log ${version.logNumber} is missing`);
     }
     return version;

@@ -1,10 +1,12 @@
-import { readdir, rm, writeFile } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Level } from 'level';
+import { causesOf } from '../error_causes.ts';
 import { isThere } from '../files/is_there.ts';
 import { BackgroundCheck, forgetCheck, type CheckOptions } from './background_check.ts';
 import { checkedCursor } from './checked_cursor.ts';
+import { createIfNew, markName } from './level_creation.ts';
 import type {
   DatabaseOptions,
   LevelCursor,
@@ -18,9 +20,8 @@ import { DirectoryLockedError, lockHolder } from './lock_holder.ts';
 import { RowCache } from './row_cache.ts';
 import { openOnDiskThread } from './threads/disk_threads.ts';
 import { DiskCalls } from '../files/disk_calls.ts';
-import { syncDirectory } from '../files/durable_files.ts';
 import { makePrivateDirectory } from '../files/private_directory.ts';
-import { hasCode } from '../files/system_errors.ts';
+import { hasCode, isNoSpace } from '../files/system_errors.ts';
 
 export type { LevelIterator, LevelOperation, LevelRange };
 
@@ -68,10 +69,11 @@ export class LevelStore {
 
   /**
    * Opens the database in `directory` and locks it against other processes. Creates it if it is missing.
-   * @throws DirectoryLockedError; with `options.check`, the errors of `checkLevel`
+   * @throws DirectoryLockedError, LevelDamagedError; with `options.check`, the errors of `checkLevel`
    */
   static async open(directory: string, options: LevelStoreOptions = {}): Promise<LevelStore> {
     if (options.mustExist !== true) await makePrivateDirectory(directory);
+    const isNew = await createIfNew(directory);
     const calls = new DiskCalls({
       busy: (waiting) => new Error(`${waiting} reads of a Level are waiting already`),
     });
@@ -81,8 +83,6 @@ export class LevelStore {
       const holder = await lockHolder(join(directory, 'LOCK'));
       throw holder === undefined ? error : new DirectoryLockedError(directory, holder);
     });
-    const isNew = !(await hasLevel(directory));
-    if (isNew) await markNew(directory);
     const writeBufferSize = options.writeBufferBytes ?? 4 * 1024 * 1024;
     const level = await openUnlocked(
       { directory, onDisk: directory },
@@ -270,16 +270,31 @@ export async function openOnThisThread(directory: string, options: DatabaseOptio
     valueEncoding: 'view',
     ...options,
   });
-  await level.open();
+  await level.open().catch(named);
+
+  /** Adds the directory to an error. A process has many databases, and LevelDB often doesn't say which one has failed. */
+  function named(error: unknown): never {
+    const root = causesOf(error).at(-1);
+    if (root !== undefined && !root.message.includes(directory))
+      root.message = `${directory}: ${root.message}`;
+    throw error;
+  }
 
   /** Creates an iterator that holds no snapshot. LevelDB needs the snapshot only while it creates the iterator. */
-  function withoutSnapshot<T>(make: (snapshot: ReturnType<typeof level.snapshot>) => T): T {
+  function withoutSnapshot<T>(
+    make: (snapshot: ReturnType<typeof level.snapshot>) => LevelCursor<T>,
+  ): LevelCursor<T> {
     const snapshot = level.snapshot();
     // Otherwise, `level` would keep the snapshot during each read of the iterator, or refuse the read.
     snapshot.ref = () => undefined;
     snapshot.unref = () => undefined;
     try {
-      return make(snapshot);
+      const cursor = make(snapshot);
+      return {
+        nextv: (size) => cursor.nextv(size).catch(named),
+        seek: (target) => cursor.seek(target),
+        close: () => cursor.close(),
+      };
     } finally {
       // LevelDB releases the snapshot during this call, before anything else can run.
       void snapshot.close();
@@ -287,17 +302,17 @@ export async function openOnThisThread(directory: string, options: DatabaseOptio
   }
 
   return {
-    get: (key) => level.get(key),
-    getMany: (keys) => level.getMany([...keys]),
+    get: (key) => level.get(key).catch(named),
+    getMany: (keys) => level.getMany([...keys]).catch(named),
     getSync: (key) => level.getSync(key),
     rows: (range) =>
       withoutSnapshot((snapshot) => level.iterator<Uint8Array, Uint8Array>({ ...range, snapshot })),
     keys: (range) => withoutSnapshot((snapshot) => level.keys<Uint8Array>({ ...range, snapshot })),
-    batch: (operations, sync) => level.batch([...operations], { sync }),
+    batch: (operations, sync) => level.batch([...operations], { sync }).catch(named),
     // On Node.js, `Level` is the class of classic-level, which has this method too.
     compactRange: (first, last) =>
-      (level as unknown as Pick<LevelDatabase, 'compactRange'>).compactRange(first, last),
-    close: () => level.close(),
+      (level as unknown as Pick<LevelDatabase, 'compactRange'>).compactRange(first, last).catch(named),
+    close: () => level.close().catch(named),
   };
 }
 
@@ -364,23 +379,16 @@ async function openUnlocked(
  * @throws DirectoryLockedError
  */
 export async function holdLevelLock(directory: string): Promise<{ readonly release: () => Promise<void> }> {
-  const holder = await openUnlocked(
-    { directory, onDisk: dirname(directory) },
-    { writeBufferSize: 64 * 1024, cacheSize: 0 },
-  );
+  const open = (): Promise<LevelDatabase> =>
+    openUnlocked({ directory, onDisk: dirname(directory) }, { writeBufferSize: 64 * 1024, cacheSize: 0 });
+  const holder = await open().catch(async (error: unknown) => {
+    if (error instanceof DirectoryLockedError || isLevelFull(error)) throw error;
+    // LevelDB takes the lock before it reads anything, so this error does not mean that somebody holds it. The lock's
+    // database is damaged, as a power cut can leave it. It contains no data, so delete it.
+    await destroyLevel(directory);
+    return open();
+  });
   return { release: () => holder.close() };
-}
-
-/**
- * An empty file next to LevelDB's files. It means that only LevelStore has written to this database. It is created
- * before the first row. Databases without it were written by older versions, and some of their rows may read as an
- * older value.
- */
-const markName = 'LEVELSTORE';
-
-async function markNew(directory: string): Promise<void> {
-  await writeFile(join(directory, markName), '');
-  await syncDirectory(directory);
 }
 
 /** Whether only LevelStore has written to the Level database in `directory`. */
@@ -415,5 +423,5 @@ const FULL = /no space|disk quota/i;
 /** Whether a Level database could not be opened because the disk is full. */
 export function isLevelFull(error: unknown): boolean {
   const cause = error instanceof Error ? error.cause : undefined;
-  return cause instanceof Error && FULL.test(cause.message);
+  return isNoSpace(error) || (cause instanceof Error && FULL.test(cause.message));
 }

@@ -60,6 +60,15 @@ export function readLogFile(bytes: Uint8Array): LogContents {
   return { records, end: bad || open !== undefined ? 'torn' : 'clean' };
 }
 
+/** Returns a log file with one record, which must fit into a block. */
+export function logWithRecord(record: Uint8Array): Uint8Array {
+  const bytes = Buffer.concat([Buffer.alloc(headerBytes), record]);
+  bytes.writeUInt16LE(record.length, 4);
+  bytes.writeUInt8(full, 6);
+  bytes.writeUInt32LE(maskedCrc(bytes.subarray(headerBytes - 1)));
+  return bytes;
+}
+
 interface Fragment {
   readonly type: number;
   readonly data: Uint8Array;

@@ -31,6 +31,15 @@ const deletedFile = 6;
 const newFile = 7;
 const previousLogTag = 9;
 
+/** Name of the MANIFEST of a new database. The first opening replaces it, so it never names a log or a table. */
+export const firstManifest = 'MANIFEST-000001';
+
+/** Returns the only record of the first MANIFEST. */
+export function firstEdit(): Uint8Array {
+  const order = Buffer.from('leveldb.BytewiseComparator');
+  return Uint8Array.of(comparator, order.length, ...order, logNumberTag, 0, nextFile, 2, lastSequence, 0);
+}
+
 /**
  * Applies all edits of a MANIFEST.
  * @throws LevelDamagedError, MalformedBytesError
