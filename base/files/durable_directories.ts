@@ -4,8 +4,8 @@ import { createDirectories } from './create_directories.ts';
 import { syncDirectory } from './durable_files.ts';
 
 /** Creates a directory and its missing parents durably. */
-export async function makeDirectory(path: string): Promise<void> {
-  const first = await createDirectories(path);
+export async function makeDirectory(path: string, mode?: number): Promise<void> {
+  const first = await createDirectories(path, mode);
   if (first === undefined) return;
   for (let made = path; ; made = dirname(made)) {
     await syncDirectory(dirname(made));

@@ -1,5 +1,6 @@
-import { open, rename } from 'node:fs/promises';
+import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { hasCode } from './system_errors.ts';
 
 /** Writes and syncs a file that only its owner can read. Its directory entry is durable after `syncDirectory`. */
 export async function writeSynced(path: string, content: string | Uint8Array): Promise<void> {
@@ -7,6 +8,31 @@ export async function writeSynced(path: string, content: string | Uint8Array): P
   try {
     await file.writeFile(content);
     await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/**
+ * Creates a file durably, and removes it if that fails. It never writes into a file that exists, because others may be able
+ * to read that one.
+ * @throws the system's error, such as EEXIST
+ */
+export async function createFile(
+  path: string,
+  { content, mode = 0o600 }: { readonly content: string | Uint8Array; readonly mode?: number },
+): Promise<void> {
+  const file = await open(path, 'wx', mode);
+  try {
+    await file.writeFile(content);
+    await file.sync();
+    await syncDirectory(dirname(path)).catch((error: unknown) => {
+      // A user may be allowed to write to a directory but not to open it, and some shared folders can't be synced.
+      if (!hasCode(error, 'EACCES', 'EINVAL')) throw error;
+    });
+  } catch (error) {
+    await rm(path);
+    throw error;
   } finally {
     await file.close();
   }

@@ -1,9 +1,9 @@
-import { open, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Header, Pax } from 'tar';
 import type { DiagnosticReport } from '../../../admin/diagnostics/api.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
+import { createFile } from '../../../base/files/durable_files.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import { readVersion } from '../../../server/version.ts';
@@ -67,19 +67,12 @@ function tarOf(entries: readonly Entry[]): Buffer {
 
 /** Never replaces a file, and leaves no partial one. */
 async function writeNew(file: string, bytes: Uint8Array): Promise<void> {
-  const handle = await open(file, 'wx', 0o600).catch((error: unknown) => {
-    const { code = String(error) } = error as NodeJS.ErrnoException;
+  await createFile(file, { content: bytes }).catch((error: unknown) => {
+    const { code = String(error), syscall } = error as NodeJS.ErrnoException;
+    if (syscall !== 'open') throw error;
     throw new UsageError(
       code === 'EEXIST' ? `${file} exists already` : `${file} can't be written (${code})`,
       { kind: 'usage' },
     );
   });
-  try {
-    await handle.writeFile(bytes);
-  } catch (error) {
-    await rm(file);
-    throw error;
-  } finally {
-    await handle.close();
-  }
 }

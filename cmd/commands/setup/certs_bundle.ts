@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, relative } from 'node:path';
 import { urlHost } from '../../../base/address.ts';
+import { makeDirectory } from '../../../base/files/durable_directories.ts';
+import { createFile } from '../../../base/files/durable_files.ts';
 import { certificateDirectory, makeIdentity } from '../../../server/certificates/cluster_identity.ts';
 import { readIfPresent, requirePrivate } from '../../../server/certificates/files.ts';
 import { hostFiles, hostsOf, isAuthorityName } from '../../../server/certificates/hosts.ts';
@@ -38,7 +40,6 @@ export async function certsBundle(call: Call): Promise<void> {
     );
   }
   const bundle = join(config.base_path, 'bundles', basename(certFile, '.pem'));
-  await mkdir(join(config.base_path, 'bundles'), { recursive: true, mode: 0o700 });
   await copyBundle(config, { host, folder: bundle });
   call.output.result({ bundle }, [
     `made ${bundle}`,
@@ -71,8 +72,8 @@ function placeBelow(config: Config, file: string): string {
 async function copyPrivately(from: string, to: string): Promise<void> {
   if (!from.endsWith('.pem')) await requirePrivate(from);
   const content = await readFile(from);
-  await mkdir(dirname(to), { recursive: true, mode: 0o700 });
+  await makeDirectory(dirname(to), 0o700);
   // A new file gets the given mode; an old one would keep its own.
   await rm(to, { force: true });
-  await writeFile(to, content, { mode: from.endsWith('.pem') ? 0o644 : 0o600, flag: 'wx' });
+  await createFile(to, { content, mode: from.endsWith('.pem') ? 0o644 : 0o600 });
 }

@@ -1,7 +1,7 @@
-import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { parseAddress } from '../../../base/address.ts';
+import { createFile } from '../../../base/files/durable_files.ts';
 import { readPemFile } from '../../../base/files/text_file.ts';
 import { given } from '../../../base/given.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
@@ -50,7 +50,7 @@ export async function joinCluster(call: Call): Promise<void> {
   };
   try {
     // The file contains keys, so only its owner may read it.
-    await writeFile(file, stringify(config), { flag: 'wx', mode: 0o600 });
+    await createFile(file, { content: stringify(config), mode: 0o600 });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     throw new UsageError(`join: ${file} is there already; move it away, or name another with -config`);

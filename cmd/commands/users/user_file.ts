@@ -1,6 +1,6 @@
-import { open, rm } from 'node:fs/promises';
 import type { Answer } from '../../../admin/api.ts';
 import { counted } from '../../../base/counted.ts';
+import { createFile } from '../../../base/files/durable_files.ts';
 import { pastedInLine } from '../../../base/pasted_characters.ts';
 import { repeatedName } from '../../../base/repeated_name.ts';
 import type { Call } from '../../cli/call.ts';
@@ -61,20 +61,10 @@ export async function importUsers(call: Call): Promise<void> {
   printWarnings(call, answer);
 }
 
-/** Never writes into a file that exists, because others may be able to read that one. */
-async function writeNewFile(file: string, text: string): Promise<void> {
-  const handle = await open(file, 'wx', 0o600).catch((error: unknown) => {
+async function writeNewFile(file: string, content: string): Promise<void> {
+  await createFile(file, { content }).catch((error: unknown) => {
     throw fileError(file, error);
   });
-  try {
-    await handle.writeFile(text);
-    await handle.sync();
-  } catch (error) {
-    await rm(file);
-    throw fileError(file, error);
-  } finally {
-    await handle.close();
-  }
 }
 
 /** The gateway checks the users. */
