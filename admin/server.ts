@@ -3,6 +3,7 @@ import { createServer as createHttps } from 'node:https';
 import { getRequestListener } from '@hono/node-server';
 import { limitCalls, limitConnections } from '../base/connection_limits.ts';
 import { answerHalfClosed } from '../base/half_closed.ts';
+import { explainPlainHttp } from '../base/plain_http.ts';
 import { TrustedProxies, type ProxySettings } from '../base/proxy/trusted_proxies.ts';
 import { serverNameOptions, type CertificateFor } from '../base/server_names.ts';
 import { tlsProtocols, type TlsIdentity } from '../s3/server.ts';
@@ -60,6 +61,7 @@ export async function serveAdmin(
         );
   const server = secure ?? createHttp(limits, handler);
   answerHalfClosed(server);
+  explainPlainHttp(server);
   const connections = limitConnections(server, {
     max: maxConnections,
     proxies,

@@ -2,6 +2,7 @@ import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import aws4 from 'aws4';
 import { given } from '../base/given.ts';
+import { tlsExpected } from '../base/plain_http.ts';
 import { readWhole } from '../base/read_whole.ts';
 import { sha256Hex } from './signature.ts';
 
@@ -73,7 +74,12 @@ export function sendSigned<T>(call: SignedCall, { read, lost }: Handlers<T>): Pr
       headers,
       ...options,
     });
-    outgoing.on('response', (response) => void Promise.resolve(response).then(read).then(resolve, reject));
+    outgoing.on('response', (response) => {
+      if (response.statusMessage === tlsExpected) {
+        reject(lost(new Error('it expects https://')));
+        outgoing.destroy();
+      } else void Promise.resolve(response).then(read).then(resolve, reject);
+    });
     outgoing.on('error', (error) => reject(lost(error)));
     outgoing.once('socket', (socket) => {
       if (silenceMs === null) return;

@@ -15,6 +15,7 @@ import { defaultLimits, type S3Limits } from './limits.ts';
 import { defaultRequestLog, type RequestLogSettings } from './log_settings.ts';
 import { Answerer } from './middleware/answer.ts';
 import { identifyCaller } from './middleware/authentication.ts';
+import { leadToConsole, type ConsolePlace } from './middleware/console_link.ts';
 import { crossOrigin } from './middleware/cors.ts';
 import { beginExchange } from './middleware/exchange.ts';
 import { inFlightLimit } from './middleware/in_flight_limit.ts';
@@ -69,6 +70,8 @@ export interface S3AppOptions {
   readonly notifications?: ReadonlyMap<string, string>;
   /** Answers the health checks below `/minio/health/`. Absent: these paths are only keys. */
   readonly health?: Health;
+  /** Where a browser that asks for `/` is sent. Absent: it gets the answer of S3. */
+  readonly console?: ConsolePlace;
   /** Answers the calls of IAM and STS. Absent: they are treated as requests to S3. */
   readonly queryApi?: QueryApi | undefined;
   /** Returns a new `x-amz-request-id`; default: random. */
@@ -119,6 +122,11 @@ export function createS3App(options: S3AppOptions): S3App {
     const exchange = c.get('exchange');
     if (c.env.incoming !== undefined) await endOfTurn();
     findResource(exchange, c.env, options);
+    const forBrowser = leadToConsole(exchange, c.env, options.console);
+    if (forBrowser !== undefined) {
+      exchange.operation = 'ConsoleLink';
+      return answerer.answer(c, forBrowser);
+    }
     const answered = await answerForMinio(c);
     if (answered !== undefined) return answered;
     await crossOrigin(exchange, services);

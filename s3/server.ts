@@ -1,5 +1,6 @@
 import { limitCalls, limitConnections } from '../base/connection_limits.ts';
 import { answerHalfClosed } from '../base/half_closed.ts';
+import { explainPlainHttp } from '../base/plain_http.ts';
 import type { Logger } from '../base/logger.ts';
 import { TrustedProxies, type ProxySettings } from '../base/proxy/trusted_proxies.ts';
 import { serverNameOptions, type CertificateFor } from '../base/server_names.ts';
@@ -161,6 +162,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
           onRequest,
         );
   answerHalfClosed(server);
+  explainPlainHttp(server);
   const connections = limitConnections(server, {
     max: limits.maxConnections,
     proxies,

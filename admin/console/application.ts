@@ -1,4 +1,5 @@
 import { Hono } from 'hono';
+import { isBrowserVisit } from '../../base/browser_visit.ts';
 import type { LoginThrottle } from '../../base/login_throttle.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { assetRoutes } from './asset_routes.ts';
@@ -24,6 +25,11 @@ export function consoleApplication(admin: AdminOptions, throttle: LoginThrottle)
   const app = new Hono<AdminEnv>();
   if (admin.console === undefined) return app;
   const options = { ...admin, ...admin.console };
+  app.get('/', async (c, next) => {
+    if (!isBrowserVisit(c.env.incoming)) return next();
+    c.header('Cache-Control', 'no-store');
+    return c.redirect('/console/');
+  });
   app.use('/console/*', (c, next) => {
     // The S3 app writes directly to the response of node:http, so the headers are set there.
     c.env.outgoing.setHeaders(securityHeaders);

@@ -10,6 +10,7 @@ import type { Health } from '../../s3/middleware/minio_api.ts';
 import type { S3Metrics } from '../../s3/observe.ts';
 import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';
 import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
+import { adminUsesTls } from '../config/roles.ts';
 import { accessLogMetrics } from '../metrics/backlogs.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
@@ -67,6 +68,12 @@ export function openS3App(
       requestFinished: (observation) => metrics.requestFinished(observation),
     },
     health,
+    console: {
+      scheme: adminUsesTls(config) ? 'https' : 'http',
+      host: config.host,
+      port: config.port + 1000,
+      hosts: config.admin.hosts,
+    },
     queryApi: gateway.queryApi,
     accessLog,
     transferMemory: openTransferMemory(context),

@@ -3,6 +3,7 @@ import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { limitCalls, limitConnections, type OpenConnections } from '../../../base/connection_limits.ts';
 import { answerHalfClosed } from '../../../base/half_closed.ts';
+import { explainPlainHttp } from '../../../base/plain_http.ts';
 import { listenAny } from '../../../transport/listen_any.ts';
 import { databaseApp, type AppOptions } from './app.ts';
 
@@ -52,6 +53,7 @@ export async function listenRest(options: ListenerOptions): Promise<RestListener
     limitCalls((incoming, outgoing) => void listener(incoming, outgoing)),
   );
   answerHalfClosed(server);
+  explainPlainHttp(server);
   const connections = limitConnections(server, {
     max: maxConnections,
     onRefused: () =>
