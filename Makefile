@@ -108,6 +108,10 @@ crash-points: $(WASM) ## stop a simulated machine at every write and sync of log
 crash-mutants: $(WASM) ## the same with every known bug, each of which must be found
 	node tests/crash/run.ts --mutants
 
+.PHONY: power-cuts
+power-cuts: $(WASM) ## cut the power of real file systems below s3d: POWER_OPTIONS='--only load --cuts 50 --fs xfs' (needs root; not part of CI)
+	node tests/power/run.ts $(addprefix --seed ,$(SEED)) $(POWER_OPTIONS)
+
 kill-node: $(WASM) ## kill -9 a shard node under load, a thousand times (half an hour; not part of CI)
 	node tests/campaign/kill_node.ts
 
