@@ -1,3 +1,4 @@
+import { sleep } from '../../base/clock.ts';
 import { withTimeout } from '../../base/waiting.ts';
 import type { FindingList, Health, NodeList } from './api.ts';
 import { diskNameOf } from './capacity.ts';
@@ -12,6 +13,7 @@ import { unread, verdictOf, type Problem } from './verdict.ts';
 
 /** Time after which a source counts as unknown. A silent replica takes up to three seconds. */
 const readMs = 4000;
+const warningRetries = { count: 5, pauseMs: 200, withinMs: 1500 };
 
 interface Examination {
   readonly health: Health;
@@ -51,7 +53,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
   ] = await Promise.all([
     read('the readiness for requests', view.obstacles()),
     read('the readiness for uploads', view.writeObstacles()),
-    read('the warnings', view.warnings?.()),
+    read('the warnings', patientWarnings(view)),
     read('the free space of the disks', view.disks()),
     read('the state of the databases', view.databases()),
     read('the state of the nodes', view.nodes()),
@@ -109,6 +111,17 @@ export async function describeNodes(view: ClusterView): Promise<NodeList> {
     notes,
     summary,
   };
+}
+
+/** The sources of warnings give up early for the sake of readiness probes, but keep a late result for the next call. */
+async function patientWarnings(view: ClusterView): Promise<readonly Problem[]> {
+  const endMs = performance.now() + warningRetries.withinMs;
+  for (let left = warningRetries.count; ; left -= 1) {
+    const problems = (await view.warnings?.()) ?? [];
+    if (known(problems).length === problems.length || left === 0 || performance.now() > endMs)
+      return problems;
+    await sleep(warningRetries.pauseMs);
+  }
 }
 
 function known(problems: readonly Problem[]): string[] {

@@ -95,10 +95,18 @@ function uncheckedFindings({ repair, protection, nodes = [] }: Health): Finding[
     ...(repair.rebalance.unchecked === true ? ['the places of the shards are being checked'] : []),
   ];
   if (reasons.length === 0) return [];
-  const problem = `it is not known yet whether all objects are fully protected (${reasons.join('; ')})`;
+  const problem = `it is not known yet whether all objects are fully protected (${joinedReasons(reasons)})`;
   return [
     { ...unknownFinding(problem, 'wait, and take no disk out until then'), commands: ['admin heal status'] },
   ];
+}
+
+/** Gives a reason once for all its nodes. After a power cut, they all have the same. */
+function joinedReasons(reasons: readonly string[]): string {
+  const groups = Map.groupBy(reasons, (line) => line.replace(/^node \d+: /, ''));
+  return [...groups]
+    .flatMap(([why, lines]) => (lines.length === 1 ? lines : `each of ${lines.length} nodes: ${why}`))
+    .join('; ');
 }
 
 function obstacle(effect: string, text: string): Finding {
@@ -133,7 +141,7 @@ function failedDiskFinding(fault: DiskFault, health: Health): Finding {
   const commands = [disk.role === 'db' ? dbStatus : nodeStatus];
   const effect =
     disk.role === 'node' && repair !== undefined && repair !== null && isShortOfOneDisk(health)
-      ? `${shortageText(repair)}; a new disk gets ${readableBytes(repair.bytes)}, which takes about ${readableSeconds(repair.eta_s)}`
+      ? `${shortageText(repair)}; a new disk gets ${readableBytes(repair.bytes)}, which takes about ${readableSeconds(repair.eta_s)}, and longer under load`
       : undefined;
   return { severity: 'warning', problem: diskFaultText(fault), effect, remedy, commands, failed_disk: disk };
 }

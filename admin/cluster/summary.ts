@@ -21,7 +21,9 @@ export function summaryOf(health: Health, directories: readonly DirectoryView[] 
   return [
     `${online} of ${counted(disks.length, 'disk')}${databases} online.`,
     service(health),
-    ...(online === disks.length && (health.repair?.objects ?? 0) > 0 ? ['Shards need to be rebuilt.'] : []),
+    ...(online === disks.length && (health.repair?.objects ?? 0) > 0
+      ? ['Shards are missing, so take no disk out.']
+      : []),
     ...tolerance(health, { directories, further: online < disks.length ? 'further ' : '' }),
   ].join(' ');
 }

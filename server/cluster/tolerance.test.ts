@@ -27,6 +27,7 @@ test('whatever is said to be tolerated is tolerated by every placement that is n
     const down = ids.filter((id) => places[id]?.[3] === 0);
     const stored = {
       short: [],
+      lessProtected: 0,
       crowded: [],
       queued: [],
       comparing: [],

@@ -41,7 +41,8 @@ export function publishDirectories(
     name: 'the record of directories',
     turn: async (signal) => {
       const process = { version: await readVersion(), startedMs };
-      for (const directory of disks.directories) {
+      // The status counts disks only when all rows are there, so they are written together.
+      const records = disks.directories.map(async (directory) => {
         // The path of a failed disk may hang, or lead to the system disk.
         const isFailed = disks.failed.some((disk) => isSame(disk, directory));
         const figures = isFailed ? {} : await abortable(signal, () => measure(directory.path));
@@ -55,7 +56,10 @@ export function publishDirectories(
           await abortable(signal, () =>
             state.batch({ conditions: [], operations: [{ type: 'put', ...row, value }] }),
           );
-      }
+      });
+      // A retry must not begin while a disk still hangs.
+      await Promise.allSettled(records);
+      await Promise.all(records);
       return refreshMs;
     },
     failed: (error) => {
