@@ -22,8 +22,8 @@ const bytesPerWaiter = 512 * 1024;
 
 interface TransferMemoryOptions {
   readonly limitBytes: number;
-  /** Returns the most that one transfer holds, however large its content is. */
-  readonly mostBytes: (direction: Direction) => number;
+  /** Returns the most that one transfer holds at a time. */
+  readonly mostBytes: (direction: Direction, sizeBytes: number) => number;
   /** Time after which a waiting transfer is refused. Default: 10 seconds. */
   readonly maxWaitMs?: number;
 }
@@ -76,7 +76,10 @@ export class TransferMemory {
   /** Reserves memory if there is some now. */
   tryReserve(transfer: Transfer): Release | undefined {
     if (!this.#memory.hasRoom(transfer)) return undefined;
-    const bytes = Math.min(copies * transfer.sizeBytes, this.#options.mostBytes(transfer.direction));
+    const bytes = Math.min(
+      copies * transfer.sizeBytes,
+      this.#options.mostBytes(transfer.direction, transfer.sizeBytes),
+    );
     const release = this.#memory.take(transfer, bytes);
     return () => {
       release();

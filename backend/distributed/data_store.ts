@@ -58,6 +58,8 @@ export interface DistributedDataStoreOptions {
   readonly timing?: Partial<Timing>;
   /** Memory for shards of running writes that are not durable yet (default 512 MiB). */
   readonly writeMemoryBytes?: number | undefined;
+  /** Whether large content gets the blocks of smaller content, to save memory. */
+  readonly avoidsBigBlocks?: boolean | undefined;
   /** Memory for content that running reads have fetched ahead (default 256 MiB). */
   readonly readAheadBytes?: number | undefined;
   /** Returns the version of the member set that `nodes` is based on. */
@@ -165,6 +167,7 @@ export class DistributedDataStore implements DataStore {
       timing: this.#timing,
       slowNodes: this.#slowNodes.writes,
       memory: this.#writeMemory,
+      avoidsBigBlocks: this.#options.avoidsBigBlocks,
       logger,
     });
     const locator = encodeLocator(layout);

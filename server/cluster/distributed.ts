@@ -112,6 +112,7 @@ export async function openDistributed(
   const data = await DistributedDataStore.open({
     inlineBytes: config.objects.inline,
     stripeBytes: () => settings.current.objects.chunk_size,
+    avoidsBigBlocks: context.memory?.avoidsBigBlocks,
     writeMemoryBytes: context.memory?.ofThread.writeBytes,
     readAheadBytes: context.memory?.ofThread.readAheadBytes,
     rs: config.rs,

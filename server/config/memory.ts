@@ -9,6 +9,8 @@ const mib = 1024 * kib;
 const shares = { transfers: 0.35, writes: 0.08, readAhead: 0.08 };
 /** Share of the budget that is divided like that even if the config's threads and caches leave less. */
 const leastSpareShare = 1 / 8;
+/** Memory of the thread that keeps the Level databases of a disk apart from those of the others. */
+const diskBytes = 10 * mib;
 
 /** The memory budget of a process, and how it is divided. */
 export interface MemoryPlan {
@@ -19,6 +21,8 @@ export interface MemoryPlan {
   readonly poolBytes: number;
   /** Size of the filesystem backend's reads and writes. Smaller ones cost CPU time, but a slow client holds less. */
   readonly fileRunBytes: number;
+  /** Whether large content gets the blocks of smaller content, which halves what its upload holds. */
+  readonly avoidsBigBlocks: boolean;
   /**
    * Limits of each thread that serves requests. Connections are spread evenly, so the threads need no common counts.
    * Whoever lowers the number of threads replaces them, before the backend is opened.
@@ -47,6 +51,7 @@ export function memoryPlan(
   const databases = config.backend === 'filesystem' ? 1 : roles.dbs.length;
   const fixedBytes =
     memoryOfThreads(threads, roles) +
+    diskBytes * roles.nodes.filter((node) => node.require_mark === true).length +
     databases * (metadata.block_cache + metadata.row_cache) +
     (roles.gateway ? cache.size + serving * cache.location_size : 0);
   const spareBytes = Math.max(budgetBytes - fixedBytes, leastSpareShare * budgetBytes);
@@ -57,6 +62,7 @@ export function memoryPlan(
     fixedBytes,
     poolBytes: Math.floor(spareBytes * (shares.transfers + shares.writes + shares.readAhead)),
     fileRunBytes: isSmall ? 256 * kib : mib,
+    avoidsBigBlocks: isSmall,
     ofThread: {
       transferBytes: part(shares.transfers),
       writeBytes: Math.min(512 * mib, part(shares.writes)),

@@ -12,34 +12,49 @@ const servedRunBytes = 1024 * kib;
 const frameBytes = 256 * kib;
 
 /** Creates a thread's share of the memory for transfers, with its metrics. The library has no budget. */
-export function openTransferMemory({ memory, settings, meters }: ProcessContext): TransferMemory | undefined {
+export function openTransferMemory({
+  memory,
+  settings,
+  roles,
+  meters,
+}: ProcessContext): TransferMemory | undefined {
   if (memory === undefined) return undefined;
-  let most = mostBytes(settings.current, memory);
-  settings.onChange((config) => (most = mostBytes(config, memory)));
   const transfers = new TransferMemory({
     limitBytes: memory.ofThread.transferBytes,
-    mostBytes: (direction) => most[direction],
+    mostBytes: (direction, sizeBytes) =>
+      mostBytes(settings.current, { plan: memory, ownNodes: roles.nodes.length, sizeBytes })[direction],
   });
   if (meters !== undefined) transferMetrics(meters.registry, transfers);
   return transfers;
 }
 
 /**
- * Returns what the transfer of a slow client holds. An upload fills one stripe. A download has one block in its socket,
- * the same again encrypted by TLS, and the next one. What quick clients get beyond that has its own limits.
+ * Returns what the transfer of a slow client holds. An upload fills one stripe, while each shard node keeps its block
+ * of the stripe before. A download has one block in its socket, the same again encrypted by TLS, and the next one.
+ * What quick clients get beyond that has its own limits.
  */
 function mostBytes(
   { backend, rs, storage_classes: classes, objects, buckets }: Config,
-  plan: MemoryPlan,
+  {
+    plan,
+    ownNodes,
+    sizeBytes,
+  }: { readonly plan: MemoryPlan; readonly ownNodes: number; readonly sizeBytes: number },
 ): Record<Direction, number> {
   const fileRunBytes = buckets.some(({ pathname }) => pathname !== undefined)
     ? servedRunBytes
     : plan.fileRunBytes;
   const overheadBytes = frameBytes + plan.ofThread.bodyBufferBytes;
-  const largest = (bytesOf: (data: number) => number): number =>
-    backend === 'filesystem' ? fileRunBytes : Math.max(...[rs, ...classes].map(({ data }) => bytesOf(data)));
-  const blockBytes = (data: number): number => chooseBlockSize(data, Infinity, objects.chunk_size);
-  const upload = overheadBytes + largest((data) => data * blockBytes(data));
-  const download = overheadBytes + 3 * largest(blockBytes);
+  const largest = (bytesOf: (code: { data: number; parity: number }) => number): number =>
+    backend === 'filesystem' ? fileRunBytes : Math.max(...[rs, ...classes].map(bytesOf));
+  const blockBytes = (data: number, contentBytes: number | undefined): number =>
+    chooseBlockSize(data, contentBytes, objects.chunk_size);
+  const writtenBytes = plan.avoidsBigBlocks ? undefined : sizeBytes;
+  const upload =
+    overheadBytes +
+    largest(
+      ({ data, parity }) => (data + Math.min(ownNodes, data + parity)) * blockBytes(data, writtenBytes),
+    );
+  const download = overheadBytes + 3 * largest(({ data }) => blockBytes(data, Infinity));
   return { upload, download, copy: upload + download };
 }

@@ -31,6 +31,7 @@ interface ContentWriteOptions {
   readonly sizeBytes: number | undefined;
   /** Content bytes per stripe. Absent or 0: chosen by the size. */
   readonly stripeBytes?: number | undefined;
+  readonly avoidsBigBlocks?: boolean | undefined;
   readonly signal: AbortSignal | undefined;
   readonly epochs: Pick<Epochs, 'acquire'>;
   /**
@@ -118,7 +119,7 @@ export async function writeContent(
 
 async function* cutIntoStripes(
   body: AsyncIterable<Uint8Array>,
-  options: Pick<ContentWriteOptions, 'codec' | 'sizeBytes' | 'stripeBytes' | 'pool'> & {
+  options: Pick<ContentWriteOptions, 'codec' | 'sizeBytes' | 'stripeBytes' | 'avoidsBigBlocks' | 'pool'> & {
     readonly interruptible: Interruptible;
   },
 ): AsyncGenerator<Stripe, void, undefined> {
@@ -126,7 +127,11 @@ async function* cutIntoStripes(
   const { data } = options.codec;
   const cutter = new StripeCutter({
     data,
-    blockSizeBytes: chooseBlockSize(data, sizeBytes, options.stripeBytes),
+    blockSizeBytes: chooseBlockSize(
+      data,
+      options.avoidsBigBlocks === true ? undefined : sizeBytes,
+      options.stripeBytes,
+    ),
     sizeBytes,
     allocate: (bytes) => pool.take(bytes),
   });
