@@ -169,7 +169,7 @@ export class LeasedLoop {
 
 /**
  * Does one round of a job under a lease. To the work, a pause looks like the loss of the lease, so it ends at its next
- * `keep`. The lease itself stays, because other jobs may share it.
+ * `keep`. The lease itself stays, because other jobs may share it. `keep` also waits for the job's turn beside clients.
  * @returns false if the job is paused, and otherwise the result of the work
  */
 export async function leasedRound<T>(
@@ -180,7 +180,10 @@ export async function leasedRound<T>(
   if (job.isPaused) return false;
   // Work that has skipped a step must not go on with the next one, however short the pause was.
   let wasPaused = false;
-  const keep = async (): Promise<boolean> => !(wasPaused ||= job.isPaused) && run.keep();
+  const keep = async (): Promise<boolean> => {
+    await job.turn(run.signal);
+    return !(wasPaused ||= job.isPaused) && run.keep();
+  };
   return job.round(() => work({ signal: run.signal, keep }));
 }
 

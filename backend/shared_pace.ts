@@ -1,5 +1,5 @@
 import { systemClock, type Clock } from '../base/clock.ts';
-import { Pace, type Rate } from '../base/pace.ts';
+import { Pace, type Rate, type Turn } from '../base/pace.ts';
 import type { GlobalState } from './global_state.ts';
 import { defaultLeaseMs, partitionLeasePrefix } from './partitions.ts';
 
@@ -13,6 +13,7 @@ interface SharedPaceOptions {
   readonly jobs: readonly string[];
   readonly state: Pick<GlobalState, 'scan'>;
   readonly clock?: Clock;
+  readonly turn?: Turn | undefined;
 }
 
 /** A rate for the whole cluster, divided among the processes that hold leases on partitions of some jobs. */

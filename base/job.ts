@@ -1,4 +1,6 @@
+import type { Admission } from './admission.ts';
 import { systemClock, type Clock } from './clock.ts';
+import { mapInLanes } from './lanes.ts';
 
 /** The rate is the mean over this time. */
 const rateWindowMs = 60_000;
@@ -7,6 +9,8 @@ const sampleMs = 1000;
 /** A pass is watched for a tenth of its interval, within these limits, before its duration is predicted. */
 const watchMs = { least: 300_000, most: 3_600_000 };
 const maxMessageLength = 500;
+/** After a pause of this length, a job needs no admission for as long. Most rounds only find that there is nothing to do. */
+const briefMs = 200;
 
 type Lease = 'mine' | 'elsewhere' | 'failed';
 
@@ -26,6 +30,8 @@ export interface JobOptions {
   readonly scope: 'store' | 'gateway' | 'node';
   /** Unit of the job's counters, in the plural. */
   readonly unit: string;
+  /** Whether the job makes stored data safer, so that it gets more time beside clients than others. */
+  readonly isRepair?: boolean;
   /** Why the job can't be paused. Absent if it can. */
   readonly neverPauses?: string;
   /** How a pause endangers data. Absent if it doesn't. */
@@ -74,12 +80,17 @@ export type JobElsewhere = Partial<Pick<JobStatus, 'perSecond' | 'share' | 'left
  */
 export class Job {
   readonly options: JobOptions;
+  /** Set by the process that runs the job. Without it, the job never waits for clients. */
+  admission: Admission | undefined;
   #lease: Lease = 'mine';
   readonly #clock: Clock;
   readonly #loops: { wake(): void }[] = [];
   /** Undefined while it isn't known. */
   #isPaused: boolean | undefined = false;
   #rounds = 0;
+  /** Times of the monotonic clock: the end of the last pause between two rounds, and the end of the last round. */
+  #busyFromMs = -Infinity;
+  #busyUntilMs = -Infinity;
   #hasFailed = false;
   #done = 0;
   #errors = 0;
@@ -144,6 +155,8 @@ export class Job {
 
   /** Does one round of the work, and records how it ended. The caller checks `isPaused`, before and between its steps. */
   async round<T>(work: () => Promise<T>): Promise<T> {
+    const startMs = this.#clock.monotonicMs();
+    if (this.#rounds === 0 && startMs - this.#busyUntilMs >= briefMs) this.#busyFromMs = startMs;
     this.#rounds += 1;
     try {
       const result = await work();
@@ -155,8 +168,33 @@ export class Job {
       throw error;
     } finally {
       this.#rounds -= 1;
+      this.#busyUntilMs = this.#clock.monotonicMs();
       this.#lastRunMs = this.#clock.nowMs();
     }
+  }
+
+  /** Resolves when clients leave room for the next step, within two seconds, or as soon as the signal aborts. */
+  async turn(signal?: AbortSignal): Promise<void> {
+    if (this.#clock.monotonicMs() - this.#busyFromMs < briefMs) return;
+    await this.admission?.turn({ isRepair: this.options.isRepair, signal });
+  }
+
+  /** Returns the size of the next step, which is `most` on an idle machine. */
+  atOnce(most: number): number {
+    return this.admission?.atOnce(most) ?? most;
+  }
+
+  /** Like `mapInLanes`, with each item as a step that waits for its `turn`. */
+  map<Item, Result>(
+    items: readonly Item[],
+    { lanes, signal }: { readonly lanes: number; readonly signal: AbortSignal },
+    work: (item: Item) => Promise<Result>,
+  ): Promise<Result[]> {
+    return mapInLanes(
+      items,
+      () => this.atOnce(lanes),
+      (item) => this.turn(signal).then(() => work(item)),
+    );
   }
 
   /** Counts finished work, in the job's unit. */

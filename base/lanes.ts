@@ -1,26 +1,34 @@
 /**
  * Calls `work` for each item, at most `lanes` at a time, and returns the results in the order of the items. After a
  * failure no further call begins, and the first error is thrown when the running ones have ended.
+ * @param lanes a function if the limit can change meanwhile
  */
 export async function mapInLanes<Item, Result>(
   items: readonly Item[],
-  lanes: number,
+  lanes: number | (() => number),
   work: (item: Item) => Promise<Result>,
 ): Promise<Result[]> {
   const results: Result[] = [];
   const errors: unknown[] = [];
-  const waiting = items.entries();
-  const lane = async (): Promise<void> => {
-    for (const [at, item] of waiting) {
-      if (errors.length > 0) return;
-      try {
-        results[at] = await work(item);
-      } catch (error) {
-        errors.push(error);
-      }
+  const limit = typeof lanes === 'number' ? (): number => lanes : lanes;
+  const ended = Promise.withResolvers<undefined>();
+  let [next, running] = [0, 0];
+  const run = async (at: number): Promise<void> => {
+    running += 1;
+    try {
+      results[at] = await work(items[at] as Item);
+    } catch (error) {
+      errors.push(error);
     }
+    running -= 1;
+    fill();
   };
-  await Promise.all(Array.from({ length: Math.min(lanes, items.length) }, lane));
+  const fill = (): void => {
+    while (errors.length === 0 && next < items.length && running < limit()) void run(next++);
+    if (running === 0) ended.resolve(undefined);
+  };
+  fill();
+  await ended.promise;
   if (errors.length > 0) throw errors[0];
   return results;
 }

@@ -4,6 +4,9 @@ import { foregroundClock, sleep, type Clock } from './clock.ts';
 /** Amount per second, or a function that returns it if it can change. */
 export type Rate = number | (() => number);
 
+/** Resolves when clients leave room for the next piece of work; see `Admission`. */
+export type Turn = (signal: AbortSignal | undefined) => Promise<void> | undefined;
+
 interface PaceOptions {
   /** Maximum rate, for example in bytes per second. Infinity for no limit. */
   readonly perSecond: Rate;
@@ -11,6 +14,8 @@ interface PaceOptions {
   readonly burstMs?: number;
   /** Default: the machine's clock, with timers that keep the process alive. */
   readonly clock?: Clock;
+  /** Awaited for each piece of work, also while the rate has no limit. */
+  readonly turn?: Turn | undefined;
 }
 
 /** Limits the rate of background work, so that disks and network stay available for requests. */
@@ -18,6 +23,7 @@ export class Pace {
   readonly #perSecond: () => number;
   readonly #burstMs: number;
   readonly #clock: Clock;
+  readonly #turn: Turn | undefined;
   /** Time at which all work requested so far would be done at the maximum rate. */
   #doneMs = Number.NEGATIVE_INFINITY;
   /** Rate by which `#doneMs` was computed. */
@@ -30,6 +36,7 @@ export class Pace {
     if (!(this.#perSecond() > 0)) throw new RangeError(`a rate must be above 0, not ${this.#perSecond()}`);
     this.#burstMs = burstMs;
     this.#clock = clock;
+    this.#turn = options.turn;
     this.#longestSleepMs = typeof perSecond === 'number' ? Infinity : 1000;
   }
 
@@ -39,6 +46,7 @@ export class Pace {
    * @throws the signal's reason if it aborts first
    */
   async take(amount: number, signal?: AbortSignal): Promise<void> {
+    if (this.#turn !== undefined) await this.#turn(signal);
     signal?.throwIfAborted();
     const rate = this.#perSecond();
     if (rate === Infinity) return;

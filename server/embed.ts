@@ -1,3 +1,4 @@
+import { Admission } from '../base/admission.ts';
 import { causesOf } from '../base/error_causes.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Engine } from '../backend/engine/engine.ts';
@@ -105,6 +106,7 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
   const logger = options.logger ?? (await openDefaultLogger());
   const shutdown = new Shutdown(logger);
   try {
+    const admission = new Admission();
     const context = {
       flags,
       config,
@@ -114,7 +116,8 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
       logger,
       shutdown,
       clock: Date.now,
-      sharedThread: new SharedThread(),
+      admission,
+      sharedThread: new SharedThread({ admission }),
       fatal: (error: Error) => {
         logger.error({ err: error }, 'the backend failed');
         options.onFatal?.(error);

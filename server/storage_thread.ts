@@ -7,7 +7,7 @@ import { runThread } from './process/threads/run_thread.ts';
 
 await runThread({
   offer: (ofThread): StorageOffer => {
-    const context = { ...ofThread, sharedThread: new SharedThread() };
+    const context = { ...ofThread, sharedThread: new SharedThread({ admission: ofThread.admission }) };
     // This thread may have other disks, and must be able to open this one again.
     isolateLevel(context.logger);
     return {

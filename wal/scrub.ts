@@ -1,6 +1,6 @@
 import type { LogPoint } from './append_log.ts';
 import type { Log } from './log.ts';
-import { Pace, type Rate } from '../base/pace.ts';
+import { Pace, type Rate, type Turn } from '../base/pace.ts';
 import type { DamagedRange } from './recovery.ts';
 
 /** Reads come in bursts of this length, short enough that requests can use the disk in between. */
@@ -9,6 +9,7 @@ const burstMs = 50;
 export interface ScrubOptions {
   /** Maximum rate. Default: no limit. */
   readonly bytesPerSecond?: Rate;
+  readonly turn?: Turn;
   readonly signal?: AbortSignal;
   /** ID of the segment to start with. Default: the oldest. */
   readonly from?: number;
@@ -37,7 +38,7 @@ const MAX_FINDINGS = 10_000;
  * @throws the reason of an aborted `signal`
  */
 export async function scrubLog(log: Log, options: ScrubOptions): Promise<ScrubReport> {
-  const pace = new Pace({ perSecond: options.bytesPerSecond ?? Infinity, burstMs });
+  const pace = new Pace({ perSecond: options.bytesPerSecond ?? Infinity, burstMs, turn: options.turn });
   const end: LogPoint = log.end;
   const damaged: DamagedRange[] = [];
   let segments = 0;

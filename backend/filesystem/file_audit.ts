@@ -234,6 +234,7 @@ export class FileAudit {
   async #pause(): Promise<boolean> {
     await this.#follow();
     await delay(pauseMs);
+    await this.job.turn(this.#loop.signal);
     // The pass begins again when the job is resumed.
     this.#isDue ||= this.job.isPaused;
     return !this.#loop.signal.aborted && !this.job.isPaused;

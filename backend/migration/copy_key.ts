@@ -52,6 +52,7 @@ export async function copyKey(transfer: Transfer, history: History): Promise<Key
   }
   const isLate = await hasArrived(transfer, key);
   for (const version of versions) {
+    if (version !== versions[0]) await transfer.turn?.();
     transfer.source.signal?.throwIfAborted();
     const completesKey = !isLate && version === versions.at(-1) && outcome.problems.length === 0;
     const operations = completesKey ? [putRow(KEYS.arrived(transfer.migration, key))] : [];

@@ -20,6 +20,7 @@ import { readOf, type Source, type SourceVersion } from './source.ts';
 import { writeOf, type Transfer } from './transfer.ts';
 
 const maxParts = 10_000;
+const bytesPerStep = 1024 ** 2;
 /** Size of parts whose boundaries the source doesn't tell. */
 const rangeBytes = 256 * 1024 ** 2;
 /** Marks the uploads of a migration. It is no condition key, so no client's upload has it. */
@@ -52,10 +53,26 @@ export async function copyVersion(
     const isMd5 = /^[0-9a-f]{32}$/i.test(etag) && (head.headers[encryptionHeader] ?? 'AES256') === 'AES256';
     await putObject(context, {
       ...(await writeOf(transfer, version, { head, foreign })),
-      body: { stream: head.body, sizeBytes, ...(isMd5 ? { contentMd5: Buffer.from(etag, 'hex') } : {}) },
+      body: {
+        stream: inTurns(transfer, head.body),
+        sizeBytes,
+        ...(isMd5 ? { contentMd5: Buffer.from(etag, 'hex') } : {}),
+      },
     });
   } finally {
     await endStream(head.body);
+  }
+}
+
+/** Lets a large object rest for clients too. */
+async function* inTurns({ turn }: Transfer, body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let bytes = 0;
+  for await (const chunk of body) {
+    bytes += chunk.length;
+    yield chunk;
+    if (bytes < bytesPerStep) continue;
+    bytes = 0;
+    await turn?.();
   }
 }
 
@@ -83,7 +100,7 @@ async function copyParts(transfer: Transfer, version: SourceVersion, foreign: Fo
         await uploadPart(context, {
           ...upload,
           partNumber,
-          body: { stream: part.body, sizeBytes: part.sizeBytes },
+          body: { stream: inTurns(transfer, part.body), sizeBytes: part.sizeBytes },
         }),
       );
     }

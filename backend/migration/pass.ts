@@ -71,7 +71,12 @@ export class Pass {
 
   async #open(): Promise<Transfer> {
     const { row } = await readBucket(this.#context, { bucket: this.#row.bucket, authorize: () => undefined });
-    return openTransfer(this.#context, row, { signal: this.#signal, isUrgent: false });
+    const transfer = await openTransfer(this.#context, row, { signal: this.#signal, isUrgent: false });
+    return { ...transfer, turn: () => this.#job.turn(this.#signal) };
+  }
+
+  #map<Item, Result>(items: readonly Item[], work: (item: Item) => Promise<Result>): Promise<Result[]> {
+    return this.#job.map(items, { lanes: keysAtOnce, signal: this.#signal }, work);
   }
 
   async *#walkVersions(transfer: Transfer): AsyncGenerator<void> {
@@ -81,7 +86,7 @@ export class Pass {
       keyMarker: this.#row.cursor,
       maxKeys,
     })) {
-      const outcomes = await mapInLanes(histories, keysAtOnce, (history) => this.#copy(transfer, history));
+      const outcomes = await this.#map(histories, (history) => this.#copy(transfer, history));
       await this.#checkpoint(outcomes, histories.at(-1)?.key ?? this.#row.cursor);
       if (histories.length > 0) yield;
     }
@@ -97,7 +102,7 @@ export class Pass {
         maxKeys: maxPageKeys,
         signal: source.signal,
       });
-      const outcomes = await mapInLanes(page.versions, keysAtOnce, async (name) => {
+      const outcomes = await this.#map(page.versions, async (name) => {
         if ((await hasArrived(transfer, name.key)) || (await this.#isReported(name.key))) return [];
         const history = await readHistory(source, name.key);
         // SeaweedFS lists some directories that are no objects.
@@ -116,24 +121,17 @@ export class Pass {
   /** Deals with the links that neither listing has led to. */
   async #fillLinks(transfer: Transfer): Promise<void> {
     for await (const links of this.#links()) {
-      const outcomes = await mapInLanes(
-        [...Map.groupBy(links, ({ key }) => key)],
-        keysAtOnce,
-        async ([key, names]) => {
-          const history = await readHistory(transfer.source, key);
-          const lost = names
-            .filter((name) => !history.versions.some(({ versionId }) => versionId === name.versionId))
-            .map((name) =>
-              failure(
-                name,
-                'The version was deleted at the source before it was copied. Delete it here too.',
-              ),
-            );
-          const outcome = await this.#copy(transfer, history);
-          // The key's other versions have been counted.
-          return [...lost, { ...outcome, settled: outcome.copied }];
-        },
-      );
+      const outcomes = await this.#map([...Map.groupBy(links, ({ key }) => key)], async ([key, names]) => {
+        const history = await readHistory(transfer.source, key);
+        const lost = names
+          .filter((name) => !history.versions.some(({ versionId }) => versionId === name.versionId))
+          .map((name) =>
+            failure(name, 'The version was deleted at the source before it was copied. Delete it here too.'),
+          );
+        const outcome = await this.#copy(transfer, history);
+        // The key's other versions have been counted.
+        return [...lost, { ...outcome, settled: outcome.copied }];
+      });
       await this.#checkpoint(outcomes.flat(), '');
     }
     await this.#save({ step: 'done' });
@@ -141,7 +139,7 @@ export class Pass {
 
   async #cleanUp(): Promise<void> {
     for await (const links of this.#links()) {
-      await mapInLanes(links, keysAtOnce, (name) => dropLink(this.#context, this.#row, name));
+      await this.#map(links, (name) => dropLink(this.#context, this.#row, name));
     }
     await this.#removeRows(KEYS.temporary(this.#row));
     if (this.#row.phase === 'cancelled') await this.#removeRows(KEYS.problem(this.#row.bucket));

@@ -23,6 +23,8 @@ export interface Transfer {
   readonly source: Source;
   /** Fields of every request to the engine. They refuse it when the migration has ended. */
   readonly request: BucketRequest;
+  /** Resolves when clients leave room for more. Absent if a client waits for this transfer. */
+  readonly turn?: () => Promise<void>;
 }
 
 export async function openTransfer(

@@ -10,7 +10,7 @@ test.each([
 ] as const)('yields to clients, but less as versions wait: %o', async ({ demand, ageMs, tookMs }) => {
   let nowMs = 0;
   const clock = { monotonicMs: () => nowMs, sleep: async (ms: number) => void (nowMs += ms) };
-  const priority = new ClientPriority(clock, () => demand);
+  const priority = new ClientPriority(clock, { demand: () => demand, turn: () => undefined });
   for (let sent = 0; sent <= 10; sent++) await priority.makeWay(ageMs, new AbortController().signal);
   expect(nowMs).toBe(tookMs);
 });

@@ -1,3 +1,4 @@
+import type { Turn } from '../../base/pace.ts';
 import type { EngineContext } from '../engine/context.ts';
 
 /** How much of the thread clients need. */
@@ -5,7 +6,7 @@ export type Demand = 'none' | 'low' | 'high';
 
 /** Time between two transfers. Low demand has a gap too, because a request that meets a burst waits for all of it. */
 const gapsMs: Readonly<Record<Demand, number>> = { none: 0, low: 15, high: 100 };
-/** The gap shrinks as a version waits. At this age it is gone, so that no load can stop replication. */
+/** The gap shrinks as a version waits. From this age on it is part of a backlog, which is admitted like repair. */
 const urgentMs = 60_000;
 /** Share of the time in which the event loop works, below which there is room for both. */
 const busyShare = 0.75;
@@ -15,9 +16,14 @@ const sampleMs = 250;
 export class ClientPriority {
   readonly #context: Pick<EngineContext, 'monotonicMs' | 'sleep'>;
   readonly #demand: () => Demand;
+  readonly #turn: Turn;
   #nextMs = 0;
 
-  constructor(context: Pick<EngineContext, 'monotonicMs' | 'sleep'>, demand: () => Demand) {
+  constructor(
+    context: Pick<EngineContext, 'monotonicMs' | 'sleep'>,
+    { demand, turn }: { readonly demand: () => Demand; readonly turn: Turn },
+  ) {
+    this.#turn = turn;
     this.#context = context;
     this.#demand = demand;
   }
@@ -25,6 +31,7 @@ export class ClientPriority {
   /** Waits for the turn of a version of this age. Returns the gap that applied to it, in milliseconds. */
   async makeWay(ageMs: number, signal: AbortSignal): Promise<number> {
     const gapMs = gapsMs[this.#demand()];
+    if (ageMs >= urgentMs) await this.#turn(signal);
     if (ageMs >= urgentMs || gapMs === 0) return 0;
     const nowMs = this.#context.monotonicMs();
     const ownMs = gapMs * (1 - Math.max(0, ageMs) / urgentMs);

@@ -1,3 +1,4 @@
+import type { Turn } from '../../base/pace.ts';
 import { Job } from '../../base/job.ts';
 import { mapInLanes } from '../../base/lanes.ts';
 import { Waiters } from '../../base/waiting.ts';
@@ -9,7 +10,7 @@ import type { LeasedRun } from '../lease.ts';
 import { LeasedLoop } from '../leased_loop.ts';
 import { routesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
-import { ClientPriority, watchLoad } from './client_priority.ts';
+import { ClientPriority, watchLoad, type Demand } from './client_priority.ts';
 import { comparePage } from './compare.ts';
 import type { ComparePage, CompareRequest, ReplicationControl, RouteStatus } from './control.ts';
 import { asStore } from './local_versions.ts';
@@ -20,11 +21,6 @@ import { readStatus, updateProgress } from './status.ts';
 const leaseMs = 10_000;
 const pollMs = { idle: 1000, sending: 500 };
 const routesAtOnce = 4;
-
-interface ReplicatorOptions {
-  /** Returns whether clients use the gateway. Default: true, so that only the thread's load counts. */
-  readonly isBusy?: () => boolean;
-}
 
 /**
  * The background job that sends queued versions. The gateway with the lease runs a sender for each route that has work.
@@ -45,14 +41,17 @@ export class Replicator implements ReplicationControl {
   readonly #senders = new Map<string, RouteSender>();
   readonly #lanes = new Map<string, RemoteLanes>();
 
-  constructor(context: EngineContext, { isBusy = () => true }: ReplicatorOptions = {}) {
+  constructor(context: EngineContext) {
     const { state, holder, logger, randomBytes } = context;
     const isLoaded = watchLoad();
     this.#context = context;
-    this.#priority = new ClientPriority(context, () => {
-      if (!isBusy()) return 'none';
+    const demand = (): Demand => {
+      if (this.job.admission?.hasClients !== true) return 'none';
       return isLoaded() ? 'high' : 'low';
-    });
+    };
+    // Transfers run between the job's rounds, so they ask the admission themselves.
+    const turn: Turn = (signal) => this.job.admission?.turn({ isRepair: true, signal });
+    this.#priority = new ClientPriority(context, { demand, turn });
     this.#loop = new LeasedLoop({
       name: 'replication',
       key: Buffer.from('replication:lease'),

@@ -1,5 +1,6 @@
 import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
+import { Admission } from '../../base/admission.ts';
 import { formatAddress } from '../../base/address.ts';
 import { bufferPool } from '../../base/buffer_pool.ts';
 import { exitNow } from '../../base/files/exit_now.ts';
@@ -92,6 +93,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
       const tracer = await openTracer({ config, roles, logger, shutdown });
       const meters = await processMeters(config);
       budgetMetric(meters.registry, memory.budgetBytes);
+      const admission = new Admission();
       const ofThread: ProcessContext = {
         meters,
         memory,
@@ -107,12 +109,16 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
         diagnostics: new ProcessDiagnostics({ config, log, tracer }),
         shutdown,
         clock: Date.now,
-        sharedThread: new SharedThread(),
+        admission,
+        sharedThread: new SharedThread({ admission }),
         fatal: ending.resolve,
         onReload: (name, reload) => reloads.add(name, reload),
       };
       const context = { ...ofThread, threads: plan.gateways > 1 ? new Threads(ofThread, plan) : undefined };
+      // The start has deadlines, so jobs make way for it as for a client.
+      admission.requestStarted();
       const addresses = await start(context, { disks, metrics: meters.registry });
+      admission.requestFinished();
       // Node.js would keep a copy of the compiler's cache in memory until the exit: 13 MiB in a gateway.
       flushCompileCache();
       const stopWatching = watchExpiry(context.identity.used, context);

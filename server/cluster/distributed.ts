@@ -99,7 +99,7 @@ export async function openDistributed(
       drained: shutdown.drained,
     }),
   );
-  const jobs = new JobBoard(logger);
+  const jobs = new JobBoard(context);
   jobs.follow(state);
   shutdown.add('orders for jobs', () => jobs.close());
   addNodeJobs(jobs, own);

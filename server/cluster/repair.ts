@@ -36,7 +36,7 @@ const auditedShardsPerSecond = 5000;
 const longestAuditIntervalMs = 5000;
 
 /** Parts of a process that repair needs. The benchmarks have no others. */
-interface RepairContext extends Pick<ProcessContext, 'shutdown' | 'logger'> {
+interface RepairContext extends Pick<ProcessContext, 'shutdown' | 'logger' | 'admission'> {
   readonly settings: {
     readonly current: Pick<Config, 'gc'> & { readonly repair: Omit<Config['repair'], 'disk_rate'> };
   };
@@ -73,6 +73,7 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     pace: new SharedPace({
       perSecond: () => rateOr(settings.current.repair.rate, Infinity),
       jobs: ['repair', 'rebalance'],
+      turn: (signal) => context.admission?.turn({ isRepair: true, signal }),
       state,
       clock,
     }),

@@ -43,7 +43,7 @@ export async function startFilesystem(
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, shutdown, logger, clock, identity } = context;
   await requireDirectories(config);
-  const jobs = new JobBoard(logger);
+  const jobs = new JobBoard(context);
   const { observing, usages, migration, replication } = changeObservers(context, {
     logger,
     registry,
@@ -122,7 +122,7 @@ export async function joinFilesystem(
 ): Promise<{ readonly backend: Engine; readonly state: GlobalState; readonly jobs: JobBoard }> {
   const { config, shutdown, logger, meters } = context;
   const metadata = new ThreadState(access.metadata);
-  const jobs = new JobBoard(logger);
+  const jobs = new JobBoard(context);
   const options = {
     ...backendOptions(context),
     ...given({ disk: meters?.disks.watch('content', config.base_path) }),

@@ -20,7 +20,7 @@ test('an event that is under way when the destinations change is delivered by th
     conditions: [],
     operations: [{ type: 'put', table: 'state', key, value: encodeQueued('{}') }],
   });
-  const jobs = new JobBoard(logger);
+  const jobs = new JobBoard({ logger });
   jobs.follow(state);
   const tried: string[] = [];
   const delivery = new FollowingDelivery({

@@ -89,7 +89,7 @@ export async function startGateway(
     ],
   };
   expiryMetric(registry, identity.used);
-  jobMetrics(registry, () => jobs.known());
+  jobMetrics(registry, () => jobs.known(), context.admission);
   replicationMetrics(registry, () => replication.replicator);
   const host = hostOf(roles, config);
   const isAdminSecure = adminUsesTls(config);
@@ -102,7 +102,7 @@ export async function startGateway(
   shutdown.add('locks', async () => locks.close());
 
   const { port } = config;
-  const metrics = replication.yieldingTo(s3Metrics(registry));
+  const metrics = s3Metrics(registry);
   const health = healthOf(view);
   const queryApi = openQueryApi(context, { identities, backend });
   const app = openS3App(context, { backend, credentials, queryApi, metrics, health, jobs });

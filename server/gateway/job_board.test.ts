@@ -18,7 +18,7 @@ function setUp() {
   const clock = new ManualClock();
   const state = new MemoryState();
   async function start(work: (run: LeasedRun) => Promise<void> = () => Promise.resolve()) {
-    const board = new JobBoard(logger, clock);
+    const board = new JobBoard({ logger }, clock);
     const job = new Job({ name: 'repair', scope: 'store', unit: 'rows', pauseRisk: 'nothing heals', clock });
     const rounds = vi.fn(work);
     const loop = new LeasedLoop({
@@ -119,7 +119,7 @@ it('shows a job that gateways share as a whole on each of them, and warns if it 
   const clock = new ManualClock();
   const interval = { ms: () => hourMs, remedy: 'add a host' };
   const gateways = ['leader', 'helper', 'bystander'].map((name) => {
-    const board = new JobBoard(logger, clock);
+    const board = new JobBoard({ logger }, clock);
     const job = new Job({ name: 'scan', scope: 'store', unit: 'rows', clock, interval });
     if (name !== 'leader') job.lease = 'elsewhere';
     board.add(job);

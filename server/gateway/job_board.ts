@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
+import type { Admission } from '../../base/admission.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import type { GatewayReport } from '../../admin/history/source.ts';
 import type { JobControl, JobOrder, ListedJob } from '../../admin/jobs/ports.ts';
@@ -21,6 +22,7 @@ const firstRetryMs = 500;
 
 /** A `Job`, or the mirror of one that another thread runs. */
 export interface BoardJob extends Pick<Job, 'isPaused' | 'setPaused' | 'runNow' | 'status'> {
+  admission?: Admission | undefined;
   readonly options: Pick<Job['options'], 'name' | 'scope'> & {
     readonly neverPauses?: string | undefined;
     readonly pauseRisk?: string | undefined;
@@ -49,6 +51,7 @@ export interface JobLink {
  */
 export class JobBoard implements JobControl {
   readonly #logger: Logger;
+  readonly #admission: Admission | undefined;
   readonly #jobs = new Map<BoardJob, { readonly node?: number; readonly progress?: ReadProgress }>();
   readonly #links = new Map<string, JobLink & { readonly isPaused: () => Promise<boolean | undefined> }>();
   readonly #loop: WorkLoop;
@@ -61,7 +64,11 @@ export class JobBoard implements JobControl {
   /** Numbers of the last read that began and of the last one that was applied, so that a slow read undoes nothing. */
   readonly #reads = { begun: 0, applied: 0 };
 
-  constructor(logger: Logger, clock: Clock = systemClock) {
+  constructor(
+    { logger, admission }: { readonly logger: Logger; readonly admission?: Admission | undefined },
+    clock: Clock = systemClock,
+  ) {
+    this.#admission = admission;
     this.#clock = clock;
     this.#logger = logger;
     this.#loop = new WorkLoop({
@@ -78,6 +85,7 @@ export class JobBoard implements JobControl {
   /** Adds a job before it starts. Returns the function that removes it. */
   readonly add = (job: BoardJob, own: { readonly node?: number; readonly progress?: ReadProgress } = {}) => {
     this.#jobs.set(job, own);
+    job.admission = this.#admission;
     job.setPaused(this.#orders?.paused.has(job.options.name));
     return (): void => void this.#jobs.delete(job);
   };

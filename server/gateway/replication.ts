@@ -3,10 +3,8 @@ import type { Registry } from 'prom-client';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import type { RouteStatus } from '../../backend/replication/control.ts';
 import { Replicator } from '../../backend/replication/replicator.ts';
-import { ClientActivity } from '../../base/client_activity.ts';
 import { counted } from '../../base/counted.ts';
 import { readableDuration } from '../../base/durations.ts';
-import type { S3Metrics } from '../../s3/observe.ts';
 import { readCounter, readGauge } from '../metrics/instruments.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
 
@@ -17,7 +15,6 @@ const healthKeepMs = 10_000;
 
 /** Connects the engine's replicator with the rest of a gateway. */
 export class GatewayReplication {
-  readonly #clients = new ClientActivity();
   readonly #routes = sharedReading(() => this.replicator.status(), {
     keepMs: () => healthKeepMs,
     waitMs: 500,
@@ -25,23 +22,11 @@ export class GatewayReplication {
   #replicator: Replicator | undefined;
 
   /** Creates the replicator, as one of the engine's `workers`. */
-  readonly open = (context: EngineContext): Replicator =>
-    (this.#replicator = new Replicator(context, { isBusy: () => !this.#clients.isIdle }));
+  readonly open = (context: EngineContext): Replicator => (this.#replicator = new Replicator(context));
 
   get replicator(): Replicator {
     if (this.#replicator === undefined) throw new Error('the engine is not open yet');
     return this.#replicator;
-  }
-
-  /** Returns metrics that also make the sender step back for clients. All gateway threads report their requests there. */
-  yieldingTo(metrics: S3Metrics): S3Metrics {
-    return {
-      requestStarted: () => {
-        this.#clients.saw();
-        metrics.requestStarted();
-      },
-      requestFinished: (observation) => metrics.requestFinished(observation),
-    };
   }
 
   async warnings(): Promise<Problem[]> {

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import type { ServedRequest } from '../../base/admission.ts';
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
 import type { CertificateFor } from '../../base/server_names.ts';
@@ -7,7 +8,7 @@ import type { UserCredentials } from '../../iam/credentials/user_credentials.ts'
 import { AccessLog } from '../../s3/access_log/access_log.ts';
 import { createS3App, type S3App } from '../../s3/app.ts';
 import type { Health } from '../../s3/middleware/minio_api.ts';
-import type { S3Metrics } from '../../s3/observe.ts';
+import type { RequestObservation, S3Metrics } from '../../s3/observe.ts';
 import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';
 import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
 import { adminUsesTls } from '../config/roles.ts';
@@ -20,6 +21,8 @@ import { openTransferMemory } from './transfer_memory.ts';
 
 /** Maximum time for running requests to finish when the process stops. */
 export const drainMs = 20_000;
+/** The duration of a larger upload depends on the client's network. */
+const maxTimedBytes = 1024 ** 2;
 
 /** Creates the S3 API of a thread, with its access log. Call it before the listeners that use the API are opened. */
 export function openS3App(
@@ -63,9 +66,13 @@ export function openS3App(
       requestStarted: () => {
         // Also a request that needs no disk waits for this thread.
         context.sharedThread?.clients.saw();
+        context.admission?.requestStarted();
         metrics.requestStarted();
       },
-      requestFinished: (observation) => metrics.requestFinished(observation),
+      requestFinished: (observation) => {
+        context.admission?.requestFinished(servedRequest(observation));
+        metrics.requestFinished(observation);
+      },
     },
     health,
     console: {
@@ -85,6 +92,14 @@ export function openS3App(
     notifications: notificationTypes(context.settings),
     customerKeysOverHttp: config.encryption.customer_keys_over_http,
   });
+}
+
+/** Returns what a request tells about clients. Probes and refused strangers must not slow repair down. */
+function servedRequest(request: RequestObservation): ServedRequest | undefined {
+  const { operation, method, status, durationMs, firstByteMs = durationMs, receivedBytes } = request;
+  if (request.isSigned !== true && status < 500 && (operation === 'none' || status >= 400)) return undefined;
+  const kind = method === 'GET' || method === 'HEAD' ? 'read' : 'write';
+  return { kind, durationMs, latencyMs: receivedBytes > maxTimedBytes ? undefined : firstByteMs };
 }
 
 /** Serves S3 to clients on this thread. The caller closes the server, and gives it new certificates. */

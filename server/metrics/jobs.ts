@@ -1,4 +1,5 @@
 import type { Registry } from 'prom-client';
+import type { Admission } from '../../base/admission.ts';
 import type { ListedJob } from '../../admin/jobs/ports.ts';
 import { readCounter, readGauge, type Labels, type ReadMetric } from './instruments.ts';
 import { sharedReading } from './reading.ts';
@@ -7,7 +8,16 @@ import { sharedReading } from './reading.ts';
 const waitMs = 4000;
 
 /** Registers what `s3d admin jobs` shows. The label is `name`, because Prometheus sets `job` itself. */
-export function jobMetrics(registry: Registry, list: () => Promise<readonly ListedJob[]>): void {
+export function jobMetrics(
+  registry: Registry,
+  list: () => Promise<readonly ListedJob[]>,
+  admission?: Admission,
+): void {
+  readGauge(registry, {
+    name: 's3d_job_admitted_ratio',
+    help: 'Share of the time in which background jobs may work beside clients; repair gets at least 0.3',
+    read: () => [[{}, admission?.share]],
+  });
   const jobs = sharedReading(list, { waitMs });
   const metric = (
     name: string,

@@ -1,3 +1,4 @@
+import type { Admission } from '../../base/admission.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Tracer } from '../../base/tracing.ts';
 import type { SharedThread } from '../../shards/store/disk_pace.ts';
@@ -38,6 +39,8 @@ export interface ThreadContext {
   readonly memory?: MemoryPlan | undefined;
   /** Metrics of this thread. Absent if s3d runs as a library or for a single command. */
   readonly meters?: Meters;
+  /** Shared by the background jobs of all threads. Absent if s3d runs for a single command. */
+  readonly admission?: Admission | undefined;
   /** Tells the shard nodes of this thread about its clients. Absent: each node knows only its own. */
   readonly sharedThread?: SharedThread;
 }

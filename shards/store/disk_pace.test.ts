@@ -13,7 +13,7 @@ async function operations(
   { disks = 1, rate = 'auto' }: { readonly disks?: number; readonly rate?: DiskRate } = {},
 ): Promise<number> {
   const clock = new ManualClock();
-  const thread = new SharedThread(clock);
+  const thread = new SharedThread({ clock });
   thread.clients.saw();
   let done = 0;
   for (let disk = 0; disk < disks; disk += 1) {

@@ -1,6 +1,7 @@
+import type { Admission } from '../../base/admission.ts';
 import { ClientActivity } from '../../base/client_activity.ts';
 import { foregroundClock, type Clock } from '../../base/clock.ts';
-import { Pace } from '../../base/pace.ts';
+import { Pace, type Turn } from '../../base/pace.ts';
 
 const MIB = 1024 * 1024;
 /** Fixed cost of an operation in bytes, which stands for its seek and its CPU time. */
@@ -30,8 +31,13 @@ export class SharedThread {
    * before, so many disks at their own rates would leave the clients no CPU time.
    */
   readonly rebuilt: Pace;
+  readonly admission: Admission | undefined;
 
-  constructor(clock: Clock = foregroundClock) {
+  constructor({
+    admission,
+    clock = foregroundClock,
+  }: { readonly admission?: Admission | undefined; readonly clock?: Clock } = {}) {
+    this.admission = admission;
     this.clients = new ClientActivity(clock);
     const perSecond = (): number => (this.clients.isIdle ? Infinity : busyRepairBytesPerSecond);
     this.rebuilt = new Pace({ perSecond, burstMs, clock });
@@ -51,12 +57,22 @@ export class DiskPace {
   #repairedMs = -Infinity;
 
   constructor(thread?: SharedThread, clock: Clock = foregroundClock) {
-    this.#thread = thread ?? new SharedThread(clock);
+    this.#thread = thread ?? new SharedThread({ clock });
     this.clients = this.#thread.clients;
     this.#clock = clock;
     const automatic = (): number => (this.clients.isIdle ? Infinity : busyRepairBytesPerSecond);
     const perSecond = (): number => (this.repairRate === 'auto' ? automatic() : this.repairRate);
-    this.#repair = new Pace({ perSecond, burstMs, clock });
+    // The gateway that repairs may have no clients of its own.
+    const turn: Turn = (signal) => this.#thread.admission?.turn({ isRepair: true, signal });
+    this.#repair = new Pace({ perSecond, burstMs, clock, turn });
+  }
+
+  /** For scrubbing and compaction. */
+  readonly upkeepTurn: Turn = (signal) => this.#thread.admission?.turn({ signal });
+
+  /** Share of the time in which scrubbing and compaction get their turn. */
+  get upkeepShare(): number {
+    return this.#thread.admission?.share ?? 1;
   }
 
   /** Who else wants the disk, for the automatic rates of scrubbing and compaction. */

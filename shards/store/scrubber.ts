@@ -209,7 +209,9 @@ export class Scrubber {
     const { starts, totalBytes } = layOut(this.#store.log.segments);
     const report = await this.#store.scrub({
       bytesPerSecond: () => {
-        const { scrubBytesPerSecond: rate, scrubIntervalMs: intervalMs } = this.#options();
+        const { scrubBytesPerSecond: rate, scrubIntervalMs } = this.#options();
+        // The pass must end in time although it rests for clients.
+        const intervalMs = scrubIntervalMs * this.#store.pace.upkeepShare;
         return rate === 'auto' ? automaticScrubRate(this.#store.pace.use, { totalBytes, intervalMs }) : rate;
       },
       signal,

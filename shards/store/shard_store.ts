@@ -582,6 +582,7 @@ export class ShardStore implements ShardStorage {
     this.#checkOpen();
     this.activity.scrubBegan({ from: options.from ?? 0, to: this.#log.end.segment });
     const report = await scrubLog(this.#log, {
+      turn: this.pace.upkeepTurn,
       ...options,
       onSegment: async (progress) => {
         await this.#damaged.find(this.#index, progress.damaged);
@@ -648,7 +649,13 @@ export class ShardStore implements ShardStorage {
       checkpoint: () => this.checkpoint(),
       hasRoomFor: (bytes) => this.#hasRoomFor(bytes),
     };
-    const pace = new Pace({ perSecond: options.bytesPerSecond ?? Infinity, burstMs: compactionBurstMs });
+    // Without a rate, space is scarce, and clients need it at once.
+    const turn = options.bytesPerSecond === undefined ? undefined : this.pace.upkeepTurn;
+    const pace = new Pace({
+      perSecond: options.bytesPerSecond ?? Infinity,
+      burstMs: compactionBurstMs,
+      turn,
+    });
     const spend = (bytes: number): Promise<void> => pace.take(bytes, options.signal);
     const done: CompactedSegment[] = [];
     for (const { segment, liveBytes } of candidates(source, options.minDeadFraction ?? 0.5)) {

@@ -1,3 +1,4 @@
+import type { Job } from '../../../base/job.ts';
 import type { Clock } from '../../../base/clock.ts';
 
 export const mostAtOnce = 1000;
@@ -14,9 +15,15 @@ const batchMs = 2000;
 export class MoveBatches {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #most: number;
+  readonly #job: Job | undefined;
   #atOnce = leastAtOnce;
 
-  constructor(options: { readonly clock: Pick<Clock, 'monotonicMs'>; readonly atOnce?: number }) {
+  constructor(options: {
+    readonly clock: Pick<Clock, 'monotonicMs'>;
+    readonly atOnce?: number;
+    readonly job?: Job;
+  }) {
+    this.#job = options.job;
     this.#clock = options.clock;
     this.#most = options.atOnce ?? mostAtOnce;
   }
@@ -26,10 +33,12 @@ export class MoveBatches {
     queue: Move[],
     move: (batch: Move[]) => Promise<Result>,
   ): Promise<Result> {
-    const most = Math.min(this.#atOnce, this.#most);
+    const admitted = (size: number): number => this.#job?.atOnce(size) ?? size;
+    const most = Math.min(this.#atOnce, admitted(this.#most));
+    const [least, mostBytes] = [admitted(leastAtOnce), admitted(batchBytes)];
     let total = 0;
     const end = queue.findIndex(
-      ({ bytes }, at) => ((total += bytes) > batchBytes && at >= leastAtOnce) || at === most,
+      ({ bytes }, at) => ((total += bytes) > mostBytes && at >= least) || at === most,
     );
     const batch = queue.splice(0, end === -1 ? queue.length : end);
     const startMs = this.#clock.monotonicMs();

@@ -98,6 +98,8 @@ export class Rebalancer {
   constructor(options: RebalancerOptions) {
     this.job = new Job({
       name: 'rebalance',
+      // It also rebuilds the shards of lost nodes.
+      isRepair: true,
       scope: 'store',
       unit: 'objects',
       makeDue: () => (this.#rest = undefined),
@@ -254,6 +256,7 @@ export class Rebalancer {
   }
 
   async #mayGoOn(work: Work): Promise<boolean> {
+    await this.job.turn(work.run.signal);
     return !work.run.signal.aborted && (await work.run.keep()) && this.#isWanted(work);
   }
 

@@ -101,12 +101,19 @@ export class RemovalQueue {
     if (node.state() !== 'up' || !(await lineage.confirms(node))) return [];
     const removed: Row[] = [];
     try {
-      await mapInLanes(rows, deletionsAtOnce, async (row) => {
-        const rest = Buffer.from(row.key.subarray(prefixOf(node.id).length));
-        const shard = { contentId: rest.subarray(0, contentIdBytes), index: rest.readUInt8(contentIdBytes) };
-        await withDeadline(node.storage.delete(shard), { clock, ms: timing.callMs });
-        removed.push(row);
-      });
+      await mapInLanes(
+        rows,
+        () => this.job.atOnce(deletionsAtOnce),
+        async (row) => {
+          const rest = Buffer.from(row.key.subarray(prefixOf(node.id).length));
+          const shard = {
+            contentId: rest.subarray(0, contentIdBytes),
+            index: rest.readUInt8(contentIdBytes),
+          };
+          await withDeadline(node.storage.delete(shard), { clock, ms: timing.callMs });
+          removed.push(row);
+        },
+      );
     } catch (error) {
       this.job.failed(error);
       logger.info({ err: error, node: node.id }, 'could not delete shards of deleted content; will retry');

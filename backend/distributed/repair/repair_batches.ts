@@ -109,11 +109,12 @@ export class RepairBatches {
   }
 
   #countOfNext(repairs: readonly DueRepair[]): number {
-    const most = Math.min(this.#perBatch, this.#options.atOnce ?? 500);
+    const most = Math.min(this.#perBatch, this.#job.atOnce(this.#options.atOnce ?? 500));
+    const [least, mostBytes] = [this.#job.atOnce(leastPerBatch), this.#job.atOnce(maxBatchBytes)];
     let bytes = 0;
     const end = repairs.findIndex(({ sizeBytes }, i) => {
       bytes += sizeBytes;
-      return i >= most || (i >= leastPerBatch && bytes > maxBatchBytes);
+      return i >= most || (i >= least && bytes > mostBytes);
     });
     return end < 0 ? repairs.length : end;
   }

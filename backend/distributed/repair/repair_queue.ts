@@ -69,6 +69,7 @@ export class RepairQueue {
     const { state, clock, logger, holder, randomBytes } = options;
     this.job = new Job({
       name: 'repair',
+      isRepair: true,
       scope: 'store',
       unit: 'objects',
       pauseRisk: 'missing and damaged shards are not rebuilt',
@@ -128,14 +129,19 @@ export class RepairQueue {
 
   #leaderShift({ signal, outdated, keep }: RepairPass): Shift {
     const { clock } = this.#options;
-    const startMs = clock.monotonicMs();
+    let startMs = clock.monotonicMs();
     let usefulMs = 0;
     // The next pass spends the other time again, on rows that wait or fail. So it may be only a third of all.
     const isOver = (): boolean => usefulMs >= Math.max(passMs, (2 * (clock.monotonicMs() - startMs)) / 3);
     return {
       signal,
       outdated,
-      goesOn: async () => !signal.aborted && !outdated.aborted && !isOver() && keep(),
+      goesOn: async () => {
+        if (signal.aborted || outdated.aborted || isOver()) return false;
+        const askedMs = clock.monotonicMs();
+        // A rest for clients is neither useful nor wasted.
+        return keep().finally(() => (startMs += clock.monotonicMs() - askedMs));
+      },
       onUsefulMs: (ms) => (usefulMs += ms),
     };
   }

@@ -82,6 +82,7 @@ export class RepairScanner {
     const { everyMs = 12 * 60 * 60_000, floorPerSecond = 2000, clock } = options;
     this.job = new Job({
       name: 'heal-scan',
+      isRepair: true,
       scope: 'store',
       unit: 'objects',
       pauseRisk: 'shards that a node has lost are not found',
@@ -112,16 +113,16 @@ export class RepairScanner {
     run: LeasedRun & { readonly turnMs?: number; readonly onlyUrgent?: boolean },
   ): Promise<boolean> {
     const { turnMs = Infinity, onlyUrgent = false } = run;
-    const endMs = this.#options.clock.monotonicMs() + turnMs;
-    return leasedRound(this.job, run, (round) => this.#scan(round, { endMs, onlyUrgent }));
+    return leasedRound(this.job, run, (round) => this.#scan(round, { turnMs, onlyUrgent }));
   }
 
   async #scan(
     run: LeasedRun,
-    turn: { readonly endMs: number; readonly onlyUrgent: boolean },
+    turn: { readonly turnMs: number; readonly onlyUrgent: boolean },
   ): Promise<boolean> {
     const { contents, clock } = this.#options;
     const found = { short: 0, crowded: 0 };
+    let endMs: number | undefined;
     let inQueue: ReadonlySet<number> | undefined;
     try {
       for (let mayBegin = true; !run.signal.aborted && (await run.keep()); mayBegin = false) {
@@ -129,12 +130,16 @@ export class RepairScanner {
         const isUrgent = isAwaited(cursor);
         this.job.reached(cursor.at && 1 - leftOf(cursor));
         if (cursor.at === undefined || (turn.onlyUrgent && !isUrgent)) return false;
-        if (clock.monotonicMs() >= turn.endMs) return true;
+        // The time counts from here, so that a turn reads a page however slow the metadata is.
+        endMs ??= clock.monotonicMs() + turn.turnMs;
+        if (clock.monotonicMs() >= endMs) return true;
         // Content that also lacks a shard on a node which is still being filled must be queued as more urgent.
         const others = cursor.narrow && (inQueue ??= await this.#nodesInQueue());
         const isAsked = (id: number): boolean =>
           others === undefined || others.has(id) || cursor.requests.some(({ node }) => node === id);
-        const page = await contents.list({ startAfter: cursor.at, limit: contentsPerPage });
+        // Each page costs a write, so a very small one would save nothing.
+        const limit = Math.max(this.job.atOnce(contentsPerPage), contentsPerPage / 8);
+        const page = await contents.list({ startAfter: cursor.at, limit });
         const { short, crowded, silent } = await this.#check(page, isAsked);
         if (this.#waitsFor(cursor, silent)) return false;
         const next = advanced(cursor, { silent, next: page.next, nowMs: clock.nowMs() });

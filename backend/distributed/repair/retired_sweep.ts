@@ -126,24 +126,32 @@ export class RetiredSweep {
     const { contents, lineage, logger } = this.#options;
     const freed: Row[] = [];
     const unnamed: Row[] = [];
-    await mapInLanes(rows, callsAtOnce, async (row) => {
-      const { contentId, index } = decodeRetiredKey(row.key);
-      const locator = await contents.locate(contentId);
-      const isNamed = locator !== undefined && decodeLocator(locator).placement[index] === node.id;
-      if (isNamed) {
-        logger.error({ node: node.id }, 'shard is still referenced by metadata; not deleted');
-        freed.push(row);
-      } else unnamed.push(row);
-    });
+    await mapInLanes(
+      rows,
+      () => this.job.atOnce(callsAtOnce),
+      async (row) => {
+        const { contentId, index } = decodeRetiredKey(row.key);
+        const locator = await contents.locate(contentId);
+        const isNamed = locator !== undefined && decodeLocator(locator).placement[index] === node.id;
+        if (isNamed) {
+          logger.error({ node: node.id }, 'shard is still referenced by metadata; not deleted');
+          freed.push(row);
+        } else unnamed.push(row);
+      },
+    );
     if (unnamed.length === 0) return freed;
     if (!(await lineage.confirms(node))) {
       pass.refusing.add(node.id);
       return freed;
     }
     try {
-      await mapInLanes(unnamed, callsAtOnce, async (row) => {
-        if (await this.#deleteCopy(node, row)) freed.push(row);
-      });
+      await mapInLanes(
+        unnamed,
+        () => this.job.atOnce(callsAtOnce),
+        async (row) => {
+          if (await this.#deleteCopy(node, row)) freed.push(row);
+        },
+      );
     } catch (error) {
       pass.refusing.add(node.id);
       this.job.failed(error);

@@ -81,7 +81,7 @@ export class Spreader {
     this.#placer = new Placer(options);
     this.#room = new Room('spread', options);
     this.#log = new LimitedLog(options);
-    this.#batches = new MoveBatches(options);
+    this.#batches = new MoveBatches({ ...options, job: this.job });
   }
 
   /** Works for about `turnMs` milliseconds. Resolves with whether there is more to do at once. */

@@ -1,3 +1,5 @@
+import type { Job } from '../../../base/job.ts';
+import { mapInLanes } from '../../../base/lanes.ts';
 import { essential, maxRowLocks, type Condition, type Operation } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { EngineContext } from '../context.ts';
@@ -13,8 +15,14 @@ const bytesPerBatch = 1024 * 1024;
 export class ContentRemoval {
   readonly #context: EngineContext;
   readonly #signal: AbortSignal;
+  readonly #job: Job | undefined;
 
-  constructor(context: EngineContext, signal: AbortSignal) {
+  /** @param options.job the job whose admission applies; without one, nothing waits for clients */
+  constructor(
+    context: EngineContext,
+    { signal, job }: { readonly signal: AbortSignal; readonly job: Job | undefined },
+  ) {
+    this.#job = job;
     this.#context = context;
     this.#signal = signal;
   }
@@ -30,17 +38,12 @@ export class ContentRemoval {
 
   /** Removes content, a few items in parallel. What fails stays for the next pass. */
   async #removeAll(garbage: readonly Garbage[]): Promise<FreedContent[]> {
-    const waiting = [...garbage];
-    const freed: FreedContent[] = [];
-    const lanes = Array.from({ length: removalsAtOnce }, async () => {
-      for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
-        if (this.#signal.aborted) return;
-        const content = await this.#tryRemove(next);
-        if (content !== undefined) freed.push(content);
-      }
-    });
-    await Promise.all(lanes);
-    return freed;
+    const signal = this.#signal;
+    const remove = async (one: Garbage): Promise<FreedContent | undefined> =>
+      signal.aborted ? undefined : this.#tryRemove(one);
+    const freed = await (this.#job?.map(garbage, { lanes: removalsAtOnce, signal }, remove) ??
+      mapInLanes(garbage, removalsAtOnce, remove));
+    return freed.filter((content) => content !== undefined);
   }
 
   async #tryRemove(garbage: Garbage): Promise<FreedContent | undefined> {

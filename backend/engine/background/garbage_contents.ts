@@ -99,7 +99,9 @@ export class ContentSweep {
   constructor(context: EngineContext, options: ContentSweepOptions) {
     this.#context = context;
     this.#options = options;
-    this.#removal = new ContentRemoval(context, options.signal);
+    // While space is scarce, clients gain more from the space than they lose by the work.
+    const job = options.early === undefined ? options.job : undefined;
+    this.#removal = new ContentRemoval(context, { signal: options.signal, job });
     const stepMs = Math.ceil(options.delayMs / stepsPerDelay);
     this.#young = {
       inline: new GarbageAges(stepMs),

@@ -128,7 +128,7 @@ export class LifecyclePass {
         const whole = await this.#context.state.scan({
           table,
           prefix,
-          limit: rowsPerPage,
+          limit: job.atOnce(rowsPerPage),
           ...given({ startAfter }),
         });
         const page = pageUntil(whole, until);
@@ -262,17 +262,21 @@ export class LifecyclePass {
   }
 
   async #moveAll(): Promise<void> {
-    await mapInLanes(this.#moves.splice(0), movesAtOnce, async (move) => {
-      if (this.#isStopped()) return;
-      try {
-        const outcome = await this.#options.mover.move(move, this.#options);
-        if (outcome === 'stopped') this.#wasStopped = true;
-        if (outcome === 'postponed') this.#mustRepeat = true;
-      } catch (error) {
-        this.#failed(move.key, error);
-        this.#options.job.failed(error);
-      }
-    });
+    await mapInLanes(
+      this.#moves.splice(0),
+      () => this.#options.job.atOnce(movesAtOnce),
+      async (move) => {
+        if (this.#isStopped()) return;
+        try {
+          const outcome = await this.#options.mover.move(move, this.#options);
+          if (outcome === 'stopped') this.#wasStopped = true;
+          if (outcome === 'postponed') this.#mustRepeat = true;
+        } catch (error) {
+          this.#failed(move.key, error);
+          this.#options.job.failed(error);
+        }
+      },
+    );
   }
 
   /** Handles the failure of one key. It doesn't affect other keys and is retried by another pass. */

@@ -123,7 +123,7 @@ export class TierWorker {
       const { localClass: storageClass, ...version } = decodeTieredVersion(value);
       const request = { ...version, contentId, from: name, storageClass, authorize: () => undefined };
       try {
-        return (await this.#mover.move(request, run)) === 'moved';
+        return (await this.#mover.move(request, { ...run, job: this.job })) === 'moved';
       } catch (cause) {
         const object = JSON.stringify(`${version.bucket}/${version.key}`);
         const reason = cause instanceof Error ? cause.message : String(cause);
@@ -146,16 +146,20 @@ export class TierWorker {
     if (page.next === undefined) this.#positions.delete(list);
     else this.#positions.set(list, page.next);
     const errors: unknown[] = [];
-    await mapInLanes(page.items, movesAtOnce, async (row) => {
-      try {
-        if (!(await work(row))) return;
-        this.job.did(1);
-        if (page.truncated) this.wake();
-      } catch (error) {
-        errors.push(error);
-        this.job.failed(error);
-      }
-    });
+    await mapInLanes(
+      page.items,
+      () => this.job.atOnce(movesAtOnce),
+      async (row) => {
+        try {
+          if (!(await work(row))) return;
+          this.job.did(1);
+          if (page.truncated) this.wake();
+        } catch (error) {
+          errors.push(error);
+          this.job.failed(error);
+        }
+      },
+    );
     if (errors.length > 0)
       logger.warn(
         { err: errors.at(-1), count: errors.length },

@@ -1,4 +1,5 @@
 import { LRUCache } from 'lru-cache';
+import type { Job } from '../../../base/job.ts';
 import { backoffMs } from '../../../base/backoff.ts';
 import { Pace } from '../../../base/pace.ts';
 import { ContentDamagedError, ContentMissingError } from '../../data_store.ts';
@@ -42,7 +43,10 @@ export class Mover {
   }
 
   /** @param request `from` is the version's class now */
-  async move(request: MoveRequest & { readonly from: string }, run: LeasedRun): Promise<MoveOutcome> {
+  async move(
+    request: MoveRequest & { readonly from: string },
+    run: LeasedRun & { readonly job?: Pick<Job, 'turn'> },
+  ): Promise<MoveOutcome> {
     const route = `${request.from} ${request.storageClass}`;
     const content = Buffer.from(request.contentId).toString('hex');
     if (run.signal.aborted || !(await run.keep())) return 'stopped';
@@ -51,8 +55,12 @@ export class Mover {
     const ending = new AbortController();
     const signal = AbortSignal.any([run.signal, ending.signal]);
     const renewing = this.#renew(move, { ...run, signal }).then(() => ending.abort());
+    const take: Pace['take'] = async (bytes, stop) => {
+      await run.job?.turn(stop);
+      await this.#pace.take(bytes, stop);
+    };
     try {
-      if (!(await move.run({ pace: this.#pace, signal }))) return 'outdated';
+      if (!(await move.run({ pace: { take }, signal }))) return 'outdated';
       this.#failures.delete(route);
       return 'moved';
     } catch (error) {

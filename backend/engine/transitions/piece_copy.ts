@@ -45,7 +45,7 @@ interface PieceCopyOptions extends Piece, Destination {
   readonly staging: Staging;
   /** Returns the conditions that the tier takes content, or throws. */
   readonly tierIsOpen: () => Promise<Condition[]>;
-  readonly pace: Pace;
+  readonly pace: Pick<Pace, 'take'>;
   readonly signal: AbortSignal;
 }
 

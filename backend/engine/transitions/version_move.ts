@@ -47,7 +47,7 @@ export class VersionMove {
   }
 
   /** Resolves with false if the move is no longer wanted. */
-  async run(options: { readonly pace: Pace; readonly signal: AbortSignal }): Promise<boolean> {
+  async run(options: { readonly pace: Pick<Pace, 'take'>; readonly signal: AbortSignal }): Promise<boolean> {
     const context = this.#context;
     const { contentId, tier } = this.#request;
     try {

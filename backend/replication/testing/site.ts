@@ -172,7 +172,7 @@ export class Site implements AsyncDisposable {
 
   #newReplicator(context: EngineContext): Replicator {
     this.context = context;
-    this.replicator = new Replicator(context, { isBusy: () => false });
+    this.replicator = new Replicator(context);
     return this.replicator;
   }
 }

@@ -28,6 +28,8 @@ export interface ThreadStart {
   readonly flags: Flags;
   readonly memory: MemoryPlan | undefined;
   readonly roles: Roles;
+  /** State of the process's `Admission`. */
+  readonly admission: Int32Array | undefined;
   readonly shared: SharedByThreads;
   /** Port for the calls to and from the main thread. */
   readonly port: MessagePort;
