@@ -1,3 +1,4 @@
+import { ownServers } from '../transport/drivers/in_process.ts';
 import { Admission } from '../base/admission.ts';
 import { causesOf } from '../base/error_causes.ts';
 import type { Logger } from '../base/logger.ts';
@@ -117,6 +118,7 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
       shutdown,
       clock: Date.now,
       admission,
+      ownServers: ownServers(roles.dbs.map(({ host, raft_port: port }) => ({ host, port }))),
       sharedThread: new SharedThread({ admission }),
       fatal: (error: Error) => {
         logger.error({ err: error }, 'the backend failed');

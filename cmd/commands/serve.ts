@@ -1,5 +1,6 @@
 import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
+import { ownServers } from '../../transport/drivers/in_process.ts';
 import { Admission } from '../../base/admission.ts';
 import { formatAddress } from '../../base/address.ts';
 import { bufferPool } from '../../base/buffer_pool.ts';
@@ -110,6 +111,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
         shutdown,
         clock: Date.now,
         admission,
+        ownServers: ownServers(roles.dbs.map(({ host, raft_port: port }) => ({ host, port }))),
         sharedThread: new SharedThread({ admission }),
         fatal: ending.resolve,
         onReload: (name, reload) => reloads.add(name, reload),

@@ -1,3 +1,4 @@
+import { withTimeout } from '../../base/waiting.ts';
 import { ClientEndpoint, type EndpointOptions } from '../../s3db/client/client_endpoint.ts';
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
@@ -16,15 +17,21 @@ const roles: readonly string[] = [
   'learner',
 ] satisfies DatabaseView['role'][];
 
+interface Ways {
+  /** Asks a replica of this process directly. Returns undefined for any other. */
+  readonly askOwn: (replica: DbAddress) => Promise<StatusInfo> | undefined;
+  readonly optionsOf: (replica: DbAddress) => EndpointOptions;
+}
+
 /** Requests the `/status` of each database replica. */
 export class DatabaseStatus {
   readonly #replicas: () => readonly DbAddress[];
-  readonly #optionsOf: (replica: DbAddress) => EndpointOptions;
+  readonly #ways: Ways;
   readonly #endpoints = new Map<string, ClientEndpoint>();
 
-  constructor(replicas: () => readonly DbAddress[], optionsOf: (replica: DbAddress) => EndpointOptions) {
+  constructor(replicas: () => readonly DbAddress[], ways: Ways) {
     this.#replicas = replicas;
-    this.#optionsOf = optionsOf;
+    this.#ways = ways;
   }
 
   async read(): Promise<readonly DatabaseView[]> {
@@ -43,20 +50,25 @@ export class DatabaseStatus {
   }
 
   async #ask(replica: DbAddress): Promise<DatabaseView> {
-    const known = this.#endpoints.get(keyOf(replica));
-    const endpoint = known ?? new ClientEndpoint(this.#optionsOf(replica));
-    this.#endpoints.set(keyOf(replica), endpoint);
     try {
-      const call = { method: 'GET', path: '/status', headers: {} } as const;
-      const answer = await endpoint.send(
-        call,
-        AbortSignal.timeout(known === undefined ? firstDeadlineMs : deadlineMs),
-      );
-      return viewOf(replica.id, JSON.parse(Buffer.from(answer.body).toString()) as Partial<StatusInfo>);
+      const own = this.#ways.askOwn(replica);
+      const status = own && withTimeout(own, { ms: firstDeadlineMs, late: () => ({}) });
+      return viewOf(replica.id, await (status ?? this.#request(replica)));
     } catch {
       // The replica is down, unreachable or stuck. Its own log says which.
       return { id: replica.id, role: 'unknown', up: false };
     }
+  }
+
+  async #request(replica: DbAddress): Promise<Partial<StatusInfo>> {
+    const known = this.#endpoints.get(keyOf(replica));
+    const endpoint = known ?? new ClientEndpoint(this.#ways.optionsOf(replica));
+    this.#endpoints.set(keyOf(replica), endpoint);
+    const answer = await endpoint.send(
+      { method: 'GET', path: '/status', headers: {} },
+      AbortSignal.timeout(known === undefined ? firstDeadlineMs : deadlineMs),
+    );
+    return JSON.parse(Buffer.from(answer.body).toString()) as Partial<StatusInfo>;
   }
 
   async #closeExcept(kept: readonly string[]): Promise<void> {

@@ -1,6 +1,7 @@
 import type { Problem } from '../../admin/cluster/verdict.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
+import { claimServer } from '../../transport/drivers/in_process.ts';
 import { ReplicaFollower } from '../../s3db/client/replica_follower.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import type { Database } from '../../s3db/database.ts';
@@ -45,7 +46,7 @@ export async function startDatabases(
   context: ProcessContext,
   { disks, metrics: registry }: { readonly disks: OwnDisks; readonly metrics: Registry },
 ): Promise<InService<OwnReplica>> {
-  const { roles, threads } = context;
+  const { roles, threads, ownServers } = context;
   const mayReadMetrics = await databaseMetricsReaders(context);
   const first = new Map(
     await Promise.all(roles.dbs.map(async (db) => [db, await discoverFor(context, db)] as const)),
@@ -53,16 +54,19 @@ export async function startDatabases(
   const leftOut = await Promise.all(
     [...first].map(([db, discovery]) => isLeftOut(context, { db, discovery })),
   );
+  const members = roles.dbs.filter((_, at) => leftOut[at] === false);
+  if (ownServers !== undefined)
+    for (const { host, raft_port: port } of members) claimServer(ownServers, { host, port });
   const replicas = await disks.run(context, {
     role: 'db',
-    members: roles.dbs.filter((_, at) => leftOut[at] === false),
+    members,
     open: async (ofDisk, db): Promise<OwnReplica> => {
       if (threads !== undefined) return openHostedReplica(ofDisk, { threads, id: db.id });
       // The cluster may have changed while the disk was away.
       const discovery = first.get(db) ?? (await discoverFor(context, db));
       first.delete(db);
       const server = await openReplica(ofDisk, { registry, mayReadMetrics, db, discovery });
-      return { server, local: server, database: server.database() };
+      return { server, local: server, database: server.database(), status: async () => server.status() };
     },
   });
   await untilReady(replicas, context.logger);
@@ -103,10 +107,14 @@ export async function connectDatabase(
   const authority = await trustedAuthority(context, 'databases');
   const access = { config, clusterId: identity.clusterId, ca: () => authority.ca };
   const discovery = await discover(context, access);
-  const status = new DatabaseStatus(
-    () => discovery.replicas,
-    (replica) => endpointOptions(access, replica),
-  );
+  const status = new DatabaseStatus(() => discovery.replicas, {
+    optionsOf: (replica) => endpointOptions(access, replica),
+    askOwn: ({ id, host, port }) => {
+      // Another host may have taken the place of a replica that still runs here.
+      const isOwn = roles.dbs.some((db) => db.id === id && db.host === host && db.port === port);
+      return isOwn ? own?.current.get(id)?.status?.() : undefined;
+    },
+  });
   shutdown.add('database status', () => status.close());
   const local = (): NearbyReplica[] => [...(own?.current.values() ?? [])];
   const [only, ...more] = roles.dbs.filter(({ id }) => own?.ids.includes(id));

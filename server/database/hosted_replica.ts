@@ -1,5 +1,6 @@
 /** Both sides of a database replica on a storage thread. */
 import type { MessagePort } from 'node:worker_threads';
+import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import { newPort } from '../../base/threads/calls.ts';
 import type { NearReplica } from '../../s3db/client/near_database.ts';
 import { serveDatabase, ThreadDatabase } from '../../s3db/client/thread_database.ts';
@@ -15,6 +16,8 @@ import { discoverFor, openReplica } from './open_replica.ts';
 export interface NearbyReplica {
   readonly server: Pick<S3dbServer, 'id' | 'healthy' | 'leads'> & Partial<Pick<S3dbServer, 'learn'>>;
   readonly database: NearReplica;
+  /** Present on the main thread. */
+  readonly status?: () => Promise<StatusInfo>;
 }
 
 /** Replica of this process, as the main thread looks after it. */
@@ -26,7 +29,7 @@ export interface OwnReplica extends NearbyReplica {
   readonly connect?: () => ReplicaAccess;
 }
 
-interface ReplicaOffer extends Pick<S3dbServer, 'ready' | 'learn'> {
+interface ReplicaOffer extends Pick<S3dbServer, 'ready' | 'learn' | 'status'> {
   standing(): Int32Array;
   serve(port: MessagePort): void;
 }
@@ -60,6 +63,7 @@ export async function offerReplica(context: DiskContext, id: number): Promise<Re
   return {
     ready: (timeoutMs) => server.ready(timeoutMs).then(publish),
     learn: (list) => server.learn(list),
+    status: () => server.status(),
     standing: () => standing,
     serve: (port) => {
       const served = serveDatabase(port, database);
@@ -81,7 +85,7 @@ export async function openHostedReplica(
     ready: (timeoutMs) => calls.call('ready', timeoutMs),
     learn: (list) => calls.tell('learn', list),
   };
-  return { server: Object.assign(server, control), database, connect };
+  return { server: Object.assign(server, control), database, connect, status: () => calls.call('status') };
 }
 
 export function replicaThrough({ id, port, standing }: ReplicaAccess): NearbyReplica {

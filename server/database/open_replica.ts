@@ -1,5 +1,5 @@
+import { processDriver } from '../process/dial.ts';
 import type { ReplicaDiscovery } from '../../s3db/client/replica_discovery.ts';
-import { selectDriver } from '../../transport/drivers/select.ts';
 import { S3dbServer } from '../../s3db/server/server.ts';
 import type { S3dbServerOptions } from '../../s3db/server/server_options.ts';
 import { observedFileSystem } from '../../base/files/disk_observer.ts';
@@ -58,7 +58,7 @@ export async function openReplica(
   const { db, discovery, registry, mayReadMetrics } = replica;
   const { config, identity, shutdown, logger, fatal, roles, meters, signal } = context;
   const self = `db-${db.id}`;
-  const driver = meters?.traffic.metered(databaseDriver(config)) ?? selectDriver(databaseDriver(config));
+  const driver = processDriver(context, databaseDriver(config));
   const tls = await identity.certificate(db.host, [self]);
   const options: S3dbServerOptions = {
     ...addressOf(db),

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
+import { withinProcess } from '../../transport/drivers/in_process.ts';
 import type { Driver } from '../../transport/driver.ts';
-import type { DriverName } from '../../transport/drivers/select.ts';
+import { selectDriver, type DriverName } from '../../transport/drivers/select.ts';
 import { dialPeer, type DialedPeer } from '../../transport/peer.ts';
 import type { PeerState } from '../../transport/transport.ts';
 import type { ProcessContext } from './context.ts';
@@ -22,18 +23,22 @@ interface Dialed {
   readonly onState: (state: PeerState) => void;
 }
 
+/** Returns a driver that stays within the process where it can, and counts the traffic that doesn't. */
+export function processDriver({ meters, ownServers }: ProcessContext, chosen: DriverName | Driver): Driver {
+  const network = meters?.traffic.metered(chosen) ?? selectDriver(chosen);
+  return ownServers === undefined ? network : withinProcess(network, ownServers);
+}
+
 /** Connects to another process of the cluster. The cluster's secret authenticates both sides. */
-export function dial(
-  { roles, identity, logger, mainThread, meters }: ProcessContext,
-  dialed: Dialed,
-): DialedPeer {
+export function dial(context: ProcessContext, dialed: Dialed): DialedPeer {
+  const { roles, identity, logger, mainThread } = context;
   const { authority, purpose, ...place } = dialed;
   const [own] = roles.nodes;
   const gateway = mainThread === undefined ? 'gateway' : threadName;
   const name = own === undefined ? gateway : `node-${own.id}`;
   return dialPeer({
     ...place,
-    driver: meters?.traffic.metered(place.driver) ?? place.driver,
+    driver: processDriver(context, place.driver),
     self: purpose === undefined ? name : `${name}-${purpose}`,
     clusterId: identity.clusterId,
     secret: identity.secret,

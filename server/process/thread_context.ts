@@ -1,3 +1,4 @@
+import type { OwnServers } from '../../transport/drivers/in_process.ts';
 import type { Admission } from '../../base/admission.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Tracer } from '../../base/tracing.ts';
@@ -41,6 +42,8 @@ export interface ThreadContext {
   readonly meters?: Meters;
   /** Shared by the background jobs of all threads. Absent if s3d runs for a single command. */
   readonly admission?: Admission | undefined;
+  /** Replicas that the threads of this process reach without the network. */
+  readonly ownServers?: OwnServers | undefined;
   /** Tells the shard nodes of this thread about its clients. Absent: each node knows only its own. */
   readonly sharedThread?: SharedThread;
 }

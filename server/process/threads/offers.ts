@@ -1,6 +1,7 @@
 /** Interfaces of the calls between the threads of a process. */
 import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
+import type { OwnServers } from '../../../transport/drivers/in_process.ts';
 import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
 import type { JobStatus } from '../../../base/job.ts';
 import type { Providers } from '../../../iam/providers/providers.ts';
@@ -30,6 +31,7 @@ export interface ThreadStart {
   readonly roles: Roles;
   /** State of the process's `Admission`. */
   readonly admission: Int32Array | undefined;
+  readonly ownServers: OwnServers | undefined;
   readonly shared: SharedByThreads;
   /** Port for the calls to and from the main thread. */
   readonly port: MessagePort;

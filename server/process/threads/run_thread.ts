@@ -33,7 +33,7 @@ interface Role<Main extends Functions<Main>> {
 /** Opens the log, the metrics and the settings of a thread beside the main one, and obeys the main thread. */
 export async function runThread<Main extends Functions<Main> = object>(role: Role<Main>): Promise<void> {
   const { name, config, flags, memory, roles, shared, port, diagnosticsPort } = workerData as ThreadStart;
-  const { admission } = workerData as ThreadStart;
+  const { admission, ownServers } = workerData as ThreadStart;
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: true, history: log });
   const shutdown = new Shutdown(logger);
@@ -58,6 +58,7 @@ export async function runThread<Main extends Functions<Main> = object>(role: Rol
     fatal: (error) => main.tell('failed', error),
     onReload: (part, reload) => reloads.add(part, reload),
     mainThread: shared,
+    ownServers,
     admission: admission && new Admission({ shared: admission }),
   };
   const offer: ThreadOffer = {

@@ -47,6 +47,7 @@ export class Thread<Offer extends Functions<Offer>> {
         flags,
         memory: context.memory,
         roles,
+        ownServers: context.ownServers,
         admission: context.admission?.shared,
         shared,
         port,
