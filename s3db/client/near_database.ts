@@ -107,7 +107,9 @@ export class NearDatabase implements Database {
       mayBeApplied &&= !(error instanceof UnavailableError);
       if (endMs - performance.now() < minAttemptMs) throw error;
     }
-    const deadlineMs = Math.max(endMs - performance.now(), minAttemptMs);
+    // Reads are gathered only if their deadlines are equal. One late call for many rows must not become one for each row,
+    // because the reason may be that this process lacks CPU time.
+    const deadlineMs = Math.max(Math.floor((endMs - performance.now()) / minAttemptMs), 1) * minAttemptMs;
     const ofOthers = call(others, { ...options, deadlineMs }).catch((error: unknown) => {
       if (!mayBeApplied || error instanceof ConditionFailedError) throw error;
       throw new UnknownOutcomeError(`an earlier attempt may be applied; then: ${String(error)}`);

@@ -165,7 +165,7 @@ describe.each<[string, () => Promise<never>]>([
 
   test('jobs, migrations and replication say that they are unknown', async () => {
     const [jobs, migration, replication] = [
-      new JobBoard(quietLogger),
+      new JobBoard({ logger: quietLogger }),
       new GatewayMigration(),
       new GatewayReplication(),
     ];
