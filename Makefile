@@ -175,6 +175,10 @@ bench-storage: $(WASM) ## erasure coding, log, shard store, transport, memory: e
 bench-faults: $(WASM) ## what failures cost: two nodes down, a wiped node filled, a sixth node
 	node tests/bench/faults.ts
 
+.PHONY: bench-background
+bench-background: $(WASM) ## latency beside a rebuild and a migration (target: 2 times): ONLY=cores,neighbours,quota,crowd GATEWAYS=1 (as root)
+	node tests/bench/background.ts $(addprefix --only ,$(ONLY)) $(addprefix --gateways ,$(GATEWAYS)) $(addprefix --objects ,$(OBJECTS)) $(addprefix --other ,$(BESIDE))
+
 bench-garbage: $(WASM) ## how many deleted objects a second are removed, also with a node down
 	node tests/bench/garbage.ts
 

@@ -5,7 +5,7 @@ import { testKeys, type TestConfig } from './test_config.ts';
 
 /** Writes the secret of another store beside a config, and returns the flags for `s3d admin remote add` or `set`. */
 export async function remoteFlags(
-  { directory }: TestConfig,
+  { directory }: Pick<TestConfig, 'directory'>,
   { url, caFile, keys = testKeys }: Partial<Endpoint> & Pick<Endpoint, 'url'>,
 ): Promise<string[]> {
   const file = join(directory, `${keys.accessKeyId}.secret`);
