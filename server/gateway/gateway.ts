@@ -70,10 +70,16 @@ export async function startGateway(
   const { backend, state, registry, control, join, usages, migration, replication, jobs } = served;
   const notice = new StopNotice();
   const declared = new DeclaredState(context);
+  // The admin listener opens first, and must not invite clients to a closed port.
+  let starting = context.flags.shardsOnly ? [] : ['this process is starting: its S3 port is not open yet'];
   const view = {
     ...served.view,
     obstacles: () =>
-      notice.obstacles(async () => [...(await served.view.obstacles()), ...declared.obstacles()]),
+      notice.obstacles(async () => [
+        ...starting,
+        ...(await served.view.obstacles()),
+        ...declared.obstacles(),
+      ]),
     warnings: async () => [
       ...(
         await Promise.all([
@@ -223,6 +229,7 @@ export async function startGateway(
     verifyPassword: (login) => identities.providers.verifyPassword(login),
   }) ?? serveClients(context, { app, certificateFor, tls: config.tls ? certificate : undefined }));
   s3App = app;
+  starting = [];
   shutdown.add(
     'S3 listener',
     async () => {
