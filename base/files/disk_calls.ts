@@ -1,4 +1,5 @@
 import { InFlight } from '../in_flight.ts';
+import { processPace } from '../patient_clock.ts';
 
 export interface DiskCallsOptions {
   /** Returns the error for a call that is refused because so many are waiting. */
@@ -11,8 +12,8 @@ export interface DiskCallsOptions {
 const maxRunningCalls = 6;
 const maxWaitingCalls = 65_536;
 /**
- * The stall timeout is counted in runs of a timer, not in elapsed time. So a process that was suspended, or whose thread
- * was busy, doesn't blame its disks.
+ * The stall timeout is counted in runs of a timer, not in elapsed time. So a process that was suspended, had no
+ * CPU time, or whose thread was busy, doesn't blame its disks.
  */
 const ticksPerTimeout = 10;
 
@@ -139,7 +140,9 @@ export class DiskCalls {
   }
 
   #tick(error: () => Error): void {
-    this.#ticks += 1;
+    const [oldest] = this.#running.values();
+    // Reading the pace takes time, so it is read only for a call that has lasted a whole tick.
+    this.#ticks += oldest !== undefined && oldest.startTick < this.#ticks ? processPace() : 1;
     if (this.#running.size === 0) {
       clearInterval(this.#timer);
       this.#timer = undefined;

@@ -56,6 +56,7 @@ import { noteDamage, removeOutlived } from '../replica/set_aside.ts';
 import { allAddresses, canBeRebuilt, mustJoin, otherVoters } from './configured_replicas.ts';
 import { replicaStatus } from './replica_status.ts';
 import { ReplicaService } from './replica_service.ts';
+import { patientClock } from '../../base/patient_clock.ts';
 
 /**
  * One replica of the database, with its files, its membership in the cluster and its REST listener. It listens at once,
@@ -184,17 +185,22 @@ export class S3dbServer {
    * @throws UnavailableError; ReplicaFailedError as soon as the replica has failed
    */
   async ready(timeoutMs: number): Promise<void> {
-    const deadlineMs = performance.now() + timeoutMs;
-    for (;;) {
-      try {
-        // Wait in short steps, so that a pending wait for a leader does not keep the process alive after a failure.
-        const stepMs = Math.min(readyStepMs, Math.max(1, deadlineMs - performance.now()));
-        await Promise.race([this.#service.leader(stepMs), this.#failed.promise]);
-        return;
-      } catch (error) {
-        if (!(error instanceof UnavailableError) || performance.now() >= deadlineMs) throw error;
+    const late = new AbortController();
+    const cancel = patientClock.after(timeoutMs, () => late.abort());
+    // Wait in short steps, so that a pending wait for a leader does not keep the process alive after a failure.
+    const stepMs = Math.min(readyStepMs, Math.max(1, timeoutMs));
+    try {
+      for (;;) {
+        try {
+          await Promise.race([this.#service.leader(stepMs), this.#failed.promise]);
+          return;
+        } catch (error) {
+          if (!(error instanceof UnavailableError) || late.signal.aborted) throw error;
+        }
+        await pause(this.#closing.signal);
       }
-      await pause(this.#closing.signal);
+    } finally {
+      cancel();
     }
   }
 

@@ -22,6 +22,7 @@ import { databaseDriver } from '../process/transport_driver.ts';
 import { trustedAuthority, type TrustedAuthority } from '../process/trusted_authority.ts';
 import { openHostedReplica, type NearbyReplica, type OwnReplica } from './hosted_replica.ts';
 import { discover, discoverFor, openReplica, type ReplicaToRun } from './open_replica.ts';
+import { patientForegroundClock } from '../../base/patient_clock.ts';
 
 /** Maximum time to wait for a leader at the start. A replica of a new cluster waits for all others. */
 const readyMs = 120_000;
@@ -85,7 +86,11 @@ async function untilReady(replicas: InService<OwnReplica>, logger: Logger): Prom
   const ready = started.map(({ server }) => server.ready(isComplete() ? readyMs : degradedReadyMs));
   try {
     await Promise.any(ready);
-    await withTimeout(Promise.allSettled(ready), { ms: degradedReadyMs, late: () => undefined });
+    await withTimeout(Promise.allSettled(ready), {
+      ms: degradedReadyMs,
+      clock: patientForegroundClock,
+      late: () => undefined,
+    });
   } catch (error) {
     const [first] = (error as AggregateError).errors as unknown[];
     // The supervisor of a disk hears of a failure at the same time as this, and must be the first to act.

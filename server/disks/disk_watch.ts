@@ -8,6 +8,8 @@ interface DiskWatchOptions {
   /** Whether a probe that hangs is waited for, however long it takes. */
   readonly isPatient: boolean;
   readonly clock: Clock;
+  /** Clock by which a probe hangs. */
+  readonly hangClock: Clock;
   readonly logger: Logger;
 }
 
@@ -38,7 +40,7 @@ export class DiskWatch {
 
   /** Probes the directory once. */
   async look(options: { readonly write: boolean; readonly signal: AbortSignal }): Promise<Probed> {
-    const { isPatient, clock } = this.#options;
+    const { isPatient, hangClock: clock } = this.#options;
     // Count ticks, which unlike a clock don't pass while the process is suspended.
     for (let ticks = 0; isPatient || ticks < hangMs / tickMs; ticks++) {
       this.#start(options.write);

@@ -13,6 +13,7 @@ import { hangMs } from './disk_watch.ts';
 import { InService } from './in_service.ts';
 import { noMark, probe } from './probe.ts';
 import { Supervisor, type Session } from './supervisor.ts';
+import { patientForegroundClock } from '../../base/patient_clock.ts';
 
 /** Context of a shard node or replica. Its `shutdown` and `fatal` concern only the node or replica. */
 export interface DiskContext extends ProcessContext, Pick<Session, 'isNew' | 'reportOpening'> {
@@ -59,7 +60,11 @@ export class OwnDisks {
     if (!directories.some(({ requiresMark }) => requiresMark)) return new OwnDisks(directories);
     const found = await Promise.all(
       directories.map((one) =>
-        withTimeout(probe(one, { write: false }), { ms: markMs, late: () => undefined }),
+        withTimeout(probe(one, { write: false }), {
+          ms: markMs,
+          clock: patientForegroundClock,
+          late: () => undefined,
+        }),
       ),
     );
     const unmarked = directories.filter((_, at) => found[at] === noMark);
@@ -139,7 +144,8 @@ export class OwnDisks {
     const opened = openings.then(() => true);
     for (let isLast = false; !isLast;) {
       isLast = [...this.#supervisors.values()].some(({ problem }) => problem === undefined);
-      if (await withTimeout(opened, { ms: isLast ? hangMs : 100, late: () => false })) return;
+      const limit = isLast ? { ms: hangMs, clock: patientForegroundClock } : { ms: 100 };
+      if (await withTimeout(opened, { ...limit, late: () => false })) return;
     }
   }
 

@@ -7,6 +7,7 @@ import { nameOf, type DataDirectory, type DiskProblem } from './directories.ts';
 import { isDiskError, ProbeFailedError, problemOf, ReopeningNeededError } from './disk_errors.ts';
 import { DiskWatch, tickMs } from './disk_watch.ts';
 import { noMark, probe } from './probe.ts';
+import { patientClock } from '../../base/patient_clock.ts';
 
 /** One period in which a directory is open. */
 export interface Session {
@@ -70,6 +71,7 @@ export class Supervisor<Part> {
       probe: (how) => probeOnce(directory, how),
       isPatient: isEssential,
       clock,
+      hangClock: options.clock ?? patientClock,
       logger,
     });
   }

@@ -18,6 +18,7 @@ import type { Directory } from '../../iam/store/directory.ts';
 import type { S3App } from '../../s3/app.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
+import { patientForegroundClock } from '../../base/patient_clock.ts';
 
 /** The start waits this long for the first attempt, so that `s3d ready` usually means that all is there. */
 const firstAttemptMs = 10_000;
@@ -79,7 +80,11 @@ export class DeclaredState {
       // A mistake is reported below. An attempt that is cut off is repeated by the next start.
       await abortable(AbortSignal.timeout(1000), () => running).catch(() => undefined);
     });
-    await withTimeout(Promise.race([tried.promise, running]), { ms: firstAttemptMs, late: () => undefined });
+    await withTimeout(Promise.race([tried.promise, running]), {
+      ms: firstAttemptMs,
+      clock: patientForegroundClock,
+      late: () => undefined,
+    });
     running.catch(this.#context.fatal);
   }
 

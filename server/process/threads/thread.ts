@@ -8,16 +8,23 @@ import { sharedReading } from '../../metrics/reading.ts';
 import type { Family } from '../../metrics/registry.ts';
 import type { ThreadContext } from '../thread_context.ts';
 import type { MainOffer, ThreadOffer, ThreadStart } from './offers.ts';
+import { systemClock } from '../../../base/clock.ts';
+import { patientClock } from '../../../base/patient_clock.ts';
 
 /** A checkout has the sources, and a package has them compiled. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
-/** A thread that hasn't answered at this many checks in a row hangs. */
-const maxSilentChecks = 6;
+/** Time without an answer after which a thread hangs. It gives the first one only when it has loaded its modules. */
+const hangMs = { first: 120_000, later: 30_000 };
 const checkEveryMs = 5000;
 /** Time for a thread to stop, which includes its time for running requests. */
 const stopMs = 27_000;
 /** Time for which a scrape waits for a thread. */
 const metricsMs = 1000;
+
+/** A thread has ended or hangs. The stack of the main thread would say nothing about it. */
+class ThreadError extends Error {
+  override readonly name = 'ThreadError';
+}
 
 interface ThreadOptions extends Pick<ThreadStart, 'name' | 'shared'> {
   readonly program: 'gateway_thread' | 'storage_thread';
@@ -86,25 +93,26 @@ export class Thread<Offer extends Functions<Offer>> {
   }
 
   #watch(fatal: (error: Error) => void): void {
-    let silentChecks = 0;
-    const check = setInterval(() => {
-      if (++silentChecks <= maxSilentChecks) {
-        // A thread that has ended is reported below.
-        this.#calls.call('ping').then(
-          () => (silentChecks = 0),
-          () => clearInterval(check),
-        );
-        return;
-      }
-      fatal(new Error(`the thread ${this.#name} hangs`));
-      this.#calls.close();
-      void this.#worker.terminate();
-    }, checkEveryMs).unref();
+    const check = (ms: number): void => {
+      const cancel = patientClock.after(ms, () => {
+        const reason = `it has not answered for ${ms / 1000} s, although it had CPU time`;
+        fatal(new ThreadError(`the thread ${this.#name} hangs: ${reason}`));
+        this.#calls.close();
+        void this.#worker.terminate();
+      });
+      // A thread that has ended is reported below.
+      this.#calls.call('ping').then(() => {
+        cancel();
+        systemClock.after(checkEveryMs, () => check(hangMs.later));
+      }, cancel);
+    };
+    check(hangMs.first);
     this.#worker.on('error', (error: unknown) =>
       fatal(error instanceof Error ? error : new Error(String(error))),
     );
     this.#worker.on('exit', (code) => {
-      if (this.#stopping === undefined) fatal(new Error(`the thread ${this.#name} ended with code ${code}`));
+      if (this.#stopping === undefined)
+        fatal(new ThreadError(`the thread ${this.#name} ended with code ${code}`));
     });
   }
 
