@@ -76,6 +76,8 @@ export interface S3Server {
   readonly port: number;
   /** Serves a connection that another thread has passed on. */
   adopt(socket: Socket): void;
+  /** Asks the clients that this thread has beyond its share to connect again, each with its next answer. */
+  rebalance(): void;
   /**
    * Accepts no more connections, waits up to `graceMs` milliseconds for requests in progress, then closes the remaining
    * connections.
@@ -113,7 +115,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
         outgoing,
         target: targets.get(incoming) ?? '/',
         expectsContinue: waiting.has(incoming),
-        draining: () => draining,
+        draining: () => draining || spread?.sheds() === true,
       };
       return options.app.fetch(placeholder, bindings);
     },
@@ -198,6 +200,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
   return {
     port: (server.address() as AddressInfo).port,
     adopt: (socket) => spread?.adopt(socket),
+    rebalance: () => spread?.rebalance(),
     async close(graceMs) {
       draining = true;
       const closed = new Promise<void>((resolve) => {

@@ -63,10 +63,15 @@ export class TransferMemory {
     this.#queuePlaces = new FairShares(options.limitBytes / bytesPerWaiter);
   }
 
+  /** Changes the limit. Transfers keep what they have reserved. */
+  setLimit(limitBytes: number): void {
+    this.#memory.limit = limitBytes;
+    this.#queuePlaces.limit = limitBytes / bytesPerWaiter;
+  }
+
   stats(): Readonly<Record<'limitBytes' | 'reservedBytes' | 'waiting' | 'refused', number>> {
-    const { limitBytes } = this.#options;
     return {
-      limitBytes,
+      limitBytes: this.#memory.limit,
       reservedBytes: this.#memory.used,
       waiting: this.#waiting.size,
       refused: this.#refused,
@@ -126,25 +131,25 @@ export class TransferMemory {
  */
 class FairShares {
   used = 0;
-  readonly #limit: number;
+  limit: number;
   readonly #ofKeys = new ClientCounts();
   readonly #ofClients = new ClientCounts();
   #anonymous = 0;
 
   constructor(limit: number) {
-    this.#limit = limit;
+    this.limit = limit;
   }
 
   hasRoom({ owner, isAnonymous, sizeBytes }: Transfer): boolean {
-    const usual = this.#limit * (usualShare + (sizeBytes <= smallBytes ? reserveShare : 0));
+    const usual = this.limit * (usualShare + (sizeBytes <= smallBytes ? reserveShare : 0));
     if (isAnonymous)
       return (
         this.used < usual &&
         this.#anonymous < usual * anonymousShare &&
         this.#ofClients.of(owner) < usual * clientShare
       );
-    const isModest = this.#ofKeys.of(owner) < this.#limit * modestShare;
-    return this.used < usual + (isModest ? this.#limit * reserveShare : 0);
+    const isModest = this.#ofKeys.of(owner) < this.limit * modestShare;
+    return this.used < usual + (isModest ? this.limit * reserveShare : 0);
   }
 
   take({ owner, isAnonymous }: Transfer, amount: number): Release {

@@ -9,14 +9,13 @@ import { ProviderError } from '../iam/providers/errors.ts';
 import type { S3App } from '../s3/app.ts';
 import type { Health, HealthCheck } from '../s3/middleware/minio_api.ts';
 import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
-import type { S3Server, TlsIdentity } from '../s3/server.ts';
+import type { S3Server } from '../s3/server.ts';
 import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
 import { ThreadStorage } from '../shards/thread_storage.ts';
 import { hostOf } from './config/roles.ts';
 import { replicaThrough, type NearbyReplica } from './database/hosted_replica.ts';
 import { OwnDisks } from './disks/own_disks.ts';
 import type { JobBoard } from './gateway/job_board.ts';
-import { openPublicCertificates } from './gateway/public_certificates.ts';
 import { openQueryApi } from './gateway/query_api.ts';
 import { openUsers } from './gateway/runtime_users.ts';
 import { drainMs, openS3App, serveClients } from './gateway/s3_listener.ts';
@@ -25,6 +24,10 @@ import { sharedReading } from './metrics/reading.ts';
 import type { FilesystemAccess, GatewayHostOffer, GatewayOffer } from './process/threads/offers.ts';
 import { runThread, type RoleContext } from './process/threads/run_thread.ts';
 import type { NearbyNode } from './shard_host/own_node.ts';
+import type { Identity } from './certificates/identity.ts';
+import { chooseByName, withContext } from './certificates/public_certificate.ts';
+import { LoadMeter } from './process/threads/demand.ts';
+import { Handed } from './process/threads/handed.ts';
 
 const reportEveryMs = 1000;
 /** Time after which a health check fails if the main thread hasn't answered. */
@@ -37,10 +40,16 @@ await runThread({
 });
 
 function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): GatewayOffer {
-  const { config, roles, shutdown } = ofProcess;
+  const { config, roles, shutdown, logger } = ofProcess;
+  const certificate = new Handed<Identity>(logger);
+  const handedKeys = new Handed<Uint8Array>(logger);
+  let publicCertificates: ReturnType<typeof withContext>[] = [];
   // The main thread looks after the shard nodes. This one only uses them.
   const context = {
     ...ofProcess,
+    identity: { ...ofProcess.identity, certificate: certificate.read },
+    onReload: certificate.onReload,
+    handedKeys,
     roles: { ...roles, nodes: [], isWholeStore: false, certificateHost: hostOf(roles, config) },
   };
   const nodes = { ids: roles.nodes.map(({ id }) => id), current: new Map<number, NearbyNode>() };
@@ -63,6 +72,11 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
   let app: S3App | undefined;
   let server: S3Server | undefined;
   return {
+    useSecrets: (secrets) => {
+      if (secrets.certificate !== undefined) certificate.use(secrets.certificate);
+      if (secrets.keys !== undefined) handedKeys.use(secrets.keys);
+      publicCertificates = secrets.publicCertificates?.map(withContext) ?? publicCertificates;
+    },
     useNode: (id: number, port: MessagePort) =>
       void nodes.current.set(id, { store: new ThreadStorage(port) }),
     useReplica: (access) => void replicas.set(access.id, replicaThrough(access)),
@@ -92,18 +106,21 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
         // A socket can move only until its first byte is read.
         main.flush();
       };
-      const certificateFor = await openPublicCertificates(context);
-      const certificate = (): Promise<TlsIdentity> => context.identity.certificate(hostOf(roles, config));
-      const tls = config.tls ? await certificate() : undefined;
+      const certificateFor =
+        publicCertificates.length === 0
+          ? undefined
+          : (name: string) => chooseByName(publicCertificates, name)?.context;
+      const tls = config.tls ? await certificate.read() : undefined;
       const listening = await serveClients(context, { app, tls, certificateFor, sharer: { ...place, pass } });
       server = listening;
       if (config.tls)
         context.onReload('gateway of a thread', async () =>
-          listening.reloadCertificates(await certificate()),
+          listening.reloadCertificates(await certificate.read()),
         );
       shutdown.add('S3 listener of a thread', () => listening.close(drainMs), { drainsRequests: true });
     },
     adopt: (socket) => server?.adopt(socket),
+    rebalance: () => server?.rebalance(),
   };
 }
 
@@ -116,18 +133,31 @@ function reportedMetrics(
     jobs,
   }: { readonly main: Calls<GatewayHostOffer>; readonly backend: Engine; readonly jobs: JobBoard },
 ): S3Metrics {
+  const meter = new LoadMeter();
   let started = 0;
   let finished: RequestObservation[] = [];
   const report = (): void => {
-    main.tell('report', { started, finished, content: backend.content.stats(), jobs: jobs.statuses() });
+    main.tell('report', {
+      started,
+      finished,
+      load: meter.take(),
+      content: backend.content.stats(),
+      jobs: jobs.statuses(),
+    });
     started = 0;
     finished = [];
   };
   setInterval(report, reportEveryMs).unref();
   shutdown.add('metrics of a thread', async () => report());
   return {
-    requestStarted: () => void (started += 1),
-    requestFinished: (request) => void finished.push(request),
+    requestStarted: () => {
+      meter.requestStarted();
+      started += 1;
+    },
+    requestFinished: (request) => {
+      meter.requestFinished();
+      finished.push(request);
+    },
   };
 }
 

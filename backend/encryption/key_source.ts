@@ -26,14 +26,23 @@ const commandMs = 30_000;
  */
 export async function readKeyring(source: KeySource): Promise<Keyring> {
   checkSource(source);
-  if ('file' in source) return parse(await readPrivateFile(source.file), source.file);
-  const name = `key_command '${source.command[0]}'`;
-  return parse(await runCommand(source.command, name), name);
+  return parseKeys(await readKeys(source), source);
 }
 
-function parse(bytes: Buffer, name: string): Keyring {
+/** Returns the content of the key file, or the output of the command. */
+export function readKeys(source: KeySource): Promise<Uint8Array> {
+  return 'file' in source ? readPrivateFile(source.file) : runCommand(source.command, nameOf(source));
+}
+
+function nameOf(source: KeySource): string {
+  return 'file' in source ? source.file : `key_command '${source.command[0]}'`;
+}
+
+/** @throws KeyringError */
+export function parseKeys(bytes: Uint8Array, source: KeySource): Keyring {
+  const name = nameOf(source);
   try {
-    return Keyring.parse(decodeText(bytes, name, { hasAsciiValues: true }), name);
+    return Keyring.parse(decodeText(Buffer.from(bytes), name, { hasAsciiValues: true }), name);
   } catch (error) {
     throw error instanceof TextEncodingError ? new KeyringError('malformed', name, error.problem) : error;
   }

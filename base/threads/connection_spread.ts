@@ -6,21 +6,38 @@ export interface PortSharer {
   readonly counts: Int32Array;
   /** Position of this thread in `counts`. */
   readonly position: number;
+  /** Whether this thread opens the port. */
+  readonly isFirst: boolean;
   /** Moves a connection to another thread, before it returns. That thread gives it to `ConnectionSpread.adopt`. */
   readonly pass: (socket: Socket, to: number) => void;
 }
 
-/** Added to the count of a thread while it doesn't listen, so that it is never chosen. */
+/** Added to the count of a thread while it takes no connections, so that it is never chosen. */
 const absent = 2 ** 30;
 /** A thread keeps a connection unless it has more than this many times the connections of another one. */
 const tolerance = 1.1;
 /** Node.js 24 can't move a socket to another thread. */
-const canPass = Object.getOwnPropertySymbols(Socket.prototype).some(
+export const canPass = Object.getOwnPropertySymbols(Socket.prototype).some(
   ({ description }) => description === 'messaging_transfer_symbol',
 );
 
 export function connectionCounts(threads: number): Int32Array {
   return new Int32Array(new SharedArrayBuffer(threads * Int32Array.BYTES_PER_ELEMENT)).fill(absent);
+}
+
+type Place = Pick<PortSharer, 'counts' | 'position'>;
+
+export function openConnections(counts: Int32Array): number {
+  return counts.reduce((sum, count) => sum + (count % absent), 0);
+}
+
+export function takesConnections({ counts, position }: Place): boolean {
+  return Atomics.load(counts, position) < absent;
+}
+
+/** Makes a thread pass all new connections to the others, if Node.js can do that. */
+export function passAllOn({ counts, position }: Place): void {
+  if (canPass) Atomics.or(counts, position, absent);
 }
 
 /**
@@ -32,6 +49,7 @@ export class ConnectionSpread {
   readonly #sharer: PortSharer;
   readonly #listeners: readonly ((socket: Socket) => void)[];
   readonly #open = new Set<Socket>();
+  #surplus = 0;
 
   /** Takes the place of the server's present `connection` listeners. */
   constructor(server: Server, sharer: PortSharer) {
@@ -59,6 +77,18 @@ export class ConnectionSpread {
     });
     if (this.#server.listening) for (const listener of this.#listeners) listener.call(this.#server, socket);
     else socket.destroy();
+  }
+
+  /** Counts the connections that this thread has beyond its share, after another thread has come. */
+  rebalance(): void {
+    const { counts } = this.#sharer;
+    const share = Math.ceil(openConnections(counts) / counts.filter((count) => count < absent).length);
+    this.#surplus = takesConnections(this.#sharer) ? this.#open.size - share : Infinity;
+  }
+
+  /** Returns whether an answer is to end its connection. One in use can't move, but the client's next one can. */
+  sheds(): boolean {
+    return this.#surplus > 0 && --this.#surplus >= 0;
   }
 
   /** Resolves when all connections have ended. The server itself waits only for those that it has accepted. */

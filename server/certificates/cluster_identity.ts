@@ -41,26 +41,34 @@ export async function openIdentity(
 ): Promise<ClusterIdentity> {
   try {
     if (options.make) await requireSecretOfMarks(config);
-    const { clusterId, secret } = options.make
+    const cluster = options.make
       ? await makeIdentity(config)
       : await loadClusterSecret(config.cluster.secret_file);
-    const periods = new Map<string, ValidityPeriod>();
-    return {
-      clusterId,
-      secret,
-      used: () => [...periods.values()],
-      noteUsed: (period) => void periods.set(period.file, period),
-      serverName: (peer) => certificateName(peer, clusterId),
-      certificate: async (host, peers = []) => {
-        const names = peers.map((peer) => certificateName(peer, clusterId));
-        const found = await explain(loadIdentity(filesOf(flags, config, host), { nowMs: Date.now(), names }));
-        for (const period of found.periods) periods.set(period.file, period);
-        return found;
-      },
-    };
+    return identityWith(cluster, { flags, config });
   } catch (error) {
     throw explained(error);
   }
+}
+
+/** Returns the identity for a cluster secret that is already read. */
+export function identityWith(
+  { clusterId, secret }: Pick<ClusterIdentity, 'clusterId' | 'secret'>,
+  { flags, config }: { readonly flags: Flags; readonly config: Config },
+): ClusterIdentity {
+  const periods = new Map<string, ValidityPeriod>();
+  return {
+    clusterId,
+    secret,
+    used: () => [...periods.values()],
+    noteUsed: (period) => void periods.set(period.file, period),
+    serverName: (peer) => certificateName(peer, clusterId),
+    certificate: async (host, peers = []) => {
+      const names = peers.map((peer) => certificateName(peer, clusterId));
+      const found = await explain(loadIdentity(filesOf(flags, config, host), { nowMs: Date.now(), names }));
+      for (const period of found.periods) periods.set(period.file, period);
+      return found;
+    },
+  };
 }
 
 /**

@@ -10,11 +10,15 @@ import { parseCertificates, parseKey } from './identity.ts';
 export interface PublicCertificate {
   /** Text of the certificate's file. */
   readonly pem: string;
+  readonly key: string;
   /** DNS names in lower case. They may begin with `*.`. */
   readonly names: readonly string[];
   readonly context: SecureContext;
   readonly period: ValidityPeriod;
 }
+
+/** The part of a certificate that can pass to another thread. */
+export type CertificateCopy = Pick<PublicCertificate, 'pem' | 'key' | 'names'>;
 
 const hint = '[tls] in the config names it';
 
@@ -36,10 +40,14 @@ export async function loadPublicCertificate(files: CertificateFiles): Promise<Pu
     advice: 'renew it where it was issued',
   };
   try {
-    return { pem, names, period, context: createSecureContext({ cert: pem, key, minVersion: 'TLSv1.2' }) };
+    return { ...withContext({ pem, key, names }), period };
   } catch (error) {
     throw new CertificateError('malformed', files.cert, `can't be used for TLS: ${String(error)}`);
   }
+}
+
+export function withContext(copy: CertificateCopy): Omit<PublicCertificate, 'period'> {
+  return { ...copy, context: createSecureContext({ cert: copy.pem, key: copy.key, minVersion: 'TLSv1.2' }) };
 }
 
 /**

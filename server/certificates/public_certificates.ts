@@ -3,7 +3,12 @@ import type { Logger } from '../../base/logger.ts';
 import type { CertificateFiles } from '../config/network.ts';
 import { CertificateError } from './errors.ts';
 import type { ValidityPeriod } from './expiry.ts';
-import { chooseByName, loadPublicCertificate, type PublicCertificate } from './public_certificate.ts';
+import {
+  chooseByName,
+  loadPublicCertificate,
+  type CertificateCopy,
+  type PublicCertificate,
+} from './public_certificate.ts';
 import { watchPaths } from './watch_paths.ts';
 
 /** Time from a change to the reading of the files, in which the other file of a pair usually follows. */
@@ -16,6 +21,8 @@ interface Options {
   readonly clock: () => number;
   /** Called for each certificate that comes into use. */
   readonly onUse: (period: ValidityPeriod) => void;
+  /** Called with all certificates in use, after each reading of the files. */
+  readonly onRead?: (certificates: readonly CertificateCopy[]) => void;
 }
 
 interface Pair {
@@ -65,6 +72,7 @@ export class PublicCertificates {
       if (this.#isClosed) return;
       this.#watch();
       for (const pair of this.#pairs) await this.#replace(pair);
+      this.#options.onRead?.(this.#pairs.map(({ current: { pem, key, names } }) => ({ pem, key, names })));
     });
     return this.#reading;
   }

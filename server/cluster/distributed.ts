@@ -33,7 +33,7 @@ import { clusterMaintenance } from './cluster_maintenance.ts';
 import { joinEndpoint } from './join_endpoint.ts';
 import { distributedView } from './distributed_view.ts';
 import { contentOptions, superviseContent } from '../gateway/content.ts';
-import { openWithKeys, protectionOptions, withKeyProblems } from '../gateway/encryption.ts';
+import { openWithKeys, withKeyProblems } from '../gateway/encryption.ts';
 import { startGateway } from '../gateway/gateway.ts';
 import { openRemotes } from '../gateway/remotes.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
@@ -135,7 +135,7 @@ export async function openDistributed(
     jobs,
   });
   const remotes = openRemotes(context, state);
-  const backend = await openWithKeys(context, () =>
+  const backend = await openWithKeys(context, (protection) =>
     openEngine({
       type: 'distributed',
       holder,
@@ -157,7 +157,7 @@ export async function openDistributed(
       clock,
       remotes: () => remotes.stored,
       ...observing,
-      ...protectionOptions(context),
+      ...protection,
       ...contentOptions(context),
     }),
   );
@@ -290,10 +290,10 @@ export async function startDistributed(
     storedSettings,
     shareStorage: (thread) => {
       own.accompany('shard nodes of a thread', ({ id, serve }) => {
-        thread.tell('useNode', id, newPort(serve));
+        if (!thread.isClosed) thread.tell('useNode', id, newPort(serve));
       });
       process.databases.accompany('replicas of a thread', ({ connect }) => {
-        if (connect !== undefined) thread.tell('useReplica', connect());
+        if (!thread.isClosed) thread.tell('useReplica', connect());
       });
     },
     join: joinEndpoint(context, members, database.replicas),

@@ -20,7 +20,7 @@ import { hostOf } from '../config/roles.ts';
 import { endpointOptions } from './discovery.ts';
 import { databaseDriver } from '../process/transport_driver.ts';
 import { trustedAuthority, type TrustedAuthority } from '../process/trusted_authority.ts';
-import { openHostedReplica, type NearbyReplica, type OwnReplica } from './hosted_replica.ts';
+import { localReplica, openHostedReplica, type NearbyReplica, type OwnReplica } from './hosted_replica.ts';
 import { discover, discoverFor, openReplica, type ReplicaToRun } from './open_replica.ts';
 import { patientForegroundClock } from '../../base/patient_clock.ts';
 
@@ -62,12 +62,12 @@ export async function startDatabases(
     role: 'db',
     members,
     open: async (ofDisk, db): Promise<OwnReplica> => {
-      if (threads !== undefined) return openHostedReplica(ofDisk, { threads, id: db.id });
+      if (threads?.areOnDemand === false) return openHostedReplica(ofDisk, { threads, id: db.id });
       // The cluster may have changed while the disk was away.
       const discovery = first.get(db) ?? (await discoverFor(context, db));
       first.delete(db);
       const server = await openReplica(ofDisk, { registry, mayReadMetrics, db, discovery });
-      return { server, local: server, database: server.database(), status: async () => server.status() };
+      return localReplica(ofDisk, server);
     },
   });
   await untilReady(replicas, context.logger);

@@ -25,8 +25,8 @@ export interface OwnReplica extends NearbyReplica {
   readonly server: NearbyReplica['server'] & Pick<S3dbServer, 'ready'>;
   /** Present if it runs on the main thread. */
   readonly local?: S3dbServer;
-  /** Present if it runs on a storage thread: opens a connection for another thread. */
-  readonly connect?: () => ReplicaAccess;
+  /** Opens a connection for another thread. */
+  readonly connect: () => ReplicaAccess;
 }
 
 interface ReplicaOffer extends Pick<S3dbServer, 'ready' | 'learn' | 'status'> {
@@ -40,7 +40,7 @@ const publishEveryMs = 100;
 
 /** Opens a replica on this storage thread. */
 export async function offerReplica(context: DiskContext, id: number): Promise<ReplicaOffer> {
-  const { roles, meters, shutdown, signal } = context;
+  const { roles, meters } = context;
   const db = roles.dbs.find((one) => one.id === id);
   if (db === undefined || meters === undefined) throw new Error(`db ${id} does not belong to this thread`);
   const server = await openReplica(context, {
@@ -49,12 +49,28 @@ export async function offerReplica(context: DiskContext, id: number): Promise<Re
     registry: meters.registry,
     mayReadMetrics: await databaseMetricsReaders(context),
   });
+  return offerOf(context, server);
+}
+
+/** Returns a replica that runs on the main thread. */
+export function localReplica(context: DiskContext, server: S3dbServer): OwnReplica {
+  let offer: ReplicaOffer | undefined;
+  const connect = (): ReplicaAccess => {
+    const made = (offer ??= offerOf(context, server));
+    return { id: server.id, standing: made.standing(), port: newPort((port) => made.serve(port)) };
+  };
+  return { server, local: server, database: server.database(), connect, status: async () => server.status() };
+}
+
+function offerOf({ shutdown, signal }: DiskContext, server: S3dbServer): ReplicaOffer {
+  const { id } = server;
   const database = server.database();
   const standing = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const publish = (): void => {
     const role = server.leads ? 'leader' : 'follower';
     Atomics.store(standing, 0, standings[server.healthy && !signal.aborted ? role : 'away']);
   };
+  publish();
   const timer = setInterval(publish, publishEveryMs);
   shutdown.add(`standing of database ${id}`, async () => {
     clearInterval(timer);

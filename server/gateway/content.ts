@@ -3,7 +3,7 @@ import type { ContentStats } from '../../backend/engine/content/content_control.
 import type { Engine, EngineOptions } from '../../backend/engine/engine.ts';
 import { given } from '../../base/given.ts';
 import type { Config } from '../config/config.ts';
-import type { ProcessContext } from '../process/context.ts';
+import { sharersOf, type ProcessContext } from '../process/context.ts';
 
 /** Returns the engine's options for the config's tables `[cache]`, `[compression]` and `[integrity]`. */
 export function contentOptions(
@@ -53,8 +53,8 @@ function locationTtlMs({ backend, cache, gc }: Config): number | undefined {
   return cache.location_ttl ?? (backend === 'distributed' ? gc.delay / 2 : undefined);
 }
 
-function cacheBytesPerThread({ cache }: Config, { threads, mainThread }: ProcessContext): number {
-  return Math.floor(cache.size / ((threads ?? mainThread)?.gateways ?? 1));
+function cacheBytesPerThread({ cache }: Config, context: ProcessContext): number {
+  return Math.floor(cache.size / sharersOf(context));
 }
 
 const counters = [

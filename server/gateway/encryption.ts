@@ -1,38 +1,44 @@
 import { MissingCodecError } from '../../backend/compression/codecs.ts';
 import { KeyringError } from '../../backend/encryption/errors.ts';
-import { readKeyring, type KeySource } from '../../backend/encryption/key_source.ts';
+import { parseKeys, readKeys, type KeySource } from '../../backend/encryption/key_source.ts';
 import type { Engine, EngineOptions } from '../../backend/engine/engine.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import type { Config } from '../config/config.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { UsageError } from '../errors.ts';
+import { given } from '../../base/given.ts';
 
 type Protection = Pick<EngineOptions, 'encryption'>;
 
-/** Returns the engine's options for the config's table `[encryption]`. */
-export function protectionOptions(context: ProcessContext): Protection {
-  const { config } = context;
-  const source = keySource(config);
-  return {
-    encryption: {
-      ...(source === undefined ? {} : { readKeyring: () => readKeyring(source) }),
-      clusterSecret: context.identity.secret,
-      atRest: config.encryption.at_rest,
-      onRefused: (error) => context.fatal(namingKeys(config, error)),
-    },
-  };
-}
-
 /**
- * Opens the object engine and makes it reload its encryption keys on SIGHUP.
+ * Opens the object engine with the options for `[encryption]`, and makes it reload its encryption keys on SIGHUP.
  * @throws UsageError for keys that can't be used, and for a compression whose library is missing
  */
-export async function openWithKeys(context: ProcessContext, open: () => Promise<Engine>): Promise<Engine> {
-  const source = keySource(context.config);
+export async function openWithKeys<Opened extends Engine | { readonly engine: Engine }>(
+  context: ProcessContext,
+  open: (protection: Protection) => Promise<Opened>,
+): Promise<Opened> {
+  const { config, handedKeys, threads } = context;
+  const source = keySource(config);
+  let keys: Uint8Array | undefined;
+  const readKeyring =
+    source && (async () => parseKeys((keys = await (handedKeys?.read() ?? readKeys(source))), source));
+  // Only keys that the engine has accepted reach the other threads.
+  const share = (): void => threads?.share(given({ keys }));
   try {
-    const engine = await open();
-    if (source !== undefined) context.onReload('encryption keys', () => engine.reloadKeys());
-    return engine;
+    const opened = await open({
+      encryption: {
+        ...given({ readKeyring }),
+        clusterSecret: context.identity.secret,
+        atRest: config.encryption.at_rest,
+        onRefused: (error) => context.fatal(namingKeys(config, error)),
+      },
+    });
+    const engine: Engine = 'engine' in opened ? opened.engine : opened;
+    share();
+    if (source !== undefined)
+      (handedKeys ?? context).onReload('encryption keys', () => engine.reloadKeys().then(share));
+    return opened;
   } catch (error) {
     if (error instanceof MissingCodecError)
       throw new UsageError(`${context.config.file}: compression: ${error.message}`, { cause: error });

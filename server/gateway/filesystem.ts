@@ -26,7 +26,7 @@ import type { AuditControl } from '../../admin/cluster/cluster_control.ts';
 import { nothingToRepair, type ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { readWarnings, refuseWhileHalted, viewAudit } from '../../admin/cluster/audit_view.ts';
 import { contentOptions, superviseContent } from './content.ts';
-import { openWithKeys, protectionOptions, withKeyProblems } from './encryption.ts';
+import { openWithKeys, withKeyProblems } from './encryption.ts';
 import { changeObservers } from './change_observers.ts';
 import { UsageError } from '../errors.ts';
 import { filesystemDisks } from './filesystem_disks.ts';
@@ -51,7 +51,7 @@ export async function startFilesystem(
     jobs,
   });
   let remotes: RemoteControl | undefined;
-  const opened = openAuditedBackend({
+  const options: ServerOptions = {
     onJob: jobs.add,
     ...backendOptions(context),
     ...given({ disk: watchDisks(context) }),
@@ -68,9 +68,11 @@ export async function startFilesystem(
       return remotes.stored;
     },
     ...observing,
-  });
-  const backend = await openWithKeys(context, async () => (await opened).engine);
-  const { audit, state: metadata, warnings, failures, space, files } = await opened;
+  };
+  const opened = await openWithKeys(context, (protection) =>
+    openAuditedBackend({ ...options, ...protection }),
+  );
+  const { engine: backend, audit, state: metadata, warnings, failures, space, files } = opened;
   filesystemMetrics(registry, {
     directory: config.base_path,
     refusals: () => space.refusals,
@@ -129,8 +131,8 @@ export async function joinFilesystem(
     ...changeObservers(context, { logger, registry, holder: 'gateway', jobs }).observing,
     remotes: () => openRemotes(context, metadata).stored,
   };
-  const backend = await openWithKeys(context, () =>
-    openThreadEngine(options, { state: metadata, files: access.files }),
+  const backend = await openWithKeys(context, (protection) =>
+    openThreadEngine({ ...options, ...protection }, { state: metadata, files: access.files }),
   );
   shutdown.add('filesystem backend', () => backend.close());
   jobs.follow(metadata);
@@ -158,7 +160,6 @@ function backendOptions(context: ProcessContext): ServerOptions {
     lifecycle: { debugDayMs: config.lifecycle.debug_day, transitionRate: config.lifecycle.transition_rate },
     storageClasses: config.storage_classes.map(({ name }) => name),
     clock,
-    ...protectionOptions(context),
     ...contentOptions(context),
   };
 }

@@ -25,7 +25,7 @@ import { toCredential } from '../process/credentials.ts';
 import { clientTrust } from '../certificates/client_trust.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { StopNotice } from '../process/stop_notice.ts';
-import type { GatewayHost } from '../process/threads/threads.ts';
+import type { GatewayHost } from '../process/threads/gateway_threads.ts';
 import { readVersion } from '../version.ts';
 import { DeclaredState } from './declared_state.ts';
 import { recordHistory } from './history.ts';
@@ -41,6 +41,8 @@ import { openUsers } from './runtime_users.ts';
 import { drainMs, openS3App, serveClients } from './s3_listener.ts';
 import { connectionControl } from './stored_connections.ts';
 import type { StoredSettings } from './stored_settings.ts';
+import type { PortSharer } from '../../base/threads/connection_spread.ts';
+import type { S3Server } from '../../s3/server.ts';
 
 /**
  * Starts the S3 listener and the admin listener for a backend.
@@ -222,12 +224,21 @@ export async function startGateway(
   await declared.start({ s3: app, directory, state, view: served.view });
   // PostgreSQL may have connections only for the main thread.
   const gatewayThreads = threads?.gateways === 1 ? undefined : threads;
+  if (threads !== undefined && (config.tls || config.backend === 'distributed')) {
+    threads.share({ certificate: certificate ?? (await identity.certificate(host)) });
+    onReload('certificate of the threads', async () =>
+      threads.share({ certificate: await identity.certificate(host) }),
+    );
+  }
+  const listen = (sharer?: PortSharer): Promise<S3Server> =>
+    serveClients(context, { app, certificateFor, sharer, tls: config.tls ? certificate : undefined });
   const server = await (gatewayThreads?.serveClients({
     metrics,
     health,
+    listen,
     shareStorage: served.shareStorage,
     verifyPassword: (login) => identities.providers.verifyPassword(login),
-  }) ?? serveClients(context, { app, certificateFor, tls: config.tls ? certificate : undefined }));
+  }) ?? listen());
   s3App = app;
   starting = [];
   shutdown.add(

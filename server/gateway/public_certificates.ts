@@ -3,14 +3,18 @@ import { PublicCertificates } from '../certificates/public_certificates.ts';
 import type { ProcessContext } from '../process/context.ts';
 
 /**
- * Opens the certificates of `[tls]` for the listeners of this thread, and keeps them current. Undefined if there are none.
+ * Opens the certificates of `[tls]` for the listeners of this process, and keeps them current. Undefined if there are none.
  * @throws CertificateError
  */
 export async function openPublicCertificates(context: ProcessContext): Promise<CertificateFor | undefined> {
   const { config, identity, logger, clock, shutdown, onReload } = context;
   if (config.public_certificates.length === 0) return undefined;
-  const options = { logger, clock, onUse: identity.noteUsed };
-  const certificates = await PublicCertificates.open(config.public_certificates, options);
+  const certificates = await PublicCertificates.open(config.public_certificates, {
+    logger,
+    clock,
+    onUse: identity.noteUsed,
+    onRead: (publicCertificates) => context.threads?.share({ publicCertificates }),
+  });
   shutdown.add('certificates of [tls]', () => certificates.close());
   onReload('tls', () => certificates.reload());
   return (serverName) => certificates.contextFor(serverName);

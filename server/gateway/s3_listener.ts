@@ -66,11 +66,13 @@ export function openS3App(
       requestStarted: () => {
         // Also a request that needs no disk waits for this thread.
         context.sharedThread?.clients.saw();
+        context.threads?.mainLoad.requestStarted();
         context.admission?.requestStarted();
         metrics.requestStarted();
       },
       requestFinished: (observation) => {
         context.admission?.requestFinished(servedRequest(observation));
+        context.threads?.mainLoad.requestFinished();
         metrics.requestFinished(observation);
       },
     },
@@ -111,16 +113,19 @@ export async function serveClients(
     readonly tls: TlsIdentity | undefined;
     /** Chooses among the certificates of `[tls]`. */
     readonly certificateFor: CertificateFor | undefined;
-    readonly sharer?: PortSharer;
+    readonly sharer?: PortSharer | undefined;
   },
 ): Promise<S3Server> {
   const { config, logger } = context;
   const { port, proxy } = config;
+  const limits = { ...context.memory?.ofThread };
+  // The main thread must take a rush of clients until the gateway threads have started.
+  if (limits.maxConnections !== undefined) limits.maxConnections *= context.threads?.gateways ?? 1;
   return openListeners(config, [s3Listener(config)], () =>
     listenAny({ host: config.host, bind: config.bind, port }, async (host) => {
       // Another process of this user could otherwise share the port as well, and would get a part of the connections.
-      if (gateway.sharer?.position === 0) await requireFreePort(port, host);
-      return serveS3({ ...gateway, host, port, proxy, logger, limits: context.memory?.ofThread ?? {} });
+      if (gateway.sharer?.isFirst === true) await requireFreePort(port, host);
+      return serveS3({ ...gateway, host, port, proxy, logger, limits });
     }),
   );
 }

@@ -2,7 +2,7 @@ import { chooseBlockSize } from '../../backend/distributed/stripes.ts';
 import { TransferMemory, type Direction } from '../../s3/transfer_memory.ts';
 import type { Config } from '../config/config.ts';
 import { transferMetrics } from '../metrics/memory.ts';
-import type { ProcessContext } from '../process/context.ts';
+import { sharersOf, type ProcessContext } from '../process/context.ts';
 import type { MemoryPlan } from '../config/memory.ts';
 
 const kib = 1024;
@@ -12,18 +12,18 @@ const servedRunBytes = 1024 * kib;
 const frameBytes = 256 * kib;
 
 /** Creates a thread's share of the memory for transfers, with its metrics. The library has no budget. */
-export function openTransferMemory({
-  memory,
-  settings,
-  roles,
-  meters,
-}: ProcessContext): TransferMemory | undefined {
+export function openTransferMemory(context: ProcessContext): TransferMemory | undefined {
+  const { memory, settings, roles, meters, threads, mainThread } = context;
   if (memory === undefined) return undefined;
+  // The threads that run also have the shares of those that aren't started yet.
+  const shares = (): number => Math.max(1, ((threads ?? mainThread)?.gateways ?? 1) / sharersOf(context));
+  const limitBytes = (): number => Math.floor(shares() * memory.ofThread.transferBytes);
   const transfers = new TransferMemory({
-    limitBytes: memory.ofThread.transferBytes,
+    limitBytes: limitBytes(),
     mostBytes: (direction, sizeBytes) =>
       mostBytes(settings.current, { plan: memory, ownNodes: roles.nodes.length, sizeBytes })[direction],
   });
+  settings.onChange(() => transfers.setLimit(limitBytes()));
   if (meters !== undefined) transferMetrics(meters.registry, transfers);
   return transfers;
 }

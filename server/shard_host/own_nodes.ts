@@ -15,6 +15,8 @@ export function openOwnNodes(context: ProcessContext, disks: OwnDisks): Promise<
     role: 'node',
     members: roles.nodes,
     open: (ofDisk, node) =>
-      threads === undefined ? openLocalNode(ofDisk, node) : openHostedNode(ofDisk, { threads, id: node.id }),
+      threads === undefined || threads.areOnDemand
+        ? openLocalNode(ofDisk, node)
+        : openHostedNode(ofDisk, { threads, id: node.id }),
   });
 }

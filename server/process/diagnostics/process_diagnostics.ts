@@ -21,10 +21,11 @@ export class ProcessDiagnostics implements DiagnosticsSource, Watched {
   readonly #config: Config;
   readonly #threads: ThreadLink[] = [];
   readonly #stop = new AbortController();
-  readonly #openFeeds = new Set<number>();
+  readonly #openFeeds = new Map<number, Topic>();
   readonly #allClosed = new Waiters();
   #publicConfig: PublicConfig | undefined;
   #changedConfigs: readonly PublicConfig[] = [];
+  #withheld: Config | undefined;
   #lastId = 0;
 
   constructor(parts: {
@@ -47,15 +48,17 @@ export class ProcessDiagnostics implements DiagnosticsSource, Watched {
   /** Returns the port that a new gateway thread passes to `answerMainThread`. */
   addThread(): MessagePort {
     const { port1, port2 } = new MessageChannel();
-    this.#threads.push(new ThreadLink(port1));
+    const thread = new ThreadLink(port1);
+    this.#threads.push(thread);
+    for (const [id, topic] of this.#openFeeds) void thread.ask({ type: 'open', id, topic });
     return port2;
   }
 
   async open(topic: Topic): Promise<Feed> {
     const id = ++this.#lastId;
-    const threads = [...this.#threads];
+    const threads = this.#threads;
     const own = new ThreadFeed(this, topic);
-    this.#openFeeds.add(id);
+    this.#openFeeds.set(id, topic);
     await Promise.all(threads.map((thread) => thread.ask({ type: 'open', id, topic })));
     return {
       take: async () =>
@@ -83,6 +86,8 @@ export class ProcessDiagnostics implements DiagnosticsSource, Watched {
 
   /** Also withholds the secrets that were added at run time. The log can still have those of earlier changes. */
   withhold(config: Config): void {
+    if (config === this.#withheld) return;
+    this.#withheld = config;
     this.#changedConfigs = [new PublicConfig(config), ...this.#changedConfigs].slice(0, maxChangedConfigs);
   }
 

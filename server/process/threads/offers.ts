@@ -13,12 +13,19 @@ import type { Flags } from '../../config/flags.ts';
 import type { Roles } from '../../config/roles.ts';
 import type { Family } from '../../metrics/registry.ts';
 import type { MemoryPlan } from '../../config/memory.ts';
+import type { PortSharer } from '../../../base/threads/connection_spread.ts';
+import type { ClusterIdentity } from '../../certificates/cluster_identity.ts';
+import type { Identity } from '../../certificates/identity.ts';
+import type { CertificateCopy } from '../../certificates/public_certificate.ts';
+import type { Load } from './demand.ts';
 
 export interface SharedByThreads {
   /** Number of changes to identities, in memory that all threads share. */
   readonly identityChanges: Int32Array;
-  /** Number of gateway threads. */
+  /** Number of gateway threads, when all of them run. */
   readonly gateways: number;
+  /** Number of threads among which the cache and the memory for transfers are divided now, in shared memory. */
+  readonly sharers: Int32Array;
 }
 
 /** Arguments of a thread. */
@@ -32,6 +39,7 @@ export interface ThreadStart {
   /** State of the process's `Admission`. */
   readonly admission: Int32Array | undefined;
   readonly ownServers: OwnServers | undefined;
+  readonly cluster: Pick<ClusterIdentity, 'clusterId' | 'secret'>;
   readonly shared: SharedByThreads;
   /** Port for the calls to and from the main thread. */
   readonly port: MessagePort;
@@ -76,18 +84,33 @@ export interface FilesystemAccess {
   readonly users: MessagePort;
 }
 
+/**
+ * Secrets that the main thread uses. Gateway threads don't read the files: by the time one starts, these may be gone, or
+ * hold a key that the other threads lack.
+ */
+export interface Secrets {
+  readonly certificate?: Identity;
+  readonly publicCertificates?: readonly CertificateCopy[];
+  /** Content of the key file, or output of the key command. */
+  readonly keys?: Uint8Array;
+}
+
 export interface GatewayOffer {
+  /** Replaces the secrets that are given. */
+  useSecrets(secrets: Secrets): void;
   /** Passes on a shard node of this process that has entered service. It leaves by closing the port. */
   useNode(id: number, port: MessagePort): void;
   useReplica(access: ReplicaAccess): void;
   useFilesystem(access: FilesystemAccess): void;
   open(): Promise<void>;
-  listen(place: { readonly counts: Int32Array; readonly position: number }): Promise<void>;
+  listen(place: Omit<PortSharer, 'pass'>): Promise<void>;
   adopt(socket: Socket): void;
+  rebalance(): void;
 }
 
-/** State of a gateway thread's cache and jobs. */
+/** State of a gateway thread's cache, jobs and load. */
 export interface GatewayFigures {
+  readonly load: Load;
   readonly content: ContentStats;
   readonly jobs: readonly JobStatus[];
 }

@@ -2,7 +2,7 @@ import { workerData } from 'node:worker_threads';
 import { Admission } from '../../../base/admission.ts';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
 import type { ErrorKinds } from '../../../base/threads/errors.ts';
-import { openIdentity } from '../../certificates/cluster_identity.ts';
+import { identityWith } from '../../certificates/cluster_identity.ts';
 import { Settings } from '../../config/settings.ts';
 import { threadMeters, type Meters } from '../../metrics/meters.ts';
 import type { ProcessContext } from '../context.ts';
@@ -33,7 +33,7 @@ interface Role<Main extends Functions<Main>> {
 /** Opens the log, the metrics and the settings of a thread beside the main one, and obeys the main thread. */
 export async function runThread<Main extends Functions<Main> = object>(role: Role<Main>): Promise<void> {
   const { name, config, flags, memory, roles, shared, port, diagnosticsPort } = workerData as ThreadStart;
-  const { admission, ownServers } = workerData as ThreadStart;
+  const { admission, ownServers, cluster } = workerData as ThreadStart;
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: true, history: log });
   const shutdown = new Shutdown(logger);
@@ -49,7 +49,7 @@ export async function runThread<Main extends Functions<Main> = object>(role: Rol
     config,
     settings: new Settings(config),
     roles,
-    identity: await openIdentity(flags, config, { make: false }),
+    identity: identityWith(cluster, { flags, config }),
     logger,
     tracer,
     diagnostics,

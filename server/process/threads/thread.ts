@@ -56,6 +56,7 @@ export class Thread<Offer extends Functions<Offer>> {
         roles,
         ownServers: context.ownServers,
         admission: context.admission?.shared,
+        cluster: { clusterId: context.identity.clusterId, secret: new Uint8Array(context.identity.secret) },
         shared,
         port,
         diagnosticsPort,
@@ -124,4 +125,11 @@ export class Thread<Offer extends Functions<Offer>> {
     });
     return () => ask().then(() => latest);
   }
+}
+
+export async function stopAll(threads: readonly Pick<Thread<object>, 'stop'>[]): Promise<void> {
+  const stops = threads.map((thread) => thread.stop());
+  // The failure of one must not cut the others short.
+  await Promise.allSettled(stops);
+  await Promise.all(stops);
 }

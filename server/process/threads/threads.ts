@@ -1,27 +1,11 @@
 import type { Calls } from '../../../base/threads/calls.ts';
-import { connectionCounts } from '../../../base/threads/connection_spread.ts';
-import type { Health } from '../../../s3/middleware/minio_api.ts';
-import type { S3Metrics } from '../../../s3/observe.ts';
-import type { S3Server } from '../../../s3/server.ts';
 import type { ThreadPlan } from '../../config/threads.ts';
 import { UsageError } from '../../errors.ts';
 import type { ThreadContext } from '../thread_context.ts';
-import type {
-  GatewayFigures,
-  GatewayHostOffer,
-  GatewayOffer,
-  SharedByThreads,
-  StorageOffer,
-} from './offers.ts';
-import { Thread } from './thread.ts';
-
-/** Parts of the main thread that the gateway threads need. */
-export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword'> {
-  readonly metrics: S3Metrics;
-  readonly health: Health;
-  /** Gives a new thread its connections to the storage of this process. */
-  readonly shareStorage: (thread: Calls<GatewayOffer>) => void;
-}
+import { LoadMeter } from './demand.ts';
+import { GatewayThreads, type ClientServer, type GatewayHost } from './gateway_threads.ts';
+import type { GatewayFigures, Secrets, SharedByThreads, StorageOffer } from './offers.ts';
+import { stopAll, Thread } from './thread.ts';
 
 /**
  * The threads beside the main one, by role. Gateway threads serve S3, and storage threads run the shard nodes and the
@@ -31,11 +15,15 @@ export class Threads implements SharedByThreads {
   readonly identityChanges: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   /** Number of gateway threads. It may be lowered until they are started. */
   gateways: number;
+  readonly sharers: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  /** Whether the main thread keeps the storage, and serves S3 until the load needs gateway threads. */
+  readonly areOnDemand: boolean;
+  readonly mainLoad = new LoadMeter();
   readonly #context: ThreadContext;
   readonly #diskThreads: number;
-  readonly #gateways: Thread<GatewayOffer>[] = [];
   readonly #storage = new Map<string, Thread<StorageOffer>>();
-  readonly #figures = new Map<number, GatewayFigures>();
+  #gateways: GatewayThreads | undefined;
+  #secrets: Secrets = {};
   #passingSettings: Promise<unknown> | undefined;
 
   /** @throws UsageError if this system can't share a port */
@@ -44,6 +32,8 @@ export class Threads implements SharedByThreads {
       throw new UsageError(`${context.config.file}: 'gateways' above 1 needs Linux`);
     this.#context = context;
     this.gateways = plan.gateways;
+    this.areOnDemand = context.config.gateways === undefined;
+    this.sharers[0] = this.areOnDemand ? 1 : plan.gateways;
     this.#diskThreads = plan.diskThreads;
     context.settings.onChange(() => {
       // Only a thread that has ended can't take them.
@@ -56,7 +46,7 @@ export class Threads implements SharedByThreads {
 
   /** Figures of each gateway thread, as last reported. */
   get figures(): GatewayFigures[] {
-    return [...this.#figures.values()];
+    return [...(this.#gateways?.figures.values() ?? [])];
   }
 
   /** Resolves when every thread has the settings that the main thread has now. */
@@ -75,59 +65,24 @@ export class Threads implements SharedByThreads {
     return thread.calls;
   }
 
-  /** Starts the gateway threads. Resolves when all of them serve S3. */
-  async serveClients(host: GatewayHost): Promise<Omit<S3Server, 'adopt'>> {
-    for (let position = 0; position < this.gateways; position += 1) {
-      const thread = new Thread<GatewayOffer>(this.#context, {
-        name: `gateway-${position + 1}`,
-        shared: this.#shared(),
-        program: 'gateway_thread',
-        offer: this.#offerTo(position, host),
-      });
-      this.#gateways.push(thread);
-      host.shareStorage(thread.calls);
-    }
-    const close = (): Promise<void> => stopAll(this.#gateways);
-    // If the start fails from here on, they must end before the storage does.
-    this.#context.shutdown.add('gateway threads', close);
-    await Promise.all(this.#gateways.map(({ calls }) => calls.call('open')));
-    const counts = connectionCounts(this.gateways);
-    // One after the other, because the first one checks that nobody else has the port.
-    for (const [position, { calls }] of this.#gateways.entries())
-      await calls.call('listen', { counts, position });
-    // Each thread reads new certificates itself.
-    return { port: this.#context.config.port, close, reloadCertificates: () => undefined };
+  /** Gives secrets that the main thread has begun to use to the gateway threads, also to later ones. */
+  share(secrets: Secrets): void {
+    this.#secrets = { ...this.#secrets, ...secrets };
+    for (const { calls } of this.#gateways?.threads ?? []) calls.tell('useSecrets', secrets);
   }
 
-  #offerTo(position: number, { metrics, health, verifyPassword }: GatewayHost): GatewayHostOffer {
-    return {
-      report: ({ started, finished, ...figures }) => {
-        this.#figures.set(position, figures);
-        for (let i = 0; i < started; i += 1) metrics.requestStarted();
-        for (const request of finished) metrics.requestFinished(request);
-      },
-      health,
-      verifyPassword,
-      pass: (socket, to) => {
-        const calls = this.#gateways[to]?.calls;
-        if (calls?.isClosed === false) calls.tell('adopt', socket);
-        else socket.destroy();
-      },
-    };
+  /** Resolves when S3 is served. */
+  serveClients(host: GatewayHost): Promise<ClientServer> {
+    const parts = { shared: this.#shared(), secrets: () => this.#secrets, mainLoad: this.mainLoad };
+    this.#gateways = new GatewayThreads(this.#context, { ...host, ...parts });
+    return this.areOnDemand ? this.#gateways.startOnDemand() : this.#gateways.startAll();
   }
 
   #shared(): SharedByThreads {
-    return { identityChanges: this.identityChanges, gateways: this.gateways };
+    return { identityChanges: this.identityChanges, sharers: this.sharers, gateways: this.gateways };
   }
 
   #all(): Pick<Thread<object>, 'stop' | 'useSettings'>[] {
-    return [...this.#gateways, ...this.#storage.values()];
+    return [...(this.#gateways?.threads ?? []), ...this.#storage.values()];
   }
-}
-
-async function stopAll(threads: readonly Pick<Thread<object>, 'stop'>[]): Promise<void> {
-  const stops = threads.map((thread) => thread.stop());
-  // The failure of one must not cut the others short.
-  await Promise.allSettled(stops);
-  await Promise.all(stops);
 }

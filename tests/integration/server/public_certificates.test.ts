@@ -169,12 +169,12 @@ test('files that cannot be used are logged and keep the old certificate, until t
   for (const { cert, key, reason } of steps) {
     await writeFile(path('wild/cert.pem'), cert);
     if (key !== undefined) await writeFile(path('wild/key.pem'), key);
-    await expect.poll(() => refusals(reason)).toBeGreaterThanOrEqual(2);
+    await expect.poll(() => refusals(reason)).toBeGreaterThanOrEqual(1);
     expect(await shownByAll('a.s3.test')).toEqual([serial(wildcard)]);
   }
   // The directory is gone for a while, and comes back as another one.
   await rm(path('wild'), { recursive: true });
-  await expect.poll(() => refusals('there is no such file')).toBeGreaterThanOrEqual(2);
+  await expect.poll(() => refusals('there is no such file')).toBeGreaterThanOrEqual(1);
   await mkdir(path('wild'));
   await writeFile(path('wild/key.pem'), next.privateKeyPem, { mode: 0o600 });
   await writeFile(path('wild/cert.pem'), next.certificatePem);
