@@ -40,6 +40,7 @@ import { oneThread, threadPlan } from '../../server/config/threads.ts';
 import { memoryPlan } from '../../server/config/memory.ts';
 import { budgetMetric } from '../../server/metrics/memory.ts';
 import { keepMemoryBudget } from '../../server/process/memory_pressure.ts';
+import { fullCollection } from '../../server/process/idle_memory.ts';
 
 /** Maximum time to close all parts. It includes the time for running requests to finish. */
 const closeMs = 30_000;
@@ -123,6 +124,8 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
       admission.requestFinished();
       // Node.js would keep a copy of the compiler's cache in memory until the exit: 13 MiB in a gateway.
       flushCompileCache();
+      // With many disks, their probes keep the process from ever counting as idle.
+      if (roles.nodes.length > 1) fullCollection('last-resort')();
       const stopWatching = watchExpiry(context.identity.used, context);
       shutdown.add('certificate watch', async () => stopWatching());
       return addresses;

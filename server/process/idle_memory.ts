@@ -1,5 +1,5 @@
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { getHeapStatistics } from 'node:v8';
+import { garbageCollector } from '../../base/collect_garbage.ts';
 import { native } from '../../base/native.ts';
 
 const checkEveryMs = 15_000;
@@ -55,11 +55,9 @@ export function releaseIdleMemory(
 
 /** Returns a function that collects the whole heap and gives free memory back to the system. */
 export function fullCollection(flavor: 'regular' | 'last-resort'): () => void {
-  // This is the only way to trigger a collection in a running process. Only the new context gets the function `gc`.
-  setFlagsFromString('--expose-gc');
-  const gc = runInNewContext('gc') as (options: object) => void;
+  const collect = garbageCollector(flavor);
   return () => {
-    gc({ type: 'major', flavor });
+    collect();
     native?.trimHeap();
   };
 }

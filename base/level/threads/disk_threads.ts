@@ -7,6 +7,7 @@
  *
  * So each disk gets a thread with its own copy of the library.
  */
+import { flushCompileCache } from 'node:module';
 import { stat } from 'node:fs/promises';
 import { Worker } from 'node:worker_threads';
 import { tempFolder } from '../../files/temp_folder.ts';
@@ -58,6 +59,10 @@ export async function openOnDiskThread(
   if (isolation === undefined) return undefined;
   const { dev: device } = await stat(place.onDisk);
   if (device === (await stat(process.execPath)).dev) return undefined;
+  // The first thread fills the compiler's cache. Each one that finds it empty takes twice the memory for ever.
+  const [first] = threads;
+  if (first === undefined) flushCompileCache();
+  else await first.loaded.promise;
   const all = [...threads];
   const thread =
     all.find((each) => each.device === device) ??
@@ -79,6 +84,8 @@ class DiskThread {
   device: number | undefined;
   /** Number of databases that are open, opening or closing. */
   databases = 0;
+  /** Resolves when the thread has loaded its program, or has ended. */
+  readonly loaded = Promise.withResolvers<undefined>();
   readonly #worker: Worker;
   readonly #calls = new InFlight<PromiseWithResolvers<Packed | undefined>>();
   #numbers = 0;
@@ -90,6 +97,10 @@ class DiskThread {
     const env = { ...process.env, TMPDIR: tempFolder() };
     this.#worker = new Worker(new URL(program, import.meta.url), { name: 'leveldb', execArgv, env });
     this.#worker.on('message', (answer: Answer) => {
+      if ('isLoaded' in answer) {
+        this.loaded.resolve(undefined);
+        return;
+      }
       if ('sharesLibrary' in answer) {
         onSharedLibrary(answer.sharesLibrary);
         return;
@@ -104,6 +115,7 @@ class DiskThread {
     this.#worker.on('error', (error) => (cause = error));
     this.#worker.on('exit', () => {
       threads.delete(this);
+      this.loaded.resolve(undefined);
       this.#failure = new Error('the LevelDB thread of the disk has ended', { cause });
       for (const call of this.#calls.values()) call.reject(this.#failure);
       this.#calls.clear();

@@ -37,6 +37,7 @@ export interface Request {
 export type Answer =
   | { readonly id: number; readonly result: Packed | undefined }
   | { readonly id: number; readonly error: ErrorFields }
+  | { readonly isLoaded: true }
   /** Says why the thread has no copy of the library of its own. */
   | { readonly sharesLibrary: string };
 

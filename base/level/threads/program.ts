@@ -1,4 +1,5 @@
 /** The program of a thread that has the Level databases of one disk; see disk_threads.ts. */
+import { flushCompileCache } from 'node:module';
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -15,6 +16,7 @@ import {
   type Packed,
   type Request,
 } from './messages.ts';
+import { garbageCollector } from '../../collect_garbage.ts';
 
 function send(answer: Answer): void {
   parentPort?.postMessage(answer);
@@ -38,6 +40,10 @@ process.dlopen = (module, path) => {
 };
 const openOnThisThread = await import('../level_store.ts').then(({ openOnThisThread: open }) => open);
 process.dlopen = dlopen;
+flushCompileCache();
+// An idle thread would keep the garbage of its start, and there is one for each disk.
+garbageCollector('last-resort')();
+send({ isLoaded: true });
 
 interface OpenDatabase {
   readonly level: LevelDatabase;
