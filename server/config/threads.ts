@@ -16,15 +16,15 @@ const postgresConnectionsOfThread = 6;
 const postgresShare = 0.75;
 
 export interface ThreadPlan {
-  /** Threads that serve S3. With 1, the main thread is the only one. */
+  /** Most threads that serve S3. With 1, the main thread is the only one. */
   readonly gateways: number;
-  /** Threads among which the shard nodes are divided. */
+  /** Threads among which the shard nodes are divided. Without `gateways`, the main thread has their work and memory. */
   readonly diskThreads: number;
 }
 
 export const oneThread: ThreadPlan = { gateways: 1, diskThreads: 0 };
 
-/** Chooses the threads of a process: by `gateways`, or else by its cores and its memory budget. */
+/** Chooses the threads of a process: by `gateways`, or else the most that load may start, by its cores and its memory budget. */
 export function threadPlan(config: Config, roles: Roles, machine: Machine): ThreadPlan {
   if (!roles.gateway || config.gateways === 1) return oneThread;
   const fits = (plan: ThreadPlan): boolean =>
