@@ -214,6 +214,10 @@ bench-peers: $(WASM) ## s3d beside MinIO, each ratio with its target: MINIO=/pat
 	$(if $(BESIDE),$(PREPARE_BESIDE))
 	node tests/bench/peers.ts $(ROUND_OPTIONS) $(addprefix --mode ,$(MODE)) $(addprefix --other ,$(BESIDE)) $(addprefix --gateways ,$(GATEWAYS)) $(if $(FLOOR),--floor)
 
+.PHONY: bench-starts
+bench-starts: $(WASM) ## idle memory with 64 cores (target: 400 MiB), and a start with 15% of a core; needs root
+	node tests/bench/starts.ts
+
 bench-threads: $(WASM) ## four gateways beside one: the busiest thread's share (target: 22%) and the CPU time of a request (1.15 times)
 	node tests/bench/threads.ts $(ROUND_OPTIONS)
 

@@ -80,7 +80,7 @@ export const configSchema = z.strictObject({
     .min(1)
     .max(64)
     .optional()
-    .describe('Threads that serve S3, on Linux. Default: by cores and memory'),
+    .describe('Threads that serve S3, on Linux. Default: by load, cores and memory'),
   memory: sizeOrZero('256MiB', '64TiB')
     .default(0)
     .describe('Budget of each process; 0 is the limit of its cgroup or machine'),
