@@ -5,6 +5,7 @@ import { configSchema } from '../config/schema.ts';
 import { oneThread } from '../config/threads.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openTransferMemory } from './transfer_memory.ts';
+import { Settings } from '../config/settings.ts';
 
 const mib = 2 ** 20;
 
@@ -28,7 +29,7 @@ test.each([
     const transfers = openTransferMemory({
       memory,
       roles,
-      settings: { current: config },
+      settings: new Settings(config),
     } as unknown as ProcessContext)!;
     transfers.tryReserve({ direction: 'upload', sizeBytes: sizeMiB * mib, owner: 'key', isAnonymous: false });
     expect(transfers.stats().reservedBytes / 1024).toBe(reservedKiB);
