@@ -25,13 +25,29 @@ export interface AuditReport {
 const version = 1;
 /** Maximum share of orphans that is normal. A larger one suggests that metadata was lost. */
 const suspiciousShare = 0.01;
+/** Crashes explain fewer orphans than this, in a store of any size. Each upload under way can leave one. */
+const orphansOfCrashes = 100;
+
+type Counts = Pick<AuditReport, 'orphans' | 'shards'>;
 
 /**
- * Returns whether there are so many orphans that an operator should check them before they are deleted. In a store with
+ * Returns whether there are so many orphans that none may be deleted without an operator's approval. In a store with
  * fewer than 100 shards, one orphan is already too many.
  */
-export function isSuspicious(found: { readonly orphans: number; readonly shards: number }): boolean {
+export function isSuspicious(found: Counts): boolean {
   return found.orphans > found.shards * suspiciousShare;
+}
+
+/**
+ * Returns whether suspicious orphans are no reason to ask an operator: they are few, and the metadata knows the store's
+ * lineage mark and most of its content. They are kept all the same, because no count tells them from objects that were
+ * written while the store ran on another copy of its metadata.
+ */
+export function isLikeCrash(
+  { orphans, shards }: Counts,
+  { isMarked }: { readonly isMarked: boolean },
+): boolean {
+  return isMarked && orphans < orphansOfCrashes && orphans < shards / 2;
 }
 
 export function encodeReport(report: AuditReport): Uint8Array {

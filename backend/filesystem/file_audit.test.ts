@@ -47,8 +47,29 @@ afterEach(async () => {
 
 describe('the audit of a content directory', () => {
   it('judges by all orphans, also where it removes only some at a time', async () => {
-    expect(await audit.run()).toMatchObject({ orphans, deleted: 0, awaitingApproval: [{ orphans }] });
+    expect(await audit.run()).toMatchObject({ orphans, deleted: 0 });
     expect(await filesLeft()).toBe(300 + orphans);
+  });
+
+  it.each([
+    { lostRows: 0, questions: 0 },
+    { lostRows: 92, questions: 0 },
+    { lostRows: 93, questions: 1 },
+    { lostRows: 300, questions: 1 },
+  ])(
+    'keeps all files, and asks only if a crash does not explain them: %o',
+    async ({ lostRows, questions }) => {
+      const keys = await Array.fromAsync(state.listKeys('objects', Buffer.of()));
+      for (const key of keys.slice(0, lostRows)) await state.delete('objects', key);
+      expect((await audit.run())?.awaitingApproval).toHaveLength(questions);
+      expect(await filesLeft()).toBe(300 + orphans);
+    },
+  );
+
+  it('asks about few orphans too if the directory has no lineage mark, and gives it none', async () => {
+    const mark = vi.spyOn(data, 'mark').mockResolvedValue(undefined);
+    expect(await audit.run()).toMatchObject({ deleted: 0, awaitingApproval: [{ orphans }] });
+    expect(mark.mock.calls.flat().filter(Boolean)).toEqual([]);
   });
 
   it('waits for the check of the metadata, and can be closed meanwhile', async () => {

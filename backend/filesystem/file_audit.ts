@@ -1,7 +1,13 @@
 import { Job } from '../../base/job.ts';
 import type { Logger } from '../../base/logger.ts';
 import { setTimeout as delay } from 'node:timers/promises';
-import { auditApprovedKey, encodeReport, isSuspicious, type AuditReport } from '../audit_report.ts';
+import {
+  auditApprovedKey,
+  encodeReport,
+  isLikeCrash,
+  isSuspicious,
+  type AuditReport,
+} from '../audit_report.ts';
 import type { DataStore } from '../data_store.ts';
 import type { GlobalState } from '../global_state.ts';
 import { auditReportKey, type Lineage, type MarkedStore } from '../lineage.ts';
@@ -38,7 +44,7 @@ interface FileAuditPorts {
  *
  * This conclusion is valid only for the metadata under which the files were written. So nothing is removed if the
  * metadata doesn't know the directory's lineage mark (see `Lineage`). If more than 1% of the files are orphans, an
- * operator must approve the removal.
+ * operator must approve the removal, and is asked to unless a crash explains them.
  */
 export class FileAudit {
   readonly job = new Job({
@@ -123,7 +129,8 @@ export class FileAudit {
     const mayDelete = !needsApproval && (approved || !isUnmarked);
     const deleted = mayDelete ? await this.#remove(found.orphans) : 0;
     if (deleted === undefined) return undefined;
-    const awaitingApproval = needsApproval ? [{ node: storeId, ...counts }] : [];
+    const asks = needsApproval && !isLikeCrash(counts, { isMarked: standings.get(storeId) === 'known' });
+    const awaitingApproval = asks ? [{ node: storeId, ...counts }] : [];
     const report = { finishedMs: clock(), ...counts, deleted, awaitingApproval };
     await state.set('state', auditReportKey, encodeReport(report));
     // If there are too many orphans for one pass, the approval stays valid for the next ones.
@@ -131,12 +138,13 @@ export class FileAudit {
     if (approved && isMore) this.#isDue = true;
     else if (approved) await state.delete('state', auditApprovedKey);
     if (deleted > 0) logger.info({ removed: deleted }, 'removed orphaned content that a crash had left');
-    if (needsApproval) {
+    if (asks) {
       logger.error(
         counts,
         "no metadata references more than 1% of the content: nothing is deleted until an operator runs 's3d admin audit approve'",
       );
-    }
+    } else if (needsApproval)
+      logger.info(counts, "kept a few orphans; 's3d admin audit approve' deletes them");
     return report;
   }
 

@@ -401,6 +401,24 @@ describe('OrphanAudit', () => {
     expect(await cluster.state.exists('state', auditApprovedKey)).toBe(false);
   });
 
+  it.each([
+    { isMarked: true, questions: 0 },
+    { isMarked: false, questions: 5 },
+  ])('keeps the few orphans of a crash, and asks only without marks: %o', async ({ isMarked, questions }) => {
+    await nameHundred();
+    for (let i = 0; i < 9; i += 1) await write(randomBytes(10));
+    await endEpochs();
+    if (!isMarked) for (const node of cluster.nodes) node.lineage = undefined;
+    const audit = openAudit();
+    for (let pass = 0; pass < 2; pass += 1) {
+      expect(await audit.audit({ signal, keep, approved: false })).toMatchObject({ orphans: 45, deleted: 0 });
+      expect((await report()).awaitingApproval).toHaveLength(questions);
+    }
+    await approve();
+    await audit.auditIfDue({ signal, keep });
+    expect(shardCount(cluster)).toBe(500);
+  });
+
   it('asks also where a small node has a single orphan', async () => {
     await (await write(randomBytes(10))).name();
     await write(randomBytes(10));
@@ -462,7 +480,7 @@ describe('an audit that takes many turns', () => {
   it('judges by the orphans of all turns, and deletes none before', async () => {
     await addOrphans(31);
     await finishByOthers();
-    expect((await report()).awaitingApproval).toEqual([{ node: 0, orphans: 31, shards: count + 31 }]);
+    expect(await report()).toMatchObject({ orphans: 31, deleted: 0 });
     expect(shardCount(cluster)).toBe(2 * count + 31);
   });
 
@@ -470,7 +488,7 @@ describe('an audit that takes many turns', () => {
     await addOrphans(31);
     expect(await openAudit({ maxOrphans: 5 }).audit({ ...run, approved: false })).toMatchObject({
       deleted: 0,
-      awaitingApproval: [{ orphans: 31 }],
+      orphans: 31,
     });
   });
 
@@ -501,7 +519,7 @@ describe('an audit that takes many turns', () => {
     const audit = openAudit({ maxOrphans: 5 });
     do await audit.auditIfDue(turnOf(1));
     while ((await audits())[0]?.stage !== 'deleting');
-    const lost = Array.from({ length: 50 }, (_, i) => idOf(i * 60));
+    const lost = Array.from({ length: 100 }, (_, i) => idOf(i * 30));
     for (const contentId of lost) await cluster.state.delete('objects', contentId);
     await (isSame ? audit : openAudit()).auditIfDue(run);
     const stats = await Promise.all(lost.map((contentId) => cluster.nodes[0]!.stat({ contentId, index: 0 })));
@@ -605,7 +623,7 @@ describe('an audit that takes many turns', () => {
   });
 
   it('keeps the warning about one node while it audits the others', async () => {
-    await addOrphans(40);
+    await addOrphans(100);
     const audit = openAudit();
     await audit.auditIfDue(run);
     cluster.nodes[0]!.scan = () => Promise.reject(new Error('busy'));

@@ -1,7 +1,13 @@
 import { Job } from '../../../base/job.ts';
 import { essential, type Operation } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
-import { auditApprovedKey, decodeReport, encodeReport, type AuditReport } from '../../audit_report.ts';
+import {
+  auditApprovedKey,
+  decodeReport,
+  encodeReport,
+  isLikeCrash,
+  type AuditReport,
+} from '../../audit_report.ts';
 import type { LeasedRun } from '../../lease.ts';
 import { leasedRound } from '../../leased_loop.ts';
 import { auditHaltedKey, auditReportKey, type Standing } from '../../lineage.ts';
@@ -49,7 +55,7 @@ const recentIntervalMs = 60 * 60_000;
  *
  * This conclusion is valid only for the metadata under which the shards were written. So nothing is deleted on a node
  * whose lineage mark this metadata doesn't know (see `Lineage`). If more than 1% of a node's shards are orphans, an
- * operator must approve the deletion.
+ * operator must approve the deletion, and is asked to unless a crash explains them.
  *
  * Two passes run side by side: one over recent epochs whenever an epoch has ended, and one over all shards. Both work in
  * turns. The second stores its state after each, so that the next holder of the lease continues it.
@@ -291,8 +297,10 @@ export class OrphanAudit {
     const earlier = ((await this.#readReport())?.awaitingApproval ?? []).filter(
       ({ node }) => up.includes(node) && !results.some((audit) => audit.node === node),
     );
-    const found = results.flatMap(({ stage, node, orphans, shards }) =>
-      stage === 'suspicious' ? [{ node, orphans, shards }] : [],
+    const found = results.flatMap(({ stage, mode, node, orphans, shards }) =>
+      stage === 'suspicious' && !isLikeCrash({ orphans, shards }, { isMarked: mode === 'usual' })
+        ? [{ node, orphans, shards }]
+        : [],
     );
     return {
       finishedMs: this.#options.clock.nowMs(),
