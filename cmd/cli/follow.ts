@@ -4,7 +4,8 @@ import type { Output } from './output.ts';
 
 /** State of work that runs in the store. */
 export interface WorkState {
-  readonly isDone: boolean;
+  /** `unknown`: no work is seen, but a source that could show some is missing. `text` then names it. */
+  readonly stage: 'done' | 'running' | 'unknown';
   readonly text: string;
   /** From 0 to 1; undefined while the total isn't known. */
   readonly share?: number | undefined;
@@ -20,6 +21,7 @@ const interrupted = 130;
  * Shows the progress of work that runs in the store until it is done. Ctrl-C ends only the waiting.
  * @param work.again the command that shows the work again, such as `s3d admin heal status -wait`
  * @returns undefined when the work is done, or the exit code after Ctrl-C
+ * @throws UsageError if the state has been unknown for a minute
  */
 export async function follow(
   output: Output,
@@ -31,8 +33,10 @@ export async function follow(
   try {
     for (let heardMs = performance.now(); !left.signal.aborted;) {
       try {
-        const { isDone, text, share } = await work.read();
-        if (isDone) return undefined;
+        const { stage, text, share } = await work.read();
+        if (stage === 'done') return undefined;
+        if (stage === 'unknown')
+          throw new UsageError(`can't tell whether the work is done: ${text}`, { kind: 'unavailable' });
         heardMs = performance.now();
         output.progress(text, share);
       } catch (error) {

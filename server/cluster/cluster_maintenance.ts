@@ -38,25 +38,24 @@ export function clusterMaintenance(context: ProcessContext, parts: MaintenancePa
     const { id, storage } = node;
     if (node.state() === 'down') return { id, state: 'unreachable' };
     try {
-      const status =
-        storage instanceof ShardClient
-          ? await askScrub(storage.peer)
-          : await own.current.get(id)?.scrubStatus();
-      return { id, ...(status ?? { state: 'unsupported' }) };
+      if (storage instanceof ShardClient)
+        return { id, ...((await askScrub(storage.peer)) ?? { state: 'unsupported' }) };
+      return { id, ...((await own.current.get(id)?.scrubStatus()) ?? { state: 'unreachable' }) };
     } catch (error) {
       logger.info({ err: error, node: id }, 'a node did not tell the state of its scrub');
       return { id, state: 'unreachable' };
     }
   };
+  const nodesUp = (): number[] => nodes.members.filter((node) => node.state() === 'up').map(({ id }) => id);
   return {
     code: { data: config.rs.data, parity: config.rs.parity },
     heal: async () => {
       // A comparison fills the repair queue before it ends. Read in this order, its findings are never missed.
-      const progress = await scanProgress(state);
+      const progress = await scanProgress(state, nodesUp());
       return { ...progress, hasRepairs: await hasRepairs(state) };
     },
     startHeal: async () => {
-      const up = nodes.members.filter((node) => node.state() === 'up').map(({ id }) => id);
+      const up = nodesUp();
       const why = 'an administrator asked for a comparison';
       await state.batch({
         conditions: [essential],

@@ -127,9 +127,12 @@ export class Scrubber {
     this.#loop.wake();
   }
 
-  /** Reads the order again, acts on it, and returns the state. */
+  /**
+   * Reads the order again, acts on it, and returns the state.
+   * @throws Error if the order can't be read, because `idle` would then pass for the end of a requested scrub
+   */
   async report(): Promise<ScrubStatus> {
-    await this.#refreshOrder();
+    if (!(await this.#refreshOrder())) throw new Error("the node can't read whether a scrub was requested");
     return this.status();
   }
 
@@ -156,15 +159,19 @@ export class Scrubber {
     };
   }
 
-  async #refreshOrder(): Promise<void> {
+  /** Resolves with whether the current order is known. */
+  async #refreshOrder(): Promise<boolean> {
+    if (this.#readOrder === undefined) return this.#order !== undefined;
     const read = ++this.#reads.begun;
-    const order = await this.#readOrder?.();
-    if (order === undefined || read < this.#reads.applied) return;
+    const order = await this.#readOrder();
+    if (read < this.#reads.applied) return true;
+    if (order === undefined) return false;
     this.#reads.applied = read;
     const before = this.#order;
     this.#order = order;
     if (order.isPaused) this.#pausing.abort();
     else if (before?.isPaused !== false || before.request !== order.request) this.#loop.wake();
+    return true;
   }
 
   #isRequested(progress: Progress): boolean {

@@ -196,6 +196,17 @@ describe('Upkeep', () => {
     expect(reports.length).toBe(2);
   });
 
+  it('reports no state while it cannot read whether a scrub was requested', async () => {
+    const upkeep = start({ awaitsScrubOrder: true });
+    await expect(upkeep.scrubber.report()).rejects.toThrow('whether a scrub was requested');
+    let order: ScrubOrder | undefined = { isPaused: false };
+    upkeep.scrubber.follow(async () => order);
+    await expect.poll(() => upkeep.scrubber.report()).toMatchObject({ state: 'idle' });
+    order = undefined;
+    await expect(upkeep.scrubber.report()).rejects.toThrow('whether a scrub was requested');
+    await upkeep.stop();
+  });
+
   it('continues a scrub after a restart, at the rate that the use of the disk allows', async () => {
     for (const name of [1, 2, 3]) {
       await put(name, name === 3 ? 50_000 : 100);

@@ -242,17 +242,20 @@ export async function readRequests(state: GlobalState): Promise<RequestedScan> {
 /**
  * Returns the share of content that the running or requested scan has left (undefined if there is none), and the end of
  * the last scan.
+ * @param up nodes whose requests for later count now
  */
 export async function scanProgress(
   state: GlobalState,
+  up: readonly number[] = [],
 ): Promise<{ readonly left: number | undefined; readonly finishedMs: number | undefined }> {
-  const wanted = await state.scan({ table: 'state', prefix: wantedPrefix, limit: 1 });
+  const { items } = await state.scan({ table: 'state', prefix: allWantedPrefix, limit: 1000 });
+  const isWanted = items.some((item) => !isForLater(item) || up.includes(decodeWanted(item).node));
   const row = await state.get('state', cursorKey);
   const cursor = row === undefined ? notBegun : decodeCursor(row);
   const isDue = cursor.at !== undefined || cursor.requests.length > 0;
   const left = isDue ? leftOf(cursor) : undefined;
   return {
-    left: wanted.items.length > 0 ? 1 : left,
+    left: isWanted ? 1 : left,
     finishedMs: cursor.finishedMs === 0 ? undefined : cursor.finishedMs,
   };
 }

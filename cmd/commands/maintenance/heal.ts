@@ -1,4 +1,4 @@
-import type { Repair } from '../../../admin/cluster/api.ts';
+import type { NodeList, Repair } from '../../../admin/cluster/api.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
 import { counted } from '../../../base/counted.ts';
 import type { Call } from '../../cli/call.ts';
@@ -21,12 +21,16 @@ export async function heal(call: Call): Promise<number | undefined> {
     for (const id of answer.skipped_nodes)
       call.output.warn(`node ${id} is not up; it is compared when it is back`);
   }
-  const { nodes } = await client.call('GET /nodes');
+  let nodes: NodeList['nodes'] = [];
   let mostObjects = 1;
   return watch(call, {
     name: 'heal',
-    read: () => client.call('GET /heal'),
-    state: ({ active, comparison_left: left, repair }): WorkState => {
+    read: async () => {
+      // A node that returns brings work. Read in this order, that work is seen if the node is.
+      ({ nodes } = await client.call('GET /nodes'));
+      return client.call('GET /heal');
+    },
+    state: ({ active, comparison_left: left, repair, protection }): WorkState => {
       const objects = repair.objects + (repair.rebalance.crowded ?? 0);
       mostObjects = Math.max(mostObjects, objects);
       const short = [
@@ -35,19 +39,29 @@ export async function heal(call: Call): Promise<number | undefined> {
         ...misplacement(repair.rebalance),
       ].join('; ');
       if (left !== null)
-        return { isDone: false, text: `comparing objects with the nodes; ${short}`, share: 1 - left };
+        return { stage: 'running', text: `comparing objects with the nodes; ${short}`, share: 1 - left };
       // The figures may be a second older than `active`.
-      const isDone = !active && isHealed(repair);
-      return { isDone, text: short, share: 1 - objects / mostObjects };
+      if (active || !isHealed(repair))
+        return { stage: 'running', text: short, share: 1 - objects / mostObjects };
+      const doubts = [
+        ...nodes
+          .filter((node) => holdsShards(node) && node.state !== 'up')
+          .map(({ id, state }) => `node ${id} is ${state}, so its shards can't be checked`),
+        ...(protection === null ? ['the metadata database does not answer'] : (protection?.unverified ?? [])),
+      ];
+      return { stage: doubts.length === 0 ? 'done' : 'unknown', text: doubts.join('; ') };
     },
     lines: ({ comparison_left: left, last_comparison: last, repair, protection }) => [
       left === null
         ? `all objects were last compared with the nodes: ${last ?? 'never'}`
         : `objects are being compared with the nodes: ${Math.floor((1 - left) * 100)}% done`,
-      // The states of the nodes are from before the wait.
-      ...shortness(repair, call.has('wait') ? [] : nodes),
+      ...shortness(repair, nodes.filter(holdsShards)),
       ...misplacement(repair.rebalance),
       ...protectionLines(protection),
     ],
   });
+}
+
+function holdsShards({ membership }: NodeList['nodes'][number]): boolean {
+  return membership !== 'drained' && membership !== 'removed';
 }

@@ -17,7 +17,10 @@ const verdicts = new Map([
   ['ok', 'the object is whole'],
 ]);
 
-/** Prints where an object is stored. Returns exit code 1 if anything of it is missing, damaged or out of reach. */
+/**
+ * Prints where an object is stored. Returns exit code 1 if anything of it is missing, damaged or out of reach, and 75 if
+ * there was no time to read all of it.
+ */
 export async function inspectObject(call: Call): Promise<number> {
   const { parts, next_part: _next, ...object } = await readLayout(call);
   const state = [...verdicts.keys()].find((name) => parts.some((part) => part.state === name)) ?? 'ok';
@@ -42,6 +45,7 @@ export async function inspectObject(call: Call): Promise<number> {
       ? [call.output.complete("'s3d admin heal start' rebuilds missing shards from the others")]
       : []),
   ]);
+  if (state === 'unchecked' && !call.has('quick')) return exitCodes.unavailable;
   return state === 'ok' || state === 'unchecked' ? exitCodes.ok : exitCodes.failure;
 }
 

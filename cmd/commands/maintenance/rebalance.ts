@@ -35,7 +35,7 @@ function state(answer: Rebalance): WorkState {
   const { active, stopped, counting, objects_moved: moved, objects_left: left } = answer;
   if (active && stopped === true) throw new UsageError(stoppedText, { kind: 'refused' });
   return {
-    isDone: !active,
+    stage: active ? 'running' : 'done',
     text: lines(answer).join('; '),
     share: counting === true ? undefined : moved / Math.max(moved + left, 1),
   };

@@ -16,7 +16,12 @@ export async function scrub(call: Call): Promise<number | undefined> {
   const client = await AdminClient.open(call);
   const { verb } = call;
   if (verb === 'start' || verb === 'pause' || verb === 'resume') await client.call(`POST /scrub/${verb}`);
-  return watch(call, { name: 'scrub', read: () => client.call('GET /scrub'), state, lines });
+  return watch(call, {
+    name: 'scrub',
+    read: () => client.call('GET /scrub'),
+    state: (answer) => state(answer, verb),
+    lines,
+  });
 }
 
 export async function scrubRate(call: Call): Promise<void> {
@@ -32,18 +37,26 @@ export async function scrubRate(call: Call): Promise<void> {
   call.output.result({ rate: value }, `each node scrubs ${speed}`);
 }
 
-function state({ paused, nodes }: Scrub): WorkState {
+function state({ paused, nodes }: Scrub, verb: string): WorkState {
   if (paused) throw new UsageError(pausedText, { kind: 'refused' });
   const running = nodes.filter((node) => node.state === 'running');
-  const silent = nodes
-    .filter((node) => node.state === 'unreachable')
-    .map(({ id }) => `; waiting for node ${id}, which does not answer`);
+  const doubtOf: Record<Scrub['nodes'][number]['state'], string[]> = {
+    idle: [],
+    running: [],
+    paused: ['is still paused'],
+    unreachable: ['does not answer'],
+    unsupported: verb === 'start' ? ['runs an earlier version that takes no order to scrub'] : [],
+  };
+  const doubts = nodes.flatMap((node) =>
+    doubtOf[node.state].map((doubt) => `; waiting for node ${node.id}, which ${doubt}`),
+  );
+  const atRest = doubts.length === 0 ? 'done' : 'unknown';
   const sum = (field: 'checked_bytes' | 'total_bytes'): number =>
     nodes.reduce((total, node) => total + (node[field] ?? 0), 0);
   const [checked, total] = [sum('checked_bytes'), sum('total_bytes')];
   return {
-    isDone: running.length === 0 && silent.length === 0,
-    text: `${readableBytes(checked)} of ${readableBytes(total)} checked, ${counted(running.length, 'node')} at work${silent.join('')}`,
+    stage: running.length > 0 ? 'running' : atRest,
+    text: `${readableBytes(checked)} of ${readableBytes(total)} checked, ${counted(running.length, 'node')} at work${doubts.join('')}`,
     share: checked / Math.max(total, 1),
   };
 }

@@ -147,7 +147,8 @@ export const maintenanceCommands: readonly Command[] = [
     name: 'admin object inspect',
     args: 'BUCKET KEY',
     summary: 'show where the shards of an object are, and which are missing or damaged',
-    details: 'The exit code is 1 if anything is missing, damaged or out of reach.',
+    details:
+      'The exit code is 1 if anything is missing, damaged or out of reach, and 75 if a part takes too long to read.',
     flags: {
       'version-id': { value: 'ID', help: 'another version than the current one' },
       quick: { help: 'only ask whether the shards exist, without reading them' },

@@ -8,6 +8,8 @@ export class Selection {
   readonly client: AdminClient;
   readonly #remote: string | undefined;
   readonly #buckets: readonly string[];
+  /** Buckets of the last `read`. */
+  #seen: readonly string[] = [];
 
   constructor(
     client: AdminClient,
@@ -25,7 +27,7 @@ export class Selection {
     });
   }
 
-  /** @throws UsageError if a named remote or bucket has no migration */
+  /** @throws UsageError if a named remote or bucket has no migration, or if one has vanished since the last call */
   async read(): Promise<Migration[]> {
     const { migrations } = await this.client.call('GET /migrations');
     const found = migrations.filter(({ remote }) => remote === (this.#remote ?? remote));
@@ -33,7 +35,17 @@ export class Selection {
       throw notFound(`there is no migration from the remote '${this.#remote}'; name a bucket with -bucket`);
     const missing = this.#buckets.find((name) => !found.some(({ bucket }) => bucket === name));
     if (missing !== undefined) throw notFound(`the bucket '${missing}' has no such migration`);
-    return found.filter(({ bucket }) => this.#buckets.length === 0 || this.#buckets.includes(bucket));
+    const selected = found.filter(
+      ({ bucket }) => this.#buckets.length === 0 || this.#buckets.includes(bucket),
+    );
+    const buckets = new Set(selected.map(({ bucket }) => bucket));
+    const gone = this.#seen.find((name) => !buckets.has(name));
+    if (gone !== undefined)
+      throw notFound(
+        `the migration of the bucket '${gone}' was cancelled meanwhile, or the bucket was deleted`,
+      );
+    this.#seen = [...buckets];
+    return selected;
   }
 
   /** @throws UsageError if there is no migration at all, which a script must not take for success */

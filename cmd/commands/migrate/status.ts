@@ -41,7 +41,7 @@ function progressOf(migrations: readonly Migration[]): WorkState {
     ? `${counted(sum('versions'), 'version')} copied (${readableBytes(sum('bytes'))})`
     : `${counted(sum('checked'), 'version')} compared`;
   const parts = [`${done}, ${counted(busy.length, 'bucket')} left`, ...errorLines(busy).slice(0, 1)];
-  return { isDone: busy.length === 0, text: parts.join('; ') };
+  return { stage: busy.length === 0 ? 'done' : 'running', text: parts.join('; ') };
 }
 
 function errorLines(migrations: readonly Migration[]): string[] {

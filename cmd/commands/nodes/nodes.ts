@@ -79,16 +79,17 @@ export async function remove(call: Call): Promise<number | undefined> {
 }
 
 function removalState(id: number, { nodes, repair }: NodeList): WorkState {
-  const { membership = 'removed' } = nodes.find((node) => node.id === id) ?? {};
-  if (membership === 'removed') return { isDone: true, text: '' };
+  const { membership } = nodes.find((node) => node.id === id) ?? {};
+  if (membership === undefined) return { stage: 'unknown', text: `the gateway does not list node ${id}` };
+  if (membership === 'removed') return { stage: 'done', text: '' };
   if (membership !== 'removing')
     throw new UsageError(`node ${id} is ${membership} again`, { kind: 'refused' });
-  if (repair === null) return { isDone: false, text: 'the metadata database does not answer' };
-  if (repair.rebalance.stopped === true) return { isDone: false, text: stoppedText };
+  if (repair === null) return { stage: 'running', text: 'the metadata database does not answer' };
+  if (repair.rebalance.stopped === true) return { stage: 'running', text: stoppedText };
   const { counting, objects_left: left, objects_moved: moved, eta_s: seconds } = repair.rebalance;
-  if (counting === true) return { isDone: false, text: 'counting the objects that must be moved' };
+  if (counting === true) return { stage: 'running', text: 'counting the objects that must be moved' };
   return {
-    isDone: false,
+    stage: 'running',
     text: `${left} objects left, ${seconds} s`,
     share: left === 0 ? 1 : moved / (moved + left),
   };

@@ -2,7 +2,7 @@ import type { ReplicationRoute } from '../../../admin/replication/api.ts';
 import { readableBytes } from '../../../base/byte_sizes.ts';
 import { counted } from '../../../base/counted.ts';
 import { readableDuration } from '../../../base/durations.ts';
-import { exitCodes } from '../../../server/errors.ts';
+import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { follow, type WorkState } from '../../cli/follow.ts';
@@ -18,7 +18,12 @@ export async function replicationStatus(call: Call): Promise<number> {
     const again = ['s3d admin replication status', ...call.args, '-wait'].join(' ');
     const left = await follow(call.output, {
       again,
-      read: async () => progressOf((answer = await read()).routes),
+      read: async () => {
+        const before = answer.routes;
+        answer = await read();
+        refuseDropped(before, answer.routes);
+        return progressOf(answer.routes);
+      },
     });
     if (left !== undefined) return left;
   }
@@ -65,11 +70,30 @@ export async function compareReplication(call: Call): Promise<number> {
   return differences > (mend ? queued : 0) ? exitCodes.failure : exitCodes.ok;
 }
 
+/** A queue vanishes with its rule, which must not look as if it had been sent. */
+function refuseDropped(before: readonly ReplicationRoute[], now: readonly ReplicationRoute[]): void {
+  const names = new Set(now.map(nameOf));
+  const gone = before.find(
+    (route) => (route.is_backfilling || route.backlog > 0) && !names.has(nameOf(route)),
+  );
+  if (gone !== undefined)
+    throw new UsageError(`${nameOf(gone)}: the rule was removed or disabled while versions waited`, {
+      kind: 'refused',
+    });
+}
+
+function nameOf({ bucket, remote, destination }: ReplicationRoute): string {
+  return `${bucket} to ${remote}/${destination}`;
+}
+
 function progressOf(routes: readonly ReplicationRoute[]): WorkState {
   const busy = routes.filter((route) => route.is_backfilling || route.backlog > route.failed);
   const left = busy.reduce((sum, { backlog }) => sum + backlog, 0);
   const errors = busy.flatMap((route) => route.last_error ?? []);
-  return { isDone: busy.length === 0, text: [`${counted(left, 'version')} left`, ...errors].join('; ') };
+  return {
+    stage: busy.length === 0 ? 'done' : 'running',
+    text: [`${counted(left, 'version')} left`, ...errors].join('; '),
+  };
 }
 
 function statusLines(routes: readonly ReplicationRoute[]): string[] {
@@ -94,5 +118,5 @@ function remarksOn(route: ReplicationRoute): string[] {
     ...route.failures.map(
       ({ key, version_id: versionId, error }) => `${key} (${versionId}) failed: ${error}`,
     ),
-  ].map((remark) => `${route.bucket} to ${route.remote}/${route.destination}: ${remark}`);
+  ].map((remark) => `${nameOf(route)}: ${remark}`);
 }

@@ -51,7 +51,10 @@ export async function recallTier(call: Call): Promise<number> {
     read: async () => {
       const { state, versions = 0, bytes = 0, last_error: error = null } = (await find()) ?? {};
       const left = `${counted(versions, 'version')} with ${readableBytes(bytes)} left`;
-      return { isDone: state !== 'recalling', text: error === null ? left : `${left}; ${error}` };
+      return {
+        stage: state === 'recalling' ? 'running' : 'done',
+        text: error === null ? left : `${left}; ${error}`,
+      };
     },
   });
   if (interrupted !== undefined) return interrupted;
