@@ -282,6 +282,7 @@ export class DialedPeer implements Peer {
     const { driver, upgradeMs, logger } = this.#options;
     const better = selectDriver(driver).better?.(connection.via);
     if (better === undefined) return;
+    let failures = 0;
     this.#upgrade = new Upgrade({
       backoff: { firstMs: upgradeMs ?? firstUpgradeMs, maxMs: lastUpgradeMs },
       // If the preferred driver fails again and again, return to it later each time.
@@ -293,9 +294,10 @@ export class DialedPeer implements Peer {
         });
       },
       failed: (error) => {
-        logger?.info(
+        failures += 1;
+        logger?.[failures === 1 ? 'warn' : 'info'](
           { peer: this.id, via: connection.via, error: messageOf(error) },
-          'no better driver is available yet',
+          'the preferred protocol does not reach the peer; open its port for both UDP and TCP',
         );
       },
     });

@@ -98,13 +98,24 @@ describe('auto', () => {
     expect(peers.map((peer) => peer.via)).toEqual(['http3', 'http3', 'http2']);
   });
 
-  it('falls back to HTTP/2 with a warning where nobody answers on UDP', async () => {
+  it('falls back to HTTP/2 where nobody answers on UDP, without a warning at first', async () => {
     const server = await rig.serve({ echo }, { driver: http2Driver });
     const logger = new RecordingLogger();
     const peer = rig.dial(server.port, { logger });
     await peer.call('echo', {}, { deadlineMs: 60_000 });
     expect(peer.via).toBe('http2');
-    expect(logger.warnings).toEqual(['HTTP/3 failed, connected over HTTP/2']);
+    expect(logger.warnings).toEqual([]);
+  });
+
+  it('warns once if the preferred protocol goes on failing', async () => {
+    const server = await rig.serve({ echo });
+    const logger = new RecordingLogger();
+    const connect = vi.fn(() => Promise.reject(new Error('blocked')));
+    rig.dial(server.port, { logger, driver: fallsBack({ ...http3Driver, connect }), upgradeMs: 10 });
+    await expect.poll(() => connect.mock.calls.length).toBeGreaterThan(2);
+    expect(logger.warnings).toEqual([
+      'the preferred protocol does not reach the peer; open its port for both UDP and TCP',
+    ]);
   });
 
   /** Returns a driver that falls back at first, like in a network that allows UDP only later. */

@@ -72,7 +72,8 @@ async function connectEither(
     if (!isFirst) {
       const reason = early?.message ?? `no answer in ${headStartMs} ms`;
       const { host, port } = options;
-      options.logger?.warn(
+      // A peer that is just starting, or busy, causes this too. A warning follows if a later attempt fails as well.
+      options.logger?.info(
         { host, port, reason },
         `${titleOf(preferred)} failed, connected over ${titleOf(other)}`,
       );

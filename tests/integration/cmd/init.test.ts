@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
+import { logLines } from '../../harness/log_lines.ts';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { loadConfig } from '../../../server/config/load.ts';
@@ -170,6 +171,27 @@ describe('a first start in an empty folder', { timeout: 400_000 }, () => {
         expect(await s3d(...command.split(' ')), command).toMatchObject({ code: 0, stderr: '' });
     },
   );
+
+  test.each([
+    ['the filesystem', []],
+    ['four disks', ['-disks', 'a,b,c,d']],
+  ])('a healthy start on %s, with threads, logs no warning', async (_, flags) => {
+    await Promise.all(['a', 'b', 'c', 'd'].map((name) => mkdir(join(folder, name))));
+    await s3d('init', ...flags, '-port', String(await freePortBlock()));
+    const file = join(folder, 'config/server.toml');
+    await writeFile(file, `gateways = 2\n${await readFile(file, 'utf8')}`);
+    for (const name of ['first start', 'restart']) {
+      const logFile = join(parent, name);
+      const server = await ServerProcess.start({ name, args: [], cwd: folder, logFile });
+      servers.push(server);
+      await expect.poll(() => s3d('admin', 'health'), { timeout: 120_000 }).toMatchObject({ code: 0 });
+      expect(
+        (await logLines(logFile)).filter(({ level }) => level !== 'info'),
+        name,
+      ).toEqual([]);
+      await server.kill('SIGTERM');
+    }
+  });
 
   test('s3d alone starts what init has made, and s3d admin finds it', async () => {
     await s3d('init', '-port', String(await freePortBlock()));
