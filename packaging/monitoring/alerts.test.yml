@@ -365,3 +365,102 @@ tests:
           eval_time: 2m,
           exp_samples: [{ labels: '{alertname="S3dAccessLogsDropped"}', value: 1 }],
         }
+
+  - name: a metric stays unknown
+    interval: 1m
+    input_series:
+      - series: 's3d_scrape_failures_total{job="s3d", instance="a", metric="s3d_repair_objects"}'
+        values: 0+4x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: [{ labels: '{alertname="S3dMetricsUnknown"}', value: 1 }]
+
+  - name: a metric is unknown once
+    interval: 1m
+    input_series:
+      - series: 's3d_scrape_failures_total{job="s3d", instance="a", metric="s3d_repair_objects"}'
+        values: 0 1+0x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: []
+
+  - name: a store has no targets any more
+    interval: 1m
+    input_series:
+      - series: 'up{job="s3d", instance="a"}'
+        values: 1 stale
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{ labels: '{alertname="S3dStoreMissing"}', value: 1 }]
+
+  - name: the protection stays unverified
+    interval: 1m
+    input_series:
+      - series: 's3d_protection_verified{job="s3d", instance="a"}'
+        values: 0+0x60
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 59m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 60m
+        exp_samples: [{ labels: '{alertname="S3dProtectionUnknown"}', value: 1 }]
+
+  - name: a gap in s3d_audit_halted does not delay its alert
+    interval: 1m
+    input_series:
+      - series: 's3d_audit_halted{job="s3d", instance="a"}'
+        values: 1+0x29 stale 1+0x60
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 60m
+        exp_samples: [{ labels: '{alertname="S3dAuditHalted"}', value: 1 }]
+
+  - name: a gap in s3d_crowded_objects does not delay its alert
+    interval: 1m
+    input_series:
+      - series: 's3d_crowded_objects{job="s3d", instance="a"}'
+        values: 1+0x29 stale 1+0x60
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 60m
+        exp_samples: [{ labels: '{alertname="S3dObjectsCrowded"}', value: 1 }]
+
+  - name: a gap in s3d_repair_objects does not delay its alert
+    interval: 1m
+    input_series:
+      - series: 's3d_repair_objects{job="s3d", instance="a"}'
+        values: 1+0x29 stale 1+0x60
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 60m
+        exp_samples: [{ labels: '{alertname="S3dRepairStuck"}', value: 1 }]
+
+  - name: a gap in s3d_lifecycle_pending_buckets does not delay its alert
+    interval: 1m
+    input_series:
+      - series: 's3d_lifecycle_pending_buckets{job="s3d", instance="a"}'
+        values: 1+0x29 stale 1+0x1440
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1440m
+        exp_samples: [{ labels: '{alertname="S3dLifecycleBehind"}', value: 1 }]
+
+  - name: a gap in s3d_job_overrun_ratio does not delay its alert
+    interval: 1m
+    input_series:
+      - series: 's3d_job_overrun_ratio{job="s3d", instance="a"}'
+        values: 2+0x29 stale 2+0x60
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 60m
+        exp_samples: [{ labels: '{alertname="S3dJobLate"}', value: 1 }]

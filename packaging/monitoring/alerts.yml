@@ -1,11 +1,14 @@
 # Alerts for s3d; docs/operate/monitor.md lists them. Each store is one job, whose name begins with "s3d".
 # Test changes with: promtool test rules alerts.test.yml
+# An unknown value is absent. Rules that wait an hour or more then take the last one, so that a gap doesn't restart their time.
 groups:
   - name: s3d
     rules:
       # Each gateway reports the same repair queue.
       - record: job:s3d_repair_objects:max
-        expr: max by (job) (sum by (job, instance) (s3d_repair_objects))
+        expr: >-
+          max by (job) (sum by (job, instance) (s3d_repair_objects))
+          or max by (job) (sum by (job, instance) (last_over_time(s3d_repair_objects[10m])))
 
       - alert: S3dProcessDown
         expr: up{job=~"s3d.*"} == 0
@@ -16,6 +19,33 @@ groups:
           action: >-
             Start the process, and read its log. If it runs, the targets page of Prometheus has the reason, such as a wrong
             token or certificate.
+
+      - alert: S3dStoreMissing
+        # With service discovery, a process that is gone leaves no target that could be down.
+        expr: count by (job) (last_over_time(up{job=~"s3d.*"}[1d])) unless count by (job) (up)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus has no target of {{ $labels.job }} any more, so no other alert can fire.
+          action: Start the store, or repair the service discovery. If the store was removed, the alert ends after a day.
+
+      - alert: S3dMetricsUnknown
+        expr: sum by (job, instance) (increase(s3d_scrape_failures_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot read some of its metrics, so their alerts cannot fire.'
+          action: >-
+            s3d_scrape_failures_total names them. Run "s3d admin health", and look for a slow database, a disk that hangs,
+            or a lack of CPU time.
+
+      - alert: S3dProtectionUnknown
+        expr: min by (job) (s3d_protection_verified) == 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: More objects may lack shards than the metrics show.
+          action: Stop no node and remove no disk. "s3d admin heal status" says which check has not finished.
 
       - alert: S3dNodeDown
         # A node's own gateway always reaches it, so half of the gateways decide.
@@ -68,7 +98,9 @@ groups:
           action: Stop no shard node. Start those that "s3d admin node status" shows as down, and keep their disks.
 
       - alert: S3dObjectsCrowded
-        expr: max by (job) (s3d_crowded_objects) > 0
+        expr: >-
+          (max by (job) (s3d_crowded_objects)
+          or max by (job) (last_over_time(s3d_crowded_objects[10m]))) > 0
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -151,7 +183,9 @@ groups:
           action: Open its port for both UDP and TCP between all hosts, or choose one protocol with [transport] driver.
 
       - alert: S3dAuditHalted
-        expr: max by (job) (s3d_audit_halted) == 1
+        expr: >-
+          (max by (job) (s3d_audit_halted)
+          or max by (job) (last_over_time(s3d_audit_halted[10m]))) == 1
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -161,7 +195,9 @@ groups:
             audit approve".
 
       - alert: S3dLifecycleBehind
-        expr: max by (job) (s3d_lifecycle_pending_buckets) > 0
+        expr: >-
+          (max by (job) (s3d_lifecycle_pending_buckets)
+          or max by (job) (last_over_time(s3d_lifecycle_pending_buckets[10m]))) > 0
         for: 1d
         labels: { severity: warning }
         annotations:
@@ -185,7 +221,9 @@ groups:
           action: Remove the cause that "s3d admin replication status" names, then run "s3d admin replication retry BUCKET".
 
       - alert: S3dJobLate
-        expr: max by (job, name, node) (s3d_job_overrun_ratio) > 1
+        expr: >-
+          (max by (job, name, node) (s3d_job_overrun_ratio)
+          or max by (job, name, node) (last_over_time(s3d_job_overrun_ratio[10m]))) > 1
         for: 1h
         labels: { severity: warning }
         annotations:

@@ -42,7 +42,7 @@ export interface ClusterSources {
 /** Registers metrics about the cluster as this process sees it. They are read when Prometheus requests them. */
 export function clusterMetrics(registry: Registry, { view, skewsMs }: ClusterSources): void {
   const nodes = sharedReading(() => view.nodes());
-  nodeMetrics(registry, async (samples) => ((await nodes()) ?? []).flatMap(samples));
+  nodeMetrics(registry, async (samples) => (await nodes())?.flatMap(samples));
   failedDiskMetrics(
     registry,
     sharedReading(async () => view.failedDisks?.() ?? []),
@@ -61,11 +61,11 @@ export function clusterMetrics(registry: Registry, { view, skewsMs }: ClusterSou
   });
 }
 
-const upOfState = { up: 1, suspect: 0.5, down: 0, removed: undefined };
+const upOfState = { up: 1, suspect: 0.5, down: 0, removed: null };
 
 function nodeMetrics(
   registry: Registry,
-  each: (samples: (node: NodeView) => Sample[]) => Promise<Sample[]>,
+  each: (samples: (node: NodeView) => Sample[]) => Promise<Sample[] | undefined>,
 ): void {
   readGauge(registry, {
     name: 's3d_node_up',
@@ -79,15 +79,15 @@ function nodeMetrics(
     labelNames: ['node', 'kind'],
     read: () =>
       each(({ id, usedBytes, freeBytes }) => [
-        [{ node: id, kind: 'used' }, usedBytes],
-        [{ node: id, kind: 'free' }, freeBytes],
+        [{ node: id, kind: 'used' }, usedBytes ?? null],
+        [{ node: id, kind: 'free' }, freeBytes ?? null],
       ]),
   });
   readGauge(registry, {
     name: 's3d_node_shards',
     help: 'Shards on a shard node',
     labelNames: ['node', 'membership'],
-    read: () => each(({ id, membership, shards }) => [[{ node: id, membership }, shards]]),
+    read: () => each(({ id, membership, shards }) => [[{ node: id, membership }, shards ?? null]]),
   });
 }
 
@@ -102,7 +102,7 @@ function failedDiskMetrics(
     read: async () => {
       const disks = await failedDisks();
       if (disks?.length === 0) return [[{}, 0]];
-      return (disks ?? []).map(({ role, id, host, path, state }) => [
+      return disks?.map(({ role, id, host, path, state }) => [
         { disk: `${role}-${id}`, host, path, state },
         1,
       ]);
@@ -117,7 +117,7 @@ function repairMetrics(registry: Registry, repair: () => Promise<RepairView | un
     labelNames: ['spare'],
     read: async () => {
       const bySpare = (await repair())?.bySpare;
-      if (bySpare === undefined) return [];
+      if (bySpare === undefined) return undefined;
       // An empty queue shows as 0, which differs from an unknown one.
       return (bySpare.length === 0 ? [0] : bySpare).map((objects, spare) => [{ spare }, objects]);
     },
@@ -151,7 +151,7 @@ function protectionMetrics(registry: Registry, protection: () => Promise<Protect
     labelNames: ['kind', 'operation'],
     read: async () => {
       const view = await protection();
-      if (view === undefined) return [];
+      if (view === undefined) return undefined;
       return Object.entries({ read: view.reads, write: view.writes }).flatMap(([operation, figures]) =>
         Object.entries<number>({ ...figures }).map(([kind, figure]): Sample => [{ kind, operation }, figure]),
       );
@@ -191,7 +191,7 @@ function gaugeOf<T>(
       help,
       read: async () => {
         const view = await reading();
-        return view === undefined ? [] : [[{}, figure(view)]];
+        return view === undefined ? undefined : [[{}, figure(view)]];
       },
     });
 }

@@ -43,7 +43,7 @@ function usageMetrics(registry: Registry, usages: ReadUsages): void {
       name: `s3d_bucket_${field}`,
       help,
       labelNames: ['bucket'],
-      read: async () => ((await known()) ?? []).map((usage) => [{ bucket: usage.bucket }, usage[field]]),
+      read: async () => (await known())?.map((usage) => [{ bucket: usage.bucket }, usage[field]]),
     });
   gauge('versions', 'Objects that a bucket holds, each of its versions counted');
   gauge('bytes', 'Bytes of all objects and versions that a bucket holds');

@@ -61,7 +61,7 @@ export function replicationMetrics(
       help,
       labelNames: ['bucket', 'remote', 'destination'],
       read: async () =>
-        ((await routes()) ?? []).map((route) => {
+        (await routes())?.map((route) => {
           const { bucket, remote, destination } = route;
           return [{ bucket, remote, destination }, value(route)];
         }),

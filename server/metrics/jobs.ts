@@ -29,9 +29,9 @@ export function jobMetrics(
     help,
     labelNames: ['name', 'node', ...(more === undefined ? [] : [more])],
     read: async () =>
-      ((await jobs()) ?? []).map((job) => [
+      (await jobs())?.map((job) => [
         { ...labelsOf(job), ...(more === undefined ? {} : { [more]: job[more] }) },
-        value(job),
+        value(job) ?? null,
       ]),
   });
   const gauges = [

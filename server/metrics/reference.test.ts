@@ -56,7 +56,7 @@ const introduction = `# Metrics
 
 This page is generated from the metrics that s3d registers. [Monitoring](../operate/monitor.md) says how to collect them.
 
-- A metric whose value is unknown is absent, such as the repair queue while the database is down.
+- A metric whose value is unknown is absent, such as the repair queue while the database is down. \`s3d_scrape_failures_total\` counts that.
 - A metric whose meaning says "Deprecated" keeps its name and type. \`/metrics?deprecated=false\` leaves it out.
 - The label \`disk\` is \`node-N\` or \`db-N\`; on the filesystem backend \`content\`, \`metadata\`, or \`bucket-NAME\` for a served directory.
 `;

@@ -13,12 +13,16 @@ test('a metric that fails or hangs is left out and counted, and is not read agai
   const hang = vi.fn(() => new Promise<never>(() => undefined));
   readGauge(registry, { name: 'hangs', help: 'h', read: hang });
   readGauge(registry, { name: 'fails', help: 'h', read: () => Promise.reject(new Error('no disk')) });
-  readGauge(registry, { name: 'unknown', help: 'h', read: () => [[{}, undefined]] });
+  readGauge(registry, { name: 'none', help: 'h', read: () => [[{}, null]] });
   readGauge(registry, { name: 'works', help: 'h', read: () => [[{}, 7]] });
   const first = registry.metrics();
   expect(registry.metrics()).toBe(first);
   await vi.advanceTimersByTimeAsync(4000);
-  expect(seriesOf(await first)).toEqual({ works: 7 });
+  expect(seriesOf(await first)).toEqual({
+    works: 7,
+    's3d_scrape_failures_total{metric="fails"}': 1,
+    's3d_scrape_failures_total{metric="hangs"}': 1,
+  });
   expect(seriesOf(await registry.metrics())).toEqual({
     works: 7,
     's3d_scrape_failures_total{metric="fails"}': 2,

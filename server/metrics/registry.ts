@@ -1,6 +1,7 @@
 import { AggregatorRegistry, collectDefaultMetrics, Counter, Registry } from 'prom-client';
 import { deprecatedFor } from '../../base/deprecated_metrics.ts';
 import { neverMs, replaceEventLoopMetrics } from './event_loop.ts';
+import { failuresName } from './instruments.ts';
 import { sharedReading } from './reading.ts';
 import { threadCpuMetric } from './thread_cpu.ts';
 
@@ -8,9 +9,11 @@ import { threadCpuMetric } from './thread_cpu.ts';
 export interface Family {
   readonly name: string;
   readonly help: string;
+  readonly type: unknown;
   readonly values: readonly unknown[];
 }
 
+const ofThreads = { metric: 'threads' };
 const prefix = 's3d_';
 /** Time after which a scrape leaves out a metric. It is longer than the limits of the metrics' own readings. */
 const collectMs = 4000;
@@ -23,16 +26,25 @@ export class ProcessRegistry extends Registry {
   readonly #threads: (() => Promise<readonly Family[]>)[] = [];
   readonly #readings = new WeakMap<object, () => Promise<Family | undefined>>();
   readonly #failures = new Counter({
-    name: 's3d_scrape_failures_total',
-    help: 'Times that a metric was left out of a scrape, because reading it failed or took too long',
+    name: failuresName,
+    help: 'Times that a metric was left out of a scrape, because reading it failed or took too long; "threads" stands for the gauges of a thread',
     labelNames: ['metric'],
     registers: [this],
   });
   #scrape: Promise<string> | undefined;
 
-  /** Adds the metrics of another thread. Series with the same name and labels are summed. */
-  addThread(read: () => Promise<readonly Family[]>): void {
-    this.#threads.push(read);
+  /**
+   * Adds the metrics of another thread. Series with the same name and labels are summed.
+   * @param read resolves with undefined if the thread doesn't answer. Its last counters then stay, so that no sum falls.
+   */
+  addThread(read: () => Promise<readonly Family[] | undefined>): void {
+    let latest: readonly Family[] = [];
+    this.#threads.push(async () => {
+      const families = await read();
+      if (families === undefined) this.#failures.inc(ofThreads);
+      latest = families ?? latest.filter(({ type }) => type !== 'gauge');
+      return latest;
+    });
   }
 
   /** Returns all metrics in Prometheus's text format. Scrapes that overlap share one collection. */
@@ -50,9 +62,11 @@ export class ProcessRegistry extends Registry {
 
   async #render(): Promise<string> {
     const threads = await Promise.all([
-      this.families().then(withStandardNames),
+      this.families((name) => name !== failuresName).then(withStandardNames),
       ...this.#threads.map((read) => read()),
     ]);
+    // Read last, the counter includes the failures of this scrape.
+    threads.push([await this.#failures.get()]);
     const summed = threads.map((families) => families.map((family) => ({ ...family, aggregator: 'sum' })));
     return AggregatorRegistry.aggregate(summed).metrics();
   }
@@ -73,6 +87,9 @@ export class ProcessRegistry extends Registry {
 export function createRegistry(): ProcessRegistry {
   const registry = new ProcessRegistry();
   collectDefaultMetrics({ register: registry, prefix, eventLoopMonitoringPrecision: neverMs });
+  const failures = registry.getSingleMetric(failuresName);
+  // The series of an alert exists from the start.
+  if (failures instanceof Counter) failures.inc(ofThreads, 0);
   countCpuOfStart(registry);
   replaceEventLoopMetrics(registry, prefix);
   threadCpuMetric(registry);

@@ -5,7 +5,6 @@ import { withTimeout } from '../../../base/waiting.ts';
 import type { Settings } from '../../config/settings.ts';
 import { UsageError } from '../../errors.ts';
 import { sharedReading } from '../../metrics/reading.ts';
-import type { Family } from '../../metrics/registry.ts';
 import type { ThreadContext } from '../thread_context.ts';
 import type { MainOffer, ThreadOffer, ThreadStart } from './offers.ts';
 import { systemClock } from '../../../base/clock.ts';
@@ -67,7 +66,7 @@ export class Thread<Offer extends Functions<Offer>> {
     this.#calls = new Calls(port1, { offer: { ...common, ...offer }, errors: [UsageError] });
     this.#calls.tell('useSettings', context.settings.current, context.settings.ignored);
     this.#watch(fatal);
-    meters?.registry.addThread(this.#metrics());
+    meters?.registry.addThread(sharedReading(() => this.#calls.call('metrics'), { waitMs: metricsMs }));
     context.onReload(`thread ${name}`, async () => this.#calls.tell('reload'));
   }
 
@@ -115,15 +114,6 @@ export class Thread<Offer extends Functions<Offer>> {
       if (this.#stopping === undefined)
         fatal(new ThreadError(`the thread ${this.#name} ended with code ${code}`));
     });
-  }
-
-  /** If the thread is too busy to answer, its last answer counts, so that the sums of counters don't fall. */
-  #metrics(): () => Promise<readonly Family[]> {
-    let latest: readonly Family[] = [];
-    const ask = sharedReading(async () => (latest = await this.#calls.call('metrics')), {
-      waitMs: metricsMs,
-    });
-    return () => ask().then(() => latest);
   }
 }
 

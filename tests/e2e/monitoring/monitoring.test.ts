@@ -221,6 +221,14 @@ test('each kind of store counts its requests, refusals and backlogs', async () =
   expect(await scrape(main, main.databases[0])).toMatchObject({ 's3d_db_voters{db="1"}': 3 });
 });
 
+test('a healthy store knows all its metrics', async () => {
+  for (const store of stores) {
+    const failures = async () =>
+      Object.entries(await scrape(store)).filter(([name]) => name.startsWith('s3d_scrape_failures_total'));
+    await succeed(async () => expect(await failures()).toEqual(await failures()));
+  }
+});
+
 test('Prometheus reaches every process, and every query of the dashboard returns series', async () => {
   await expect
     .poll(async () => (await prometheus.query('max_over_time(up[1h]) == 1')).length, patience)
