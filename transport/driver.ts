@@ -35,6 +35,8 @@ export interface Driver {
    * method.
    */
   other?(via: string): Driver | undefined;
+  /** Returns whether the server at this address is a part of this process. */
+  isOwn?(address: Pick<DriverConnectOptions, 'host' | 'port'>): boolean;
 }
 
 /** Certificate and key of a server, and the CA of the cluster's certificates, in PEM format. */

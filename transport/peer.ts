@@ -196,10 +196,19 @@ export class DialedPeer implements Peer {
           ? error
           : new TransportError('unreachable', String(error), { cause: error });
       if (this.#failures === 0) {
-        options.logger?.warn({ peer: this.id, code: failure.code, error: failure.message }, 'cannot connect');
+        options.logger?.[this.#levelOf(failure)](
+          { peer: this.id, code: failure.code, error: failure.message },
+          'cannot connect',
+        );
       }
       this.#retry(failure);
     }
+  }
+
+  /** The parts of one process start and stop one after another, and one that fails reports that itself. */
+  #levelOf({ code }: TransportError): 'info' | 'warn' {
+    const isOwn = selectDriver(this.#options.driver).isOwn?.(this.#options) === true;
+    return isOwn && code === 'unreachable' ? 'info' : 'warn';
   }
 
   #open(driver: Driver): Promise<PeerConnection> {
@@ -333,7 +342,10 @@ export class DialedPeer implements Peer {
     this.#connection = undefined;
     void this.#upgrade?.stop();
     this.#attempt = new Attempt();
-    this.#options.logger?.warn({ peer: this.id, error: error.message }, 'the connection was lost');
+    this.#options.logger?.[this.#levelOf(error)](
+      { peer: this.id, error: error.message },
+      'the connection was lost',
+    );
     this.#become('down');
     this.#later(0);
   }

@@ -16,7 +16,7 @@ export function jobMetrics(
   readGauge(registry, {
     name: 's3d_job_admitted_ratio',
     help: 'Share of the time in which background jobs may work beside clients; repair gets at least 0.3',
-    read: () => [[{}, admission?.share]],
+    read: () => [[{}, admission?.share ?? null]],
   });
   const jobs = sharedReading(list, { waitMs });
   const metric = (

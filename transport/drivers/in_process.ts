@@ -73,6 +73,10 @@ export function withinProcess(network: Driver, servers: OwnServers): Driver {
       if (state === states.listening) return connectTo(server);
       throw new TransportError('unreachable', `${formatAddress(options)} of this process is not in service`);
     },
+    isOwn: (address) => {
+      const server = servers.get(formatAddress(address));
+      return server !== undefined && Atomics.load(server.state, 0) !== states.elsewhere;
+    },
     better: (used) => (used === via ? undefined : network.better?.(used)),
     other: (used) => (used === via ? undefined : network.other?.(used)),
   };
