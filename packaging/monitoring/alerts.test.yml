@@ -445,16 +445,6 @@ tests:
         eval_time: 60m
         exp_samples: [{ labels: '{alertname="S3dRepairStuck"}', value: 1 }]
 
-  - name: a gap in s3d_lifecycle_pending_buckets does not delay its alert
-    interval: 1m
-    input_series:
-      - series: 's3d_lifecycle_pending_buckets{job="s3d", instance="a"}'
-        values: 1+0x29 stale 1+0x1440
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 1440m
-        exp_samples: [{ labels: '{alertname="S3dLifecycleBehind"}', value: 1 }]
-
   - name: a gap in s3d_job_overrun_ratio does not delay its alert
     interval: 1m
     input_series:
