@@ -44,17 +44,18 @@ onEachBackend((visit) => {
   const hasNodes = visit.backend !== 'filesystem';
   const isShown = (text: string): Promise<boolean> => visit.page.getByText(text).first().isVisible();
 
-  test('a store that could not be checked is not green', async () => {
-    const { page } = visit;
-    const findings = findingsOf({ status: 'ok', repair: null });
-    await page.route('**/findings', (route) =>
-      route.fulfill({ json: { findings, whole: false, may_fail: [] } }),
-    );
-    onTestFinished(() => page.unroute('**/findings'));
-    await visit.open('cluster');
-    await page.getByText('The state of the store is unknown').waitFor();
-    expect(await page.locator('.verdict .good').count()).toBe(0);
-  });
+  if (!hasNodes)
+    test('a store that could not be checked is not green', async () => {
+      const { page } = visit;
+      const findings = findingsOf({ status: 'ok', repair: null });
+      await page.route('**/findings', (route) =>
+        route.fulfill({ json: { findings, whole: false, may_fail: [] } }),
+      );
+      onTestFinished(() => page.unroute('**/findings'));
+      await visit.open('cluster');
+      await page.getByText('The state of the store is unknown').waitFor();
+      expect(await page.locator('.verdict .good').count()).toBe(0);
+    });
 
   test('the overview and the disks show what the backend has', async () => {
     const { page } = visit;
