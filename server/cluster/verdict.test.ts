@@ -9,6 +9,7 @@ import { repairOperation } from '../../backend/distributed/repair/repair_rows.ts
 import { scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
 import { encodeContent } from '../../backend/engine/rows/rows.ts';
+import { deletedKey } from '../../backend/engine/rows/row_keys.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { nodeReasons } from '../../cmd/commands/nodes/ok_to_stop.ts';
@@ -258,4 +259,12 @@ test.each([
   const { nodes, view } = storeOf(hosts);
   for (const id of down) nodes[id]!.current = 'down';
   expect((await describeFindings(view)).summary).toBe(summary);
+});
+
+test('deleted objects do not count for a failed disk', async () => {
+  const { state, nodes, view, fill } = storeOf();
+  await fill(5);
+  await state.set('objects', deletedKey(createHash('sha256').update('0').digest()), Uint8Array.of(1));
+  nodes[1]!.current = 'down';
+  expect((await view.repair()).objects).toBe(4);
 });
