@@ -25,7 +25,7 @@ INSTALLED := node_modules/.package-lock.json
 .DEFAULT_GOAL := help
 .PHONY: help run cluster test integration check check-wasm check-source clients e2e e2e-large build clean conformance docs-check stores sim sim-many kill-node
 .PHONY: sim-driver sim-scale sim-stored sim-mutants crash-mutants crash-points campaign campaign-db campaign-cluster
-.PHONY: bench bench-content bench-faults bench-garbage bench-idle bench-keys bench-memory bench-migrate bench-million bench-peers bench-policy
+.PHONY: bench bench-cgroups bench-content bench-faults bench-garbage bench-idle bench-keys bench-memory bench-migrate bench-million bench-peers bench-policy
 .PHONY: bench-replication bench-s3db bench-scale bench-soak bench-sources bench-storage bench-strangers bench-threads
 
 help: ## list the targets
@@ -196,6 +196,9 @@ bench-idle: $(WASM) ## what each process of a cluster costs that nobody uses: CP
 
 bench-soak: $(WASM) ## memory of one process under a steady mixed load: MINUTES=30, and SLOW=1024 for slow clients beside it
 	node tests/bench/soak.ts --minutes $(MINUTES) --slow $(SLOW)
+
+bench-cgroups: $(WASM) ## in cgroups of 512 MiB and 1 GiB: CPU time of a request, and 64 transfers beside a rebuild; needs root
+	node tests/bench/cgroups.ts
 
 bench-memory: $(WASM) ## peak memory of each process while 1 GiB and 5 GiB objects go in and out
 	node tests/bench/memory.ts
