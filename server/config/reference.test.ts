@@ -40,7 +40,7 @@ const tableNotes: Readonly<Record<string, string>> = {
   storage_classes:
     'Storage classes with an erasure code of their own. STANDARD uses `[rs]`. So do STANDARD_IA, ONEZONE_IA, INTELLIGENT_TIERING, REDUCED_REDUNDANCY and GLACIER_IR, unless they are listed. The filesystem backend only keeps the name.',
   objects:
-    '`s3d init` writes `inline = "4KiB"` for [small objects](../concepts.md#small-objects). A Content-Type is guessed from the first 4 KiB or the extension; otherwise it is `binary/octet-stream`. Uploads, parts and copies above `max_object_size` get EntityTooLarge, and a multipart upload gets it at its completion.\n\nA stripe has K blocks, each rounded down to 4 KiB and at most 2 MiB. Automatic blocks have 256 KiB, or 512 KiB in large objects. Smaller stripes take less memory per request and more CPU time. The filesystem backend has no stripes.',
+    '`s3d init` writes `inline = "4KiB"` for [small objects](../concepts.md#small-objects). A Content-Type is guessed from the first 4 KiB or the extension; otherwise it is `binary/octet-stream`. Uploads, parts and copies above `max_object_size` get EntityTooLarge, and a multipart upload gets it at its completion.\n\nA stripe has K blocks, each rounded down to 4 KiB and at most 2 MiB. Automatic blocks have 256 KiB, or 512 KiB in large objects if the memory budget is above 1 GiB. Smaller stripes take less memory per request and more CPU time. The filesystem backend has no stripes.',
   metadata:
     'With [PostgreSQL](../deploy/postgres.md), the config has no `[[db]]`. `path` holds `state/` and `users/` of the filesystem backend, and the directories of `[[db]]`; for an existing store, stop s3d and move these first. Each database has both caches, and neither can be stale.',
   admin:
