@@ -35,7 +35,8 @@ it.each([
   ['a served directory', store({ buckets: [{ name: 'b', pathname: 'p' }] }), {}, [1, 0]],
   ['four processes on the host', store({}, { own: 1 }), {}, [3, 1]],
   ['a hundred hosts', store({}, { hosts: 100 }), {}, [8, 4]],
-  ['an explicit number', store({ gateways: 4, memory: '512MiB' }), { cores: 2 }, [4, 4]],
+  ['an explicit number', store({ gateways: 4, memory: '2GiB' }), { cores: 2 }, [4, 4]],
+  ['an explicit number in a small cgroup', store({ gateways: 4 }), { limitBytes: gib }, [4, 0]],
 ])('plans the threads for %s', (_, { config, roles }, differences, [gateways, diskThreads]) => {
   expect(threadPlan(config, roles, { ...machine, ...differences })).toEqual({ gateways, diskThreads });
 });

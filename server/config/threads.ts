@@ -7,6 +7,8 @@ const mib = 1024 * 1024;
 const threadBytes = { main: 224 * mib, gateway: 130 * mib, storage: 80 * mib };
 /** Share of the memory budget that the default threads may take. */
 const threadShare = 0.5;
+/** Share of the budget above which the threads of `gateways` leave disks and replicas on the main thread. */
+const storageThreadsShare = 0.75;
 /** All gateway threads use the same database thread, and each has its own connections to all other processes. */
 const maxDefaultGateways = 16;
 /** Connections that a cluster's default threads may open to one shard node, which accepts about 1,300. */
@@ -18,7 +20,10 @@ const postgresShare = 0.75;
 export interface ThreadPlan {
   /** Most threads that serve S3. With 1, the main thread is the only one. */
   readonly gateways: number;
-  /** Threads among which the shard nodes are divided. Without `gateways`, the main thread has their work and memory. */
+  /**
+   * Threads among which the shard nodes are divided. Without `gateways`, the main thread has their work and memory.
+   * With 0, the replicas get no threads either.
+   */
   readonly diskThreads: number;
 }
 
@@ -27,13 +32,16 @@ export const oneThread: ThreadPlan = { gateways: 1, diskThreads: 0 };
 /** Chooses the threads of a process: by `gateways`, or else the most that load may start, by its cores and its memory budget. */
 export function threadPlan(config: Config, roles: Roles, machine: Machine): ThreadPlan {
   if (!roles.gateway || config.gateways === 1) return oneThread;
-  const fits = (plan: ThreadPlan): boolean =>
-    memoryOfThreads(plan, roles) <= threadShare * memoryBudget(config, roles, machine);
+  const fits = (plan: ThreadPlan, share = threadShare): boolean =>
+    memoryOfThreads(plan, roles) <= share * memoryBudget(config, roles, machine);
   const withDisks = (gateways: number): ThreadPlan => ({
     gateways,
     diskThreads: Math.min(roles.nodes.length, gateways),
   });
-  if (config.gateways !== undefined) return withDisks(config.gateways);
+  if (config.gateways !== undefined) {
+    const plan = withDisks(config.gateways);
+    return fits(plan, storageThreadsShare) ? plan : { ...plan, diskThreads: 0 };
+  }
   const cores = Math.floor(machine.cores / processesOnHost(config, roles));
   const servesDirectory = config.buckets.some(({ pathname }) => pathname !== undefined);
   if (!machine.isLinux || cores <= 2 || servesDirectory) return oneThread;
@@ -58,9 +66,9 @@ export function memoryBudget(config: Config, roles: Roles, machine: Machine): nu
 
 /** Returns the bytes that the threads need under load, without caches and transfers. */
 export function memoryOfThreads({ gateways, diskThreads }: ThreadPlan, roles: Roles): number {
-  if (gateways === 1 && diskThreads === 0) return threadBytes.main;
+  const storageThreads = diskThreads === 0 ? 0 : diskThreads + roles.dbs.length;
   const gatewayBytes = gateways === 1 ? 0 : gateways * threadBytes.gateway;
-  return threadBytes.main + gatewayBytes + (diskThreads + roles.dbs.length) * threadBytes.storage;
+  return threadBytes.main + gatewayBytes + storageThreads * threadBytes.storage;
 }
 
 /** Returns how many threads of each process can serve S3 with PostgreSQL's `max_connections`. 1 is the main thread. */

@@ -62,7 +62,7 @@ export async function startDatabases(
     role: 'db',
     members,
     open: async (ofDisk, db): Promise<OwnReplica> => {
-      if (threads?.areOnDemand === false) return openHostedReplica(ofDisk, { threads, id: db.id });
+      if (threads?.hostStorage === true) return openHostedReplica(ofDisk, { threads, id: db.id });
       // The cluster may have changed while the disk was away.
       const discovery = first.get(db) ?? (await discoverFor(context, db));
       first.delete(db);

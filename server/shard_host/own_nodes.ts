@@ -15,7 +15,7 @@ export function openOwnNodes(context: ProcessContext, disks: OwnDisks): Promise<
     role: 'node',
     members: roles.nodes,
     open: (ofDisk, node) =>
-      threads === undefined || threads.areOnDemand
+      threads?.hostStorage !== true
         ? openLocalNode(ofDisk, node)
         : openHostedNode(ofDisk, { threads, id: node.id }),
   });

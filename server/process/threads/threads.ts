@@ -16,8 +16,10 @@ export class Threads implements SharedByThreads {
   /** Number of gateway threads. It may be lowered until they are started. */
   gateways: number;
   readonly sharers: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  /** Whether the main thread keeps the storage, and serves S3 until the load needs gateway threads. */
+  /** Whether the main thread serves S3 until the load needs gateway threads. */
   readonly areOnDemand: boolean;
+  /** Whether shard nodes and replicas get threads of their own. */
+  readonly hostStorage: boolean;
   readonly mainLoad = new LoadMeter();
   readonly #context: ThreadContext;
   readonly #diskThreads: number;
@@ -33,6 +35,7 @@ export class Threads implements SharedByThreads {
     this.#context = context;
     this.gateways = plan.gateways;
     this.areOnDemand = context.config.gateways === undefined;
+    this.hostStorage = !this.areOnDemand && plan.diskThreads > 0;
     this.sharers[0] = this.areOnDemand ? 1 : plan.gateways;
     this.#diskThreads = plan.diskThreads;
     context.settings.onChange(() => {
