@@ -5,6 +5,7 @@ import { withTimeout } from '../../../base/waiting.ts';
 import type { Settings } from '../../config/settings.ts';
 import { UsageError } from '../../errors.ts';
 import { sharedReading } from '../../metrics/reading.ts';
+import type { Family } from '../../metrics/registry.ts';
 import type { ThreadContext } from '../thread_context.ts';
 import type { MainOffer, ThreadOffer, ThreadStart } from './offers.ts';
 import { systemClock } from '../../../base/clock.ts';
@@ -66,7 +67,10 @@ export class Thread<Offer extends Functions<Offer>> {
     this.#calls = new Calls(port1, { offer: { ...common, ...offer }, errors: [UsageError] });
     this.#calls.tell('useSettings', context.settings.current, context.settings.ignored);
     this.#watch(fatal);
-    meters?.registry.addThread(sharedReading(() => this.#calls.call('metrics'), { waitMs: metricsMs }));
+    // A thread that was given up during its start has no metrics that could be unknown.
+    const metrics = async (): Promise<readonly Family[]> =>
+      this.#calls.isClosed ? [] : this.#calls.call('metrics');
+    meters?.registry.addThread(sharedReading(metrics, { waitMs: metricsMs }));
     context.onReload(`thread ${name}`, async () => this.#calls.tell('reload'));
   }
 
