@@ -73,7 +73,11 @@ try {
   flushes = 0;
   tell();
   if (process.connected) await disconnected;
+} catch (error) {
+  console.error(error);
 } finally {
   cut();
   for (const path of mounted) await run('umount', ['--lazy', path]);
+  // A mount namespace that was made meanwhile keeps copies of the mounts, and an exit would wait for the read of the device.
+  process.kill(process.pid, 'SIGKILL');
 }
