@@ -20,19 +20,24 @@ export const scenarios = { control, 'first-start': firstStart, load, compaction,
 async function control(trial: Trial): Promise<void> {
   const { machine } = trial;
   const ledger = await begin(trial);
-  await machine.powerOff();
-  machine.preloads = ['./no_sync_preload.ts'];
-  await machine.powerOn();
-  await write(ledger, 40);
-  await machine.powerOff();
-  machine.preloads = [];
-  await machine.powerOn();
-  try {
-    await ledger.verify();
-  } catch (error) {
-    if (!(error instanceof LostWriteError)) throw error;
-    trial.report(`loses data without syncs, as it must: ${error.message}`);
-    return;
+  // The kernel writes its cache out by itself from time to time, so one cut may find nothing to lose.
+  for (let cut = 0; cut < 3; cut++) {
+    await machine.powerOff();
+    machine.preloads = ['./no_sync_preload.ts'];
+    await machine.powerOn();
+    await write(ledger, 20);
+    await machine.disks.cut(0);
+    await machine.powerOff();
+    machine.preloads = [];
+    await machine.powerOn();
+    try {
+      await ledger.verify();
+    } catch (error) {
+      if (!(error instanceof LostWriteError)) throw error;
+      trial.report(`loses data without syncs, as it must: ${error.message}`);
+      return;
+    }
+    trial.report('this cut lost nothing');
   }
   throw new Error('a store without syncs has lost nothing');
 }
