@@ -116,6 +116,7 @@ export class Machine {
       command: this.#options.command,
       args: ['-config', this.#configFile],
       logFile: this.logFile,
+      readyMs: 300_000,
       env,
     };
   }

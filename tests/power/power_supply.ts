@@ -61,7 +61,8 @@ serveFiles(device, {
     return isOn;
   },
 }).catch((error: unknown) => {
-  if (!hasCode(error, 'ENODEV', 'ECONNABORTED')) throw error;
+  // The files are unmounted. ENOENT: that happened while a request was being answered.
+  if (!hasCode(error, 'ENODEV', 'ECONNABORTED', 'ENOENT')) throw error;
 });
 try {
   for (const at of images.keys()) {
