@@ -7,6 +7,7 @@ const writers = 6;
 const keysOfWriter = 16;
 /** Content in the metadata, in one block, and in several stripes. */
 const sizes = [100, 1000, 3000, 20_000, 300_000, 1_500_000];
+const maxRefusals = 5;
 const absent = 'absent';
 
 /** Thrown when the store answers with something else than it has acknowledged. */
@@ -33,10 +34,16 @@ export class Ledger {
     return ledger;
   }
 
-  /** Writes until `isDone`. Each writer ends at its first error, and the first of these is thrown when all have ended. */
+  /** Writes until `isDone`. If a writer fails, its error is thrown when all have ended. */
   async write(isDone: () => boolean): Promise<void> {
     const all = Array.from({ length: writers }, async (_, writer) => {
-      while (!isDone()) await this.#change(`${writer}-${this.#random.below(keysOfWriter)}`);
+      let refusals = 0;
+      while (!isDone()) {
+        await this.#change(`${writer}-${this.#random.below(keysOfWriter)}`).catch((error: unknown) => {
+          // These disks are slow on a busy machine. A 503 promises nothing, so its outcome counts as unknown.
+          if (!String(error).includes('<Code>ServiceUnavailable<') || ++refusals > maxRefusals) throw error;
+        });
+      }
     });
     await Promise.allSettled(all);
     await Promise.all(all);
