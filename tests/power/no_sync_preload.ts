@@ -1,5 +1,6 @@
 /** Preloaded module for the control: a real `s3d` process that acknowledges writes without syncing them. */
 import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { LevelStore } from '../../base/level/level_store.ts';
 
 const { open } = fs;
@@ -14,6 +15,7 @@ Object.assign(fs, {
       ...rest,
     ]),
 });
+syncBuiltinESMExports();
 
 const openStore = LevelStore.open.bind(LevelStore);
 LevelStore.open = async (directory, options) => {
