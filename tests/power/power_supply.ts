@@ -3,7 +3,6 @@
  * unmounts them when its parent disconnects or dies. After the cut every access fails, so no process hangs in the kernel.
  */
 import { execFile, execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { openSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -20,7 +19,7 @@ const images = Array.from(
   (_, at) => new CachedImage(join(folder, `images/${at}`)),
 );
 const files = join(folder, 'files');
-const disconnected = once(process, 'disconnect');
+const disconnected = new Promise<void>((resolve) => process.once('disconnect', resolve));
 let flushes = 0;
 let fatalFlush = Infinity;
 let isOn = true;
@@ -75,7 +74,7 @@ try {
   tell();
   if (process.connected) await disconnected;
 } catch (error) {
-  console.error(error);
+  process.stderr.write(`${String(error)}\n`);
 } finally {
   cut();
   for (const path of mounted) await run('umount', ['--lazy', path]);

@@ -38,14 +38,14 @@ const cuts = Number(values.cuts);
 if (!Number.isInteger(cuts) || cuts < 1)
   throw new RangeError(`--cuts: a positive integer expected, got '${values.cuts}'`);
 const seed = readSeed(values.seed);
-console.log(`seed ${seed}, ${values.fs}, ${values.gateways} gateways`);
+process.stdout.write(`seed ${seed}, ${values.fs}, ${values.gateways} gateways\n`);
 // An exit ends the servers, and then the disks unmount themselves.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
 
 for (const [backend, count] of chosen(diskCounts, values.backend)) {
   for (const [name, scenario] of chosen(scenarios, values.only)) {
     if (name === 'repair' && backend === 'filesystem') continue;
-    const report = (line: string): void => console.log(`${backend}, ${name}: ${line}`);
+    const report = (line: string): void => void process.stdout.write(`${backend}, ${name}: ${line}\n`);
     const random = new Random(seed);
     const folder = await mkdtemp(join(tmpdir(), 's3d-power-cuts-'));
     const disks = await VolatileDisks.create({ folder, count, fileSystem: values.fs, random });
