@@ -29,12 +29,15 @@ async function control(trial: Trial): Promise<void> {
     await machine.disks.cut(0);
     await machine.powerOff();
     machine.preloads = [];
-    await machine.powerOn();
     try {
+      await machine.powerOn();
       await ledger.verify();
     } catch (error) {
-      if (!(error instanceof LostWriteError)) throw error;
-      trial.report(`loses data without syncs, as it must: ${error.message}`);
+      // The store may notice the loss by itself, and refuse to go on.
+      const refusal = /^s3d: .*(?:older copy|damaged).*/m.exec(readFileSync(machine.logFile, 'utf8'))?.[0];
+      const loss = error instanceof LostWriteError ? error.message : refusal;
+      if (loss === undefined) throw error;
+      trial.report(`loses data without syncs, as it must: ${loss}`);
       return;
     }
     trial.report('this cut lost nothing');
