@@ -31,7 +31,7 @@ export function clusterWriteProblems(hosts: Hosts, rs: CodeShape): Problem[] {
 }
 
 /** Returns the reasons why a cluster that serves reads can't store an object with this erasure code. */
-export function clusterWriteObstacles({ nodes, databases, setSize }: Hosts, rs: CodeShape): string[] {
+function clusterWriteObstacles({ nodes, databases, setSize }: Hosts, rs: CodeShape): string[] {
   const obstacles: string[] = [];
   const usable = nodes.filter(
     (node) => node.membership === 'active' && node.state !== 'down' && !isFull(node),

@@ -18,6 +18,7 @@ import { binary, ServerProcess } from '../harness/server_process.ts';
 import { startStore } from './background/store.ts';
 import { cpuSeconds } from './process_cpu.ts';
 import { spreadOf } from './spread.ts';
+import { print } from './print.ts';
 
 const { values } = parseArgs({
   options: {
@@ -177,19 +178,17 @@ async function measure(name: string, folder: string): Promise<boolean> {
     const elections = (await store.metric('s3d_db_term')) - term;
     const after = await during(calm());
     const failures = [before, busy, confirming, after].flat().flatMap(({ failure }) => failure ?? []);
-    console.log(
+    print(
       `${name}, ${title}: ${seconds.toFixed(0)} s with ${cores.toFixed(2)} cores, ${busy.length} requests, ${failures.length} failed, ${elections} elections`,
     );
-    for (const failure of failures.slice(0, 3)) console.log(`  ${failure}`);
+    for (const failure of failures.slice(0, 3)) print(`  ${failure}`);
     holds &&= failures.length === 0 && elections === 0;
     for (const method of methods) {
       const of = (samples: Sample[]) =>
         spreadOf(samples.filter((one) => one.method === method).map(({ ms }) => ms));
       const [without, beside] = [of([...before, ...after]), of(busy)];
       const ratio = beside.median / without.median;
-      console.log(
-        `  ${method} ${ratio.toFixed(2)} times: ${beside.text} ms, without the job ${without.text}`,
-      );
+      print(`  ${method} ${ratio.toFixed(2)} times: ${beside.text} ms, without the job ${without.text}`);
       holds &&= ratio <= target;
     }
   }
@@ -200,7 +199,7 @@ for (const name of values.only.split(',')) {
   const folder = await mkdtemp(join(tmpdir(), 's3d-background-'));
   if (await measure(name, folder)) await rm(folder, { recursive: true });
   else {
-    console.log(`${name}: MISSED; the log is in ${folder}/store`);
+    print(`${name}: MISSED; the log is in ${folder}/store`);
     process.exitCode = 1;
   }
 }

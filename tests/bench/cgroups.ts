@@ -4,6 +4,7 @@
  */
 import { compareCpuTime } from './cgroups/cpu_time.ts';
 import { rebuildUnderLoad } from './cgroups/rebuild.ts';
+import { print } from './print.ts';
 
 const cases: Record<string, () => Promise<void>> = {
   'CPU time, filesystem backend': () => compareCpuTime(0),
@@ -17,9 +18,9 @@ const cases: Record<string, () => Promise<void>> = {
 const chosen = process.argv.slice(2);
 for (const [name, run] of Object.entries(cases)) {
   if (chosen.length > 0 && !chosen.some((part) => name.includes(part))) continue;
-  console.log(name);
+  print(name);
   await run().catch((error: unknown) => {
-    console.error(error);
+    print(`  MISSED: ${String(error)}`);
     process.exitCode = 1;
   });
 }

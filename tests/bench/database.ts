@@ -29,6 +29,7 @@ import { measureLimits } from './limits.ts';
 import { LoadGenerator, type Operation } from './load_generator.ts';
 import { measure, median, type Measured } from './measured.ts';
 import { cpuSeconds } from './process_cpu.ts';
+import { print } from './print.ts';
 
 const { values } = parseArgs({
   options: {
@@ -39,7 +40,6 @@ const { values } = parseArgs({
   },
 });
 const seconds = Number(values.seconds);
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 const directory = await mkdtemp(join(tmpdir(), 's3d-bench-db-'));
 

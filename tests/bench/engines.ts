@@ -12,11 +12,11 @@ import { median, type Measured } from './measured.ts';
 import { S3Loads, small } from './peers/loads.ts';
 import { startOnPostgres, startS3d } from './peers/s3d.ts';
 import type { RunningStore } from './peers/store.ts';
+import { print } from './print.ts';
 
 const rounds = 3;
 const target = 0.8;
 const seconds = Number(parseArgs({ options: { seconds: { type: 'string', default: '3' } } }).values.seconds);
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 if (postgresPrograms() === undefined || !(await LoadGenerator.available())) {
   print('objects on PostgreSQL are not measured: that needs PostgreSQL and go (Debian: postgresql, golang)');

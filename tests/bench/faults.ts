@@ -13,12 +13,12 @@ import { s3dOutput } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { testKeys, writeTestConfig } from '../harness/test_config.ts';
 import { drive, type Result, type Target } from './load.ts';
+import { print } from './print.ts';
 
 const objects = Number(process.env['BENCH_OBJECTS'] ?? 400);
 const objectBytes = Number(process.env['BENCH_BYTES'] ?? 1 << 20);
 const durationMs = Number(process.env['BENCH_MS'] ?? 10_000);
 const settleMs = 600_000;
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const fast = await prepare('1000MiB/s');
 await degradedReads(fast);

@@ -8,6 +8,7 @@ import { Cluster } from '../harness/cluster.ts';
 import { writeTestConfig } from '../harness/test_config.ts';
 import { cpuSeconds } from './process_cpu.ts';
 import { processMemory } from './process_memory.ts';
+import { print } from './print.ts';
 
 const target = { cpuPercent: 0.5, residentMiB: 90 };
 const driver = process.env['TRANSPORT'] ?? 'auto';
@@ -16,7 +17,6 @@ const measuredMs = Number(process.env['BENCH_SECONDS'] ?? 60) * 1000;
 const startMs = 70_000;
 const windowMs = 10_000;
 const longestMs = 180_000;
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const config = await writeTestConfig({
   nodes: 5,

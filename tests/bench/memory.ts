@@ -14,10 +14,10 @@ import { testKeys, testRegion, writeTestConfig } from '../harness/test_config.ts
 import { awsSdk } from '../harness/aws_sdk.ts';
 import { sha256OfObject } from '../e2e/clients/objects.ts';
 import { peakMemoryMiB } from './process_memory.ts';
+import { print } from './print.ts';
 
 const GiB = 1 << 30;
 const limitMiB = 400;
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 /**
  * Returns a stream of `sizeBytes` pseudo-random bytes, and their SHA-256 after the stream's end. The same seed gives

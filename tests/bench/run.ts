@@ -11,11 +11,11 @@ import { drive, type Result, type Target } from './load.ts';
 import { peakMemoryMiB } from './process_memory.ts';
 import { type BareFiles, startBareServer } from './bare_process.ts';
 import { measureLimits, type Limits } from './limits.ts';
+import { print } from './print.ts';
 
 const MiB = 1 << 20;
 const durationMs = Number(process.env['BENCH_MS'] ?? 8000);
 const warmUpMs = Number(process.env['BENCH_WARM_UP_MS'] ?? 12_000);
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 interface Row {
   readonly name: string;

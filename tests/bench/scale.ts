@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import type { Figure, JobBenchmark } from './scale/figures.ts';
+import { print } from './print.ts';
 
 const { values } = parseArgs({
   options: {
@@ -23,7 +24,6 @@ const sizes = values.objects.split(',').map(Number);
 const allowedFactor = 2;
 /** The options that bin/s3d gives to Node.js, so that collecting garbage costs what it does in a server. */
 const heapOptions = ['--external-memory-accounted-in-global-limit', '--max-semi-space-size=8'];
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 if (values.child === undefined) await measureAll();
 else await measureOne(values.child);

@@ -13,6 +13,7 @@ import { startS3d } from './peers/s3d.ts';
 import { processMemory } from './process_memory.ts';
 import { SlowClients } from './soak/slow_clients.ts';
 import { spreadOf } from './spread.ts';
+import { print } from './print.ts';
 
 const roundMs = 10_000;
 const periods = 6;
@@ -25,7 +26,6 @@ const round = [
   { ...small, operation: 'head', calls: 500 },
   { ...small, operation: 'list', calls: 5 },
 ] as const;
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const { values } = parseArgs({
   options: { minutes: { type: 'string', default: '10' }, slow: { type: 'string', default: '0' } },

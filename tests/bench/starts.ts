@@ -12,6 +12,7 @@ import { Disk } from '../harness/disks.ts';
 import { fakeCores } from '../harness/fake_cores.ts';
 import { s3dOutput } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
+import { print } from './print.ts';
 
 const idleMs = 35_000;
 const usual = { settings: '', cores: Infinity, limitMib: 400 };
@@ -55,6 +56,6 @@ for (const { name, disks, settings, cores, limitMib } of cases) {
   const [, kib] = /VmRSS:\s+(\d+)/.exec(await readFile(`/proc/${server.pid}/status`, 'utf8')) ?? [];
   const mib = Math.round(Number(kib) / 1024);
   const { code } = await server.kill('SIGTERM');
-  console.log(`${name}: ready after ${seconds} s, ${mib} MiB when idle, exit code ${code ?? 'none'}`);
+  print(`${name}: ready after ${seconds} s, ${mib} MiB when idle, exit code ${code ?? 'none'}`);
   if (!(mib < limitMib) || code !== 0) process.exitCode = 1;
 }

@@ -22,6 +22,7 @@ import { Cluster } from '../harness/cluster.ts';
 import { writeTestConfig } from '../harness/test_config.ts';
 import { awsSdk } from '../harness/aws_sdk.ts';
 import { Draw, knownRequests, strangersRequest, type Listener } from './strangers/requests.ts';
+import { print } from './print.ts';
 
 const targetMs = 5;
 const answerMs = 10_000;
@@ -43,7 +44,6 @@ interface Place {
 const { values } = parseArgs({
   options: { requests: { type: 'string', default: '300' }, seed: { type: 'string' } },
 });
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const seed = Number(values.seed ?? Math.floor(Math.random() * 2 ** 31));
 const requests = Number(values.requests);
 

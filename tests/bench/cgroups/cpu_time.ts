@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { cpuSeconds } from '../process_cpu.ts';
 import { startLimitedStore } from './limited_store.ts';
+import { print } from '../print.ts';
 
 const maxRatio = 1.3;
 const pairs = { warmUp: 200, measured: 1000 };
@@ -27,7 +28,7 @@ export async function compareCpuTime(diskCount: number): Promise<void> {
   for (const { limitMiB, seconds } of stores) {
     const name = limitMiB === undefined ? 'no limit' : `${limitMiB} MiB`;
     const ms = (1000 * seconds) / (2 * pairs.measured);
-    console.log(`  ${name}: ${ms.toFixed(2)} ms a request, ${(seconds / freeSeconds).toFixed(2)} times`);
+    print(`  ${name}: ${ms.toFixed(2)} ms a request, ${(seconds / freeSeconds).toFixed(2)} times`);
   }
   assert(
     stores.every(({ seconds }) => seconds <= maxRatio * freeSeconds),

@@ -71,7 +71,9 @@ export async function startLimitedStore(
     env: cores === undefined ? {} : await fakeCores(cores, folder),
     logFile: join(logs, `${Date.now()}.log`),
   });
-  stack.defer(async () => void (await server.kill('SIGKILL')));
+  stack.defer(async () => {
+    await server.kill('SIGKILL');
+  });
 
   const [auth] = parse(config)['auth'] as [{ access_key_id: string; secret_access_key: string }];
   const access = {
@@ -102,7 +104,9 @@ function clientOf(caller: S3Caller): Client {
     return body;
   };
   return {
-    put: async (key, body) => void (await send(key, { method: 'PUT', body })),
+    put: async (key, body) => {
+      await send(key, { method: 'PUT', body });
+    },
     check: async (key, body) =>
       assert(body.equals(await send(key, { method: 'GET' })), `${key} has wrong bytes`),
   };

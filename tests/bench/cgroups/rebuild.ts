@@ -3,6 +3,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSeconds } from '../process_cpu.ts';
 import { startLimitedStore, type Conditions } from './limited_store.ts';
+import { print } from '../print.ts';
 
 const mib = 2 ** 20;
 const transfers = 64;
@@ -78,13 +79,13 @@ export async function rebuildUnderLoad(conditions: Conditions): Promise<void> {
     await s3d('admin', 'heal', 'status', '-wait');
     await other.vanish();
     await eightAtOnce(({ check, id, kept }) => check(`kept${id}`, kept));
-    console.log(`  ${(await cpuSeconds([server.pid])).toFixed(0)} s of CPU time`);
+    print(`  ${(await cpuSeconds([server.pid])).toFixed(0)} s of CPU time`);
   } finally {
     const seconds = (performance.now() - beganMs) / 1000;
-    console.log(
+    print(
       `  ${served} transfers in ${seconds.toFixed(0)} s, ${await group.oomKills()} kills, at most ${(peakBytes / mib).toFixed(0)} MiB without the page cache`,
     );
-    for (const [reason, count] of failures) console.log(`  ${count} times ${reason}`);
+    for (const [reason, count] of failures) print(`  ${count} times ${reason}`);
   }
   assert(server.running, 'the server has ended');
   // A transfer that has waited for memory for ten seconds gets SlowDown, which is how the limit is kept on slow disks.

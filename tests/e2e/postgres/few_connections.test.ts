@@ -21,7 +21,9 @@ test('the threads that max_connections leaves get all memory for transfers', asy
   const logFile = join(config.directory, 'log');
   const env = await fakeCores(64, config.directory);
   const server = await ServerProcess.start({ name: 's3d', args: ['-config', config.file], logFile, env });
-  onTestFinished(async () => void (await server.kill('SIGKILL')));
+  onTestFinished(async () => {
+    await server.kill('SIGKILL');
+  });
   await expect.poll(() => readFile(logFile, 'utf8')).toContain('"gateways":1,"maxConnections":20');
 
   const ca = await readFile(join(config.basePath, 'certs/ca.pem'), 'utf8');

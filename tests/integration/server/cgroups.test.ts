@@ -41,7 +41,9 @@ describe.skipIf(!canMakeCgroups)('in real cgroups (needs root)', () => {
         logFile,
         ...launcher,
       });
-      onTestFinished(async () => void (await server.kill('SIGKILL')));
+      onTestFinished(async () => {
+        await server.kill('SIGKILL');
+      });
       const ca = await readFile(join(config.basePath, 'certs/ca.pem'), 'utf8');
       const access = { host: '127.0.0.1', ca, region: testRegion, ...testKeys };
       const s3 = new S3Caller({ ...access, port: config.port });

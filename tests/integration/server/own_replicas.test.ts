@@ -19,7 +19,9 @@ test.runIf(process.platform === 'linux').each([1, 2])(
     onTestFinished(() => config.remove());
     const [args, logFile] = [['-config', config.file], join(config.directory, 'log')];
     const server = await ServerProcess.start({ name: 's3d', args, logFile });
-    onTestFinished(async () => void (await server.kill('SIGKILL')));
+    onTestFinished(async () => {
+      await server.kill('SIGKILL');
+    });
     await expect
       .poll(() => runInProcess(['admin', 'health', ...args]), { timeout: 60_000 })
       .toMatchObject({ code: 0 });

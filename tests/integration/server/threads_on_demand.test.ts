@@ -70,7 +70,9 @@ test.each([
       S3D_TEST_THREAD_FILE: path('thread'),
     },
   });
-  onTestFinished(async () => void (await server.kill('SIGKILL')));
+  onTestFinished(async () => {
+    await server.kill('SIGKILL');
+  });
   const tasks = `/proc/${server.pid}/task`;
   // A thread may end between the two readings.
   const names = (await readdir(tasks)).map((id) => readFile(`${tasks}/${id}/comm`, 'utf8').catch(() => ''));
@@ -127,7 +129,9 @@ test('a process with threads is ready only when its S3 port is open', async () =
   const config = await writeTestConfig({ nodes: 0, databases: 0, top: 'gateways = 2' });
   onTestFinished(() => config.remove());
   const server = ServerProcess.spawn(launch(config));
-  onTestFinished(async () => void (await server.kill('SIGKILL')));
+  onTestFinished(async () => {
+    await server.kill('SIGKILL');
+  });
   const status = (port: number, path: string): Promise<number | undefined> =>
     new Promise((resolve, reject) => {
       const options = { host: '127.0.0.1', port, path, rejectUnauthorized: false, agent: false };
