@@ -181,7 +181,7 @@ describe.each(routes.filter(({ takesJson }) => takesJson))('$line', ({ line }) =
 /** The others tell about this process, also while the database is down. */
 const withDatabase = routes.filter(
   ({ line }) =>
-    !/ \/(?:health|metrics|diagnostics|openapi|join|config\/keys|account\/(?:policies|prefix-policy|trust|rights)|jobs$)/.test(
+    !/ \/(?:health|findings|metrics|diagnostics|openapi|join|config\/keys|account\/(?:policies|prefix-policy|trust|rights)|jobs$)/.test(
       line,
     ),
 );

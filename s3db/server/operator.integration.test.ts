@@ -237,9 +237,10 @@ it('below the reserve of free space writes are refused, deletes go on, and their
     }
     expect(await client.get('t', bytes('k1'))).toBeUndefined();
     expect((await client.scan({ table: 't', prefix: bytes(''), limit: 10 })).items).toEqual([]);
+    // No further compaction begins above 9/8 of the reserve, and one may get there before the last row is deleted.
     await expect
       .poll(() => server.status().disk.free_bytes, { timeout: 30_000 })
-      .toBeGreaterThan(reserveBytes + written * 25_000);
+      .toBeGreaterThanOrEqual(reserveBytes + Math.min(written * 25_000, reserveBytes / 8));
     expect(server.status()).toMatchObject({ role: 'leader', failure: null });
     await client.close();
     await cluster.stopServer(1);
