@@ -6,6 +6,8 @@ import { decodeLocator, type ContentLayout } from '../../backend/distributed/loc
 import { domainsFor } from '../../backend/distributed/members/failure_domains.ts';
 import type { Membership } from '../../backend/distributed/ports.ts';
 import {
+  backlogRows,
+  outlineOfBacklog,
   sampleCrowded,
   sampleRepairs,
   type QueuedRepair,
@@ -14,6 +16,7 @@ import {
   arePlacementsChecked,
   nodesWithLosses,
   pendingComparisons,
+  readRequests,
 } from '../../backend/distributed/repair/scan_cursor.ts';
 import {
   idOf,
@@ -28,6 +31,8 @@ import { sharedReading } from '../metrics/reading.ts';
 /** Number of metadata rows that are read for their erasure codes. They may have inline content, so they are few. */
 const sampledRows = 100;
 const sampleKeptMs = 60_000;
+/** The count of a backlog is kept for a multiple of the time that it took. */
+const backlogKept = { times: 30, mostMs: 60_000 };
 
 /** What the metadata says about the places of the shards. */
 export interface StoredPlacements {
@@ -49,6 +54,13 @@ export interface StoredPlacements {
   readonly codes: readonly CodeShape[];
 }
 
+interface PlacementSources {
+  readonly state: GlobalState;
+  readonly nodes: Membership;
+}
+
+type PlacementReader = (seen?: readonly NodeView[]) => Promise<StoredPlacements>;
+
 interface Sample {
   readonly contents: readonly ContentLayout[];
   readonly isAll: boolean;
@@ -57,14 +69,37 @@ interface Sample {
 /**
  * Returns a function that reads the repair queue, and how far it can be trusted to be complete. It takes the nodes as they
  * were seen before: one that called itself checked then has recorded its losses, so the reading has them.
+ *
+ * Counting a backlog takes thousands of rows, and people watch a rebuild closely. So its count is kept while nothing else
+ * changes. The end of a backlog, more urgent content and a change of the nodes all show at once.
  */
-export function placementReader({
-  state,
-  nodes,
-}: {
-  readonly state: GlobalState;
-  readonly nodes: Membership;
-}): (seen?: readonly NodeView[]) => Promise<StoredPlacements> {
+export function placementReader(sources: PlacementSources): PlacementReader {
+  const read = freshReader(sources);
+  let kept:
+    { readonly outline: string; readonly reading: Promise<StoredPlacements>; untilMs: number } | undefined;
+  return async (seen = []) => {
+    const backlog = await outlineOfBacklog(sources.state);
+    if (backlog === undefined) {
+      kept = undefined;
+      return read(seen);
+    }
+    const { requests } = await readRequests(sources.state);
+    const outline = JSON.stringify([
+      backlog,
+      requests.map(({ node, isLoss }) => [node, isLoss]),
+      seen.map((node) => [node.id, node.state, node.membership, doubtsOf(node)]),
+    ]);
+    const startMs = performance.now();
+    if (kept?.outline === outline && startMs < kept.untilMs) return kept.reading;
+    const own = (kept = { outline, reading: read(seen), untilMs: startMs + backlogKept.mostMs });
+    const stored = await own.reading.finally(() => (own.untilMs = 0));
+    if (stored.queued.length >= backlogRows)
+      own.untilMs = startMs + Math.min(backlogKept.times * (performance.now() - startMs), backlogKept.mostMs);
+    return stored;
+  };
+}
+
+function freshReader({ state, nodes }: PlacementSources): PlacementReader {
   const keptSample = sharedReading(() => sampleContents(state), { keepMs: () => sampleKeptMs });
   const ports = { state, nodes, contents: new EngineContentIndex(state), clock: foregroundClock };
   return async (seen = []) => {

@@ -26,6 +26,8 @@ const maxRows = 5000;
 const rowsPerPage = 1000;
 /** Number of rows to read of each partition of a long queue. */
 const rowsPerPartition = 80;
+/** A level with more rows is a backlog. */
+export const backlogRows = 100;
 
 interface WeighedRow {
   readonly row: Row;
@@ -35,7 +37,7 @@ interface WeighedRow {
 /** Returns the content in the repair queue, the most endangered first. Of a long queue, it returns a sample. */
 export async function sampleRepairs(state: Pick<GlobalState, 'scan'>): Promise<readonly QueuedRepair[]> {
   const repairs = new Map<string, QueuedRepair>();
-  for await (const { rows, longLevel } of levelStarts(state)) {
+  for await (const { rows, longLevel } of levelStarts(state, rowsPerPage)) {
     const whole = rows.filter(({ key }) => levelOf(key) !== longLevel).map((row) => ({ row, weight: 1 }));
     const sampled = longLevel === undefined ? [] : await sampleLevel(state, longLevel);
     for (const { row, weight } of [...whole, ...sampled]) {
@@ -60,11 +62,29 @@ export async function nodesInQueue(state: Pick<GlobalState, 'scan'>): Promise<Se
   );
 }
 
+/**
+ * Returns a text that is cheap to read, and changes with everything in the queue except the rows of its backlogs.
+ * Undefined if there is no backlog.
+ */
+export async function outlineOfBacklog(state: Pick<GlobalState, 'scan'>): Promise<string | undefined> {
+  const pages = await Array.fromAsync(levelStarts(state, backlogRows));
+  if (pages.every(({ longLevel }) => longLevel === undefined)) return undefined;
+  return pages
+    .flatMap(({ rows, longLevel }) => [
+      ...rows.flatMap(({ key, value }) =>
+        levelOf(key) === longLevel ? [] : Buffer.from(value).toString('base64'),
+      ),
+      longLevel,
+    ])
+    .join();
+}
+
 /** Yields pages of the queue. The rest of the level in which a page ends, its `longLevel`, is skipped. */
 async function* levelStarts(
   state: Pick<GlobalState, 'scan'>,
+  limit: number,
 ): AsyncGenerator<{ readonly rows: readonly Row[]; readonly longLevel: number | undefined }> {
-  const request = { table: 'state', prefix: repairPrefix, limit: rowsPerPage } as const;
+  const request = { table: 'state', prefix: repairPrefix, limit } as const;
   let startAfter: Uint8Array | undefined;
   do {
     const page = await state.scan({ ...request, ...given({ startAfter }) });
