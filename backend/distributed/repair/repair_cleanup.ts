@@ -20,7 +20,7 @@ interface RepairCleanupOptions extends Pick<RepairPorts, 'contents' | 'state' | 
 const rowsPerPage = 500;
 /** Number of rows that a run checks in each part of the queue. They are at the front of the queue, so they are the most urgent ones. */
 const maxRows = 10_000;
-/** The pause after a run that removed nothing is this many times as long, so that a long queue costs 1% of a core. */
+/** The pause after a run that removed little is this many times as long as its work, so that a long queue costs 1% of a core. */
 const pausePerRun = 100;
 const leaseKey = Buffer.from('repair-cleanup-lease');
 
@@ -33,8 +33,8 @@ export class RepairCleanup {
   readonly job = new Job({ name: 'repair-cleanup', scope: 'store', unit: 'rows' });
   readonly #options: RepairCleanupOptions;
   readonly #loop: LeasedLoop;
-  /** Whether the last run removed rows. */
-  #hasRemoved = false;
+  /** What the last run did. */
+  #run = { rows: 0, removed: 0, restedMs: 0 };
 
   private constructor(options: RepairCleanupOptions) {
     this.#options = options;
@@ -45,12 +45,15 @@ export class RepairCleanup {
       key: leaseKey,
       leaseMs: 30_000,
       takesLeaseItself: true,
-      pauseMs: (runMs) => (this.#hasRemoved ? pauseMs : Math.max(pauseMs, pausePerRun * runMs)),
+      pauseMs: (runMs) => {
+        const { rows, removed, restedMs } = this.#run;
+        return removed > rows / 10 ? pauseMs : Math.max(pauseMs, pausePerRun * (runMs - restedMs));
+      },
       failure: 'could not remove repairs of deleted content from the repair queue; will retry',
       jobs: [this.job],
       turn: (leased) =>
         leasedRound(this.job, leased, async (run) => {
-          this.#hasRemoved = false;
+          this.#run = { rows: 0, removed: 0, restedMs: 0 };
           for (const prefix of queuePrefixes) await this.#clean(prefix, run);
         }),
     });
@@ -70,22 +73,26 @@ export class RepairCleanup {
   }
 
   async #clean(prefix: Uint8Array, { signal, keep }: LeasedRun): Promise<void> {
-    const { state } = this.#options;
+    const { state, clock } = this.#options;
+    const limit = this.job.atOnce(rowsPerPage);
     let rows = 0;
-    for await (const { items } of scanPages(state, { table: 'state', prefix, limit: rowsPerPage })) {
+    for await (const { items } of scanPages(state, { table: 'state', prefix, limit })) {
+      const askedMs = clock.monotonicMs();
       // While the queue is empty, nobody needs the lease.
       if (items.length === 0 || signal.aborted || !(await keep())) return;
+      this.#run.restedMs += clock.monotonicMs() - askedMs;
       const isDeleted = await Promise.all(items.map((row) => this.#update(row)));
       const deleted = items.filter((_, i) => isDeleted[i]);
       // No condition is needed: content IDs are never used again, so deleted content never needs a repair.
       if (deleted.length > 0) {
-        this.#hasRemoved = true;
+        this.#run.removed += deleted.length;
         await state.batch({
           conditions: [],
           operations: deleted.map(({ key }) => ({ type: 'delete', table: 'state', key })),
         });
       }
       rows += items.length;
+      this.#run.rows += items.length;
       this.job.did(items.length);
       if (rows >= maxRows) return;
     }

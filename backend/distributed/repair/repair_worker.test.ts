@@ -156,3 +156,24 @@ it('empties the queue of shards that were rebuilt elsewhere while their node sta
   await expect.poll(() => hasRepairs(cluster.state)).toBe(false);
   await cleanup.close();
 });
+
+it('does not clean the queue less often because it has rested for clients', async () => {
+  cluster.node(0).shards.clear();
+  await cluster.scanner().scanIfDue(run);
+  let nowMs = 0;
+  const clock = { ...systemClock, monotonicMs: () => nowMs };
+  const cleanup = RepairCleanup.open({
+    ...shared(),
+    clock,
+    pauseMs: 5,
+    onJob: (job) => {
+      vi.spyOn(job, 'turn').mockImplementation(async () => {
+        nowMs += 1700;
+      });
+    },
+  });
+  await expect.poll(() => cleanup.job.status().lastRunMs).toBeDefined();
+  for (const id of cluster.ids) await cluster.state.delete('objects', id);
+  await expect.poll(() => hasRepairs(cluster.state)).toBe(false);
+  await cleanup.close();
+});
