@@ -47,7 +47,7 @@ test.each([5, 230])('a job begins small, and grows while requests take their usu
 
 test.each([
   { isRepair: false, share: 0.15 },
-  { isRepair: true, share: 0.3 },
+  { isRepair: true, share: 0.2 },
 ])(
   'a job that slows clients down keeps its minimum, and gets all when they leave: %j',
   async ({ isRepair, share }) => {

@@ -7,7 +7,7 @@ const cycleMs = 2000;
  * Working time in a cycle while there are clients. At its least, most requests meet no job. At its most, the rest is still
  * long enough to measure requests in.
  */
-const workMs = { least: 300, leastOfRepair: 600, unmeasured: 1000, most: 1500, step: 100 };
+const workMs = { least: 300, leastOfRepair: 400, unmeasured: 1000, most: 1500, step: 100 };
 /** How often the number of objects that a job handles at once is halved. */
 const halvings = { unmeasured: 2, first: 4, most: 6 };
 /** Latency beside jobs as a multiple of that in their rests: below `low` they get more, and above `high` less. */

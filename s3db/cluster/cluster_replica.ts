@@ -1,3 +1,4 @@
+import type { Admission } from '../../base/admission.ts';
 import { given } from '../../base/given.ts';
 import { randomUUID } from 'node:crypto';
 import type { Handlers } from '../../transport/transport.ts';
@@ -68,6 +69,8 @@ interface ClusterReplicaOptions {
   readonly preferredLeaders: readonly number[];
   readonly preference?: { readonly settleMs: number; readonly pauseMs: number };
   readonly comparison?: ComparisonTiming;
+  /** Lets a comparison of the replicas rest for the clients of this process. */
+  readonly admission?: Admission | undefined;
 }
 
 const handOverTimeoutMs = 2000;
@@ -373,6 +376,7 @@ export class ClusterReplica {
     const { files, members, peers, logger, onDamage, comparison } = this.#options;
     const { state } = files;
     const comparer = new StateComparer({
+      admission: this.#options.admission,
       cluster: () => state.cluster,
       logTimeMs: () => state.applied.logTimeMs,
       status: () => this.driver.status(),

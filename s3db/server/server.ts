@@ -445,6 +445,7 @@ export class S3dbServer {
       ...given({
         preference: options.preference,
         comparison: options.comparison,
+        admission: options.admission,
         reserveBytes: options.reserveBytes,
         timing: options.timing,
         retention: options.retention,

@@ -1,3 +1,4 @@
+import type { Admission } from '../../base/admission.ts';
 import type { DbAddress } from '../cluster/db_address.ts';
 import type { ReplicaList } from '../cluster/replica_list.ts';
 import type { Registry } from 'prom-client';
@@ -75,6 +76,8 @@ export interface S3dbServerOptions extends DbAddress {
   readonly preference?: { readonly settleMs: number; readonly pauseMs: number };
   /** Delays and intervals for comparing the replicas' states. */
   readonly comparison?: ComparisonTiming;
+  /** Lets a comparison of the replicas rest for the clients of this process. */
+  readonly admission?: Admission | undefined;
   /** Encodings of the commands that this program supports. */
   readonly commandForms?: CommandForms;
   /** Size at which a new segment of the log begins. The log is compacted by whole segments. Default 32 MiB. */

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Admission } from '../../base/admission.ts';
 import { sleep } from '../../base/clock.ts';
 import type { Batch } from '../database.ts';
 import { ReplicaFailedError } from '../driver/driver_errors.ts';
@@ -32,6 +33,7 @@ interface StateComparerOptions {
   readonly onDiffers: (error: StateDiffersError) => void;
   readonly newId: () => string;
   readonly timing?: ComparisonTiming;
+  readonly admission?: Admission | undefined;
 }
 
 /** Times in milliseconds. */
@@ -53,6 +55,7 @@ const defaultTiming: ComparisonTiming = {
   pauseMs: 1000,
 };
 const maxReportAttempts = 60;
+const rowsPerStep = 100;
 
 /**
  * Compares the states of the replicas at regular intervals. The leader starts a comparison, every replica reports its
@@ -193,10 +196,14 @@ export class StateComparer {
   }
 
   async #digestAndReport(request: ComparisonRequest, rows: ComparedRows): Promise<void> {
-    const { status, write, cluster } = this.#options;
+    const { status, write, cluster, admission } = this.#options;
     const isCurrent = (): boolean => !this.#closed && cluster().comparison?.id === request.id;
     const digester = new StateDigester(request.path);
+    // A comparison that takes too long begins again, so a large database must stop resting.
+    const restsUntilMs = performance.now() + this.#timing.retryMs / 4;
+    let count = 0;
     for await (const [key, value] of rows) {
+      if (++count % rowsPerStep === 0 && performance.now() < restsUntilMs) await admission?.turn();
       if (!isCurrent()) return;
       digester.add(key, value);
     }

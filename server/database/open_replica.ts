@@ -80,6 +80,7 @@ export async function openReplica(
     credentials: { accessKeyId: db.access_key_id, secretAccessKey: db.secret_access_key },
     transport: { driver, clusterId: identity.clusterId, secret: identity.secret, tracer: context.tracer },
     logger,
+    admission: context.admission,
     onFatal: fatal,
     canFailAlone: !context.isEssential,
   };

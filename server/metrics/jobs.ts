@@ -15,7 +15,7 @@ export function jobMetrics(
 ): void {
   readGauge(registry, {
     name: 's3d_job_admitted_ratio',
-    help: 'Share of the time in which background jobs may work beside clients; repair gets at least 0.3',
+    help: 'Share of the time in which background jobs may work beside clients; repair gets at least 0.2',
     read: () => [[{}, admission?.share ?? null]],
   });
   const jobs = sharedReading(list, { waitMs });
