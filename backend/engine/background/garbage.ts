@@ -207,20 +207,57 @@ export class GarbageWorker {
     const early = mayStep ? await this.#space?.nextStep() : undefined;
     if (startMs < this.#restsUntilMs && !isRequested && early === undefined) return;
     const hold = await this.#hold();
+    const isUrgent = early !== undefined;
+    const current = this.#whileCurrent(run, {
+      delayMs,
+      hold,
+      endsIfScarce: !isUrgent && delayMs > scarceDelayMs,
+    });
+    const guards = { delayMs, ...given({ sinceMs: hold?.sinceMs }), ...(isUrgent && { isUrgent }) };
     const result = await new ContentSweep(this.#context, {
-      ...run,
+      ...current,
+      isUrgent,
       job: this.job,
       delayMs,
       movedDelayMs: this.#movedDelayMs,
       hold,
       early,
-      share: (parts) =>
-        this.#share(run, { parts, guards: { delayMs, ...given({ sinceMs: hold?.sinceMs }) } }),
+      share: (parts) => this.#share(current, { parts, guards }),
     }).run();
     if (result.hasFreedEarly) this.#space?.stepTaken();
     this.#backoffMs = pausePerFruitless * result.fruitlessMs;
     if (delayMs === this.#delayMs)
       this.#restsUntilMs = startMs + Math.min(result.restMs, delayMs * longestRest);
+  }
+
+  /**
+   * Returns a run that ends when what it began with is out of date. Beside clients, a pass can take longer than the delay,
+   * and then reaches content that was deleted after its start. A further backup only releases garbage, so it ends nothing.
+   */
+  #whileCurrent(
+    run: LeasedRun,
+    began: {
+      readonly delayMs: number;
+      readonly hold: GarbageHold | undefined;
+      readonly endsIfScarce: boolean;
+    },
+  ): LeasedRun {
+    const { monotonicMs } = this.#context;
+    const space = began.endsIfScarce ? this.#space : undefined;
+    let checkedMs = monotonicMs();
+    let isOutdated = false;
+    const keep = async (): Promise<boolean> => {
+      if (isOutdated || !(await run.keep())) return false;
+      if (monotonicMs() - checkedMs < watchMs) return true;
+      checkedMs = monotonicMs();
+      isOutdated =
+        (await this.#isHalted()) ||
+        (await this.#readDelayMs()) > began.delayMs ||
+        (began.hold === undefined && (await this.#hold()) !== undefined) ||
+        (space?.isSettling === false && (await space.check()).size > 0);
+      return !isOutdated;
+    };
+    return { signal: run.signal, keep };
   }
 
   /** If deletion is halted, this may be the wrong metadata: the right one may still reference content that is garbage here. */
@@ -232,7 +269,7 @@ export class GarbageWorker {
     run: LeasedRun,
     pass: {
       readonly parts: readonly SweepPart[];
-      readonly guards: { readonly delayMs: number; readonly sinceMs?: number };
+      readonly guards: { readonly delayMs: number; readonly sinceMs?: number; readonly isUrgent?: boolean };
     },
   ): Promise<boolean> {
     const tasks = pass.parts.map((part) => ({
@@ -247,11 +284,14 @@ export class GarbageWorker {
   async #sweepPart(order: RecordFields, run: LeasedRun): Promise<boolean | 'stopped'> {
     if (await this.#isHalted()) return false;
     const optional = (name: string): number | undefined => (order.has(name) ? order.number(name) : undefined);
-    const sinceMs = Math.min(optional('sinceMs') ?? Infinity, (await this.#hold())?.sinceMs ?? Infinity);
+    const hold = await this.#hold();
+    const sinceMs = Math.min(optional('sinceMs') ?? Infinity, hold?.sinceMs ?? Infinity);
+    const delayMs = Math.max(order.number('delayMs'), await this.#readDelayMs());
     const sweep = new ContentSweep(this.#context, {
-      ...run,
+      ...this.#whileCurrent(run, { delayMs, hold, endsIfScarce: false }),
+      isUrgent: order.has('isUrgent'),
       job: this.job,
-      delayMs: Math.max(order.number('delayMs'), await this.#readDelayMs()),
+      delayMs,
       movedDelayMs: this.#movedDelayMs,
       hold: { sinceMs, limitBytes: Infinity },
     });

@@ -44,6 +44,8 @@ interface ContentSweepOptions extends LeasedRun {
   /** Least delay for content that a transition has replaced. Default: 0. */
   readonly movedDelayMs?: number;
   readonly job?: Job;
+  /** Whether space is scarce. Clients then gain more from the space than they lose by the work. Default: false. */
+  readonly isUrgent?: boolean;
   readonly hold?: GarbageHold | undefined;
   /** What may be removed before the delay has passed. Absent: nothing. */
   readonly early?: EarlyStep | undefined;
@@ -99,8 +101,7 @@ export class ContentSweep {
   constructor(context: EngineContext, options: ContentSweepOptions) {
     this.#context = context;
     this.#options = options;
-    // While space is scarce, clients gain more from the space than they lose by the work.
-    const job = options.early === undefined ? options.job : undefined;
+    const job = options.isUrgent === true ? undefined : options.job;
     this.#removal = new ContentRemoval(context, { signal: options.signal, job });
     const stepMs = Math.ceil(options.delayMs / stepsPerDelay);
     this.#young = {

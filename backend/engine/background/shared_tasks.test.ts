@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { Job } from '../../../base/job.ts';
 import type { Batch, Operation } from '../../../s3db/database.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { alice, anyone, put, region, startUpload } from '../../../tests/contract/requests.ts';
@@ -167,6 +168,47 @@ it.each([0, 2200])(
     expect(await garbageByAge()).toEqual(kept > 0 ? { 0: kept } : {});
   },
 );
+
+describe('a slow pass', () => {
+  let delayMs: number;
+  let isScarce: boolean;
+  async function openChangeable(): Promise<void> {
+    [delayMs, isScarce] = [hourMs, false];
+    await open({
+      readGcDelayMs: async () => delayMs,
+      keepForBackupBytes: async () => Infinity,
+      isSpaceScarce: async (kind) => isScarce && kind === 'content',
+    });
+  }
+
+  it.each<[string, () => unknown]>([
+    ['the delay is raised', () => (delayMs = dayMs)],
+    ['the first backup is made', () => backUp(0)],
+    ['deletion is halted', () => fixture.state.set('state', auditHaltedKey, Buffer.of(1))],
+    ['space gets scarce', () => (isScarce = true)],
+  ])('ends when %s', async (_, change) => {
+    await openChangeable();
+    await addGarbage(1100, 2 * hourMs);
+    let pages = 0;
+    fixture.state.onScan = async ({ prefix }) => {
+      if (Buffer.compare(prefix, deletedPrefix()) !== 0 || ++pages !== 2) return;
+      await change();
+      await addGarbage(10, 0, 0xff);
+      nowMs += 2 * hourMs;
+    };
+    await fixture.engine.collectGarbage();
+    expect(await garbageByAge()).toEqual({ 2: 10, 4: 100 });
+  });
+
+  it('is not slow while space is scarce, also in its shared parts', async () => {
+    await openChangeable();
+    using admitted = vi.spyOn(Job.prototype, 'map');
+    await addGarbage(3300, 2 * hourMs);
+    isScarce = true;
+    await fixture.engine.collectGarbage();
+    expect([await garbageByAge(), admitted.mock.calls.length]).toEqual([{}, 0]);
+  });
+});
 
 const buckets = ['large', 'small'];
 const lifecycle = { rowsPerPage: 2, tickMs: hourMs };
