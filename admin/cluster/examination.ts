@@ -65,12 +65,14 @@ export async function examine(view: ClusterView): Promise<Examination> {
   ]);
   for (const one of [...(ofWrites ?? []), ...problems]) if (typeof one !== 'string') unknown.add(one.unknown);
   const isReady = obstacles?.length === 0;
-  const warnings = known(problems);
+  const isFailing = obstacles !== undefined && !isReady;
+  // Clients before 0.9.0 ignore `unknown`, and would say that nothing is wrong.
+  const warnings = isFailing ? [] : [...known(problems), ...unknown];
   const sizes = new Map(directories.map((one) => [diskNameOf(one), one.sizeBytes]));
   const found: Health = {
     status: isReady ? 'ok' : 'unavailable',
     obstacles: isReady ? undefined : (obstacles ?? []),
-    warnings: isReady && warnings.length > 0 ? warnings : undefined,
+    warnings: warnings.length > 0 ? warnings : undefined,
     writable: isReady && ofWrites?.length === 0,
     write_obstacles: [...(obstacles ?? []), ...known(ofWrites ?? [])],
     disks: disks.map((disk) => ({ ...describeDisk(disk), size_bytes: sizes.get(disk.name) })),

@@ -46,7 +46,9 @@ export function findingsOf(health: Health): Finding[] {
     ...smallDiskFindings(health),
     ...repairFindings(health),
     ...placementFindings(health),
-    ...warnings.map((problem): Finding => ({ severity: 'warning', problem, commands: [] })),
+    ...warnings
+      .filter((text) => health.unknown?.includes(text) !== true)
+      .map((problem): Finding => ({ severity: 'warning', problem, commands: [] })),
     ...unreadFindings(health),
     ...uncheckedFindings(health),
     ...(health.notes ?? []).map((problem): Finding => ({ severity: 'note', problem, commands: [] })),

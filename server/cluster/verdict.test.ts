@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
-import { describeFindings, describeNodes } from '../../admin/cluster/examination.ts';
+import { describeFindings, describeNodes, examine } from '../../admin/cluster/examination.ts';
 import { healthOf } from '../../admin/cluster/health_routes.ts';
 import { encodeLocator } from '../../backend/distributed/locator.ts';
 import { repairOperation } from '../../backend/distributed/repair/repair_rows.ts';
@@ -128,6 +128,14 @@ describe.each<[string, () => Promise<never>]>([
         findings: [{ severity: 'warning', unknown: true }],
       });
       expect(list.summary).not.toMatch(/\d disks? may fail/);
+    },
+  );
+
+  test.each(['obstacles', 'nodes', 'warnings', 'repair'])(
+    'earlier clients, which know no field `unknown`, get a warning for %s',
+    async (name) => {
+      const { health } = await afterTimeouts(examine({ ...storeOf().view, [name]: fault }));
+      expect(health.warnings).toEqual([expect.stringContaining('could not be read')]);
     },
   );
 
