@@ -268,7 +268,7 @@ export class ContentSweep {
       to: bound(at + 1),
       releasedBeforeMs,
     })).filter(({ to }) => to > partitionOf(page.last));
-    if (share === undefined || parts.length < 2) return false;
+    if (share === undefined || parts.length < 2 || this.#isStopped) return false;
     if (!(await share(parts))) this.#stop();
     return true;
   }
@@ -279,10 +279,19 @@ export class ContentSweep {
   }
 
   async #free(garbage: readonly DeletedContent[]): Promise<number> {
-    const startMs = this.#context.monotonicMs();
-    const freed = await this.#removal.free(await this.#withoutRead(garbage));
-    if (freed === 0) this.#fruitlessMs += this.#context.monotonicMs() - startMs;
-    return freed;
+    const { job, isUrgent = false } = this.#options;
+    const left = [...garbage];
+    let total = 0;
+    while (left.length > 0 && !this.#isStopped) {
+      // Beside clients, a whole page could outlast the lease, a pause or a halt.
+      const step = left.splice(0, isUrgent || job === undefined ? rowsPerPage : job.atOnce(rowsPerPage));
+      const startMs = this.#context.monotonicMs();
+      const freed = await this.#removal.free(await this.#withoutRead(step));
+      if (freed === 0) this.#fruitlessMs += this.#context.monotonicMs() - startMs;
+      total += freed;
+      if (left.length > 0 && !(await mayWork(this.#options))) this.#stop();
+    }
+    return total;
   }
 
   /** Nobody has deleted a moved object, so its downloads must finish, however long they take. */

@@ -200,6 +200,20 @@ describe('a slow pass', () => {
     expect(await garbageByAge()).toEqual({ 2: 10, 4: 100 });
   });
 
+  it('notices a halt within a page while its steps are small', async () => {
+    await openChangeable();
+    await addGarbage(100, 2 * hourMs);
+    using atOnce = vi.spyOn(Job.prototype, 'atOnce');
+    atOnce.mockImplementation((most) => {
+      if (most < 1000) return most;
+      void fixture.state.set('state', auditHaltedKey, Buffer.of(1));
+      nowMs += hourMs;
+      return 16;
+    });
+    await fixture.engine.collectGarbage();
+    expect(await garbageByAge()).toEqual({ 3: 84 });
+  });
+
   it('is not slow while space is scarce, also in its shared parts', async () => {
     await openChangeable();
     using admitted = vi.spyOn(Job.prototype, 'map');
