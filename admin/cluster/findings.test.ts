@@ -151,3 +151,17 @@ it.each<[object, Verdict]>([
 ])('judges an earlier version by what it reports: %j is %s', (answer, verdict) => {
   expect(verdictOf(findingsOf(answer as Health))).toBe(verdict);
 });
+
+it('gives no advice that cannot help', () => {
+  const remedyOf = (answer: object) => findingsOf(answer as Health)[0]?.remedy;
+  expect(remedyOf({ obstacles: ['1 shard nodes are up; reading needs 2'], failed_disks: [failed] })).toBe(
+    'bring the failed disks back',
+  );
+  expect(remedyOf({ disks: [{ name: 'node 3', free_bytes: 1e8, size_bytes: 1e8, full: true }] })).toMatch(
+    /^take a larger disk/,
+  );
+  const rebalance = { full_nodes: [3] };
+  expect(remedyOf({ repair: { objects: 1, eta_s: 2, by_spare: [], reasons: [], rebalance } })).toContain(
+    'about 2 s once the nodes have room',
+  );
+});

@@ -21,6 +21,8 @@ const deleteObjects = 'delete objects, in a versioned bucket with their versions
 const contentSpace = `add space, or ${deleteObjects}; their space comes back after [gc] delay, or within about a minute once too few disks have room`;
 const databaseSpace =
   'enlarge the disk, or remove other files from it; deleting objects still works, but frees much only if they are stored inline';
+const tooSmall =
+  'take a larger disk; this one is hardly used, but the reserve that s3d keeps leaves no room on it';
 
 const nodeStatus = 'admin node status';
 const dbStatus = 'admin db status';
@@ -35,9 +37,12 @@ export function bySeverity(a: Finding, b: Finding): number {
 export function findingsOf(health: Health): Finding[] {
   const { obstacles = [], write_obstacles: writeObstacles = [], warnings = [] } = health;
   const ofWrites = writeObstacles.filter((text) => !obstacles.includes(text));
-  return [
+  const errors = [
     ...obstacles.map((text) => obstacle('requests fail', text)),
     ...ofWrites.map((text) => obstacle('uploads fail', text)),
+  ];
+  return [
+    ...errors.map((error) => blamingDisks(error, health)),
     ...diskFaults(health.failed_disks ?? []).map((fault) => failedDiskFinding(fault, health)),
     ...refillFindings(health),
     ...databaseFindings(health),
@@ -128,6 +133,15 @@ function obstacle(effect: string, text: string): Finding {
   if (/^the disks? of .*database.* full$/.test(text))
     return { ...found, remedy: databaseSpace, commands: [dbStatus] };
   return { ...found, commands: [recentProblems] };
+}
+
+/** If all that is down has a failed disk, its process runs, and there is nothing to start. */
+function blamingDisks(error: Finding, health: Health): Finding {
+  const isOfDisks =
+    error.remedy?.startsWith('start ') === true &&
+    (health.failed_disks?.length ?? 0) > 0 &&
+    [...databaseFindings(health), ...nodeFindings(health)].length === 0;
+  return isOfDisks ? { ...error, remedy: 'bring the failed disks back' } : error;
 }
 
 function failedDiskFinding(fault: DiskFault, health: Health): Finding {
@@ -240,7 +254,7 @@ function smallDiskFindings({ disks = [] }: Health): Finding[] {
 function diskFindings({ disks = [], nodes = [], replication = [] }: Health): Finding[] {
   return disks
     .filter((disk) => !isSmall(disk))
-    .flatMap(({ name, free_bytes: freeBytes, full }): Finding[] => {
+    .flatMap(({ name, free_bytes: freeBytes, size_bytes: sizeBytes = Infinity, full }): Finding[] => {
       if (freeBytes === null) {
         // In a cluster, this is a node or a database that has its own finding.
         if (nodes.length > 0 || replication.length > 0) return [];
@@ -256,6 +270,8 @@ function diskFindings({ disks = [], nodes = [], replication = [] }: Health): Fin
       }
       if (!full && freeBytes >= lowDiskBytes) return [];
       const problem = `the disk of '${name}' is ${full ? 'full' : 'nearly full'}: ${readableBytes(freeBytes)} are free`;
+      if (freeBytes >= 0.95 * sizeBytes)
+        return [{ severity: 'warning', problem, remedy: tooSmall, commands: [] }];
       if (name.startsWith('db '))
         return [{ severity: 'warning', problem, remedy: databaseSpace, commands: [dbStatus] }];
       return [
@@ -275,7 +291,11 @@ function repairFindings(health: Health): Finding[] {
   const { objects, reasons, rebalance } = repair;
   const findings: Finding[] = [];
   if (objects > 0 && !isShortOfOneDisk(health)) {
-    const when = nodes.some(({ state }) => state === 'down') ? ' once the nodes are up' : '';
+    const needs = [
+      ...(nodes.some(({ state }) => state === 'down') ? ['are up'] : []),
+      ...((rebalance.full_nodes?.length ?? 0) > 0 ? ['have room'] : []),
+    ];
+    const when = needs.length === 0 ? '' : ` once the nodes ${needs.join(' and ')}`;
     findings.push({
       severity: 'warning',
       problem: `${shortageText(repair)} (${reasons.join('; ')})`,

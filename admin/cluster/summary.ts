@@ -23,8 +23,7 @@ export function summaryOf(health: Health, directories: readonly DirectoryView[] 
     service(health),
     ...(online === disks.length && (health.repair?.objects ?? 0) > 0
       ? ['Shards are missing, so take no disk out.']
-      : []),
-    ...tolerance(health, { directories, further: online < disks.length ? 'further ' : '' }),
+      : tolerance(health, { directories, further: online < disks.length ? 'further ' : '' })),
   ].join(' ');
 }
 
@@ -52,6 +51,7 @@ function tolerance(
   // Early versions don't say what may fail.
   if (protection === undefined) return [];
   const notKnown = [`Whether a ${further}disk may fail is not known yet.`];
+  if ((health.obstacles?.length ?? 0) > 0) return [`No ${further}disk may fail.`];
   if (protection === null) return notKnown;
   const { may_fail: reads, may_fail_for_writes: writes } = protection;
   const disks = diskTolerance(health, directories);

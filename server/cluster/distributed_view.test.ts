@@ -16,8 +16,8 @@ import { distributedView } from './distributed_view.ts';
 const member = (id: number, state: MemberSet['members'][number]['state']) =>
   ({ id, host: 'h', port: 1, weight: 1, state, sinceVersion: 1 }) as const;
 
-function viewOf(state: MemoryState, members: MemberSet['members'], nodes: readonly ShardNode[] = []) {
-  return distributedView({
+function sourcesOf(state: MemoryState, members: MemberSet['members'], nodes: readonly ShardNode[] = []) {
+  return {
     clusterId: 'c',
     nodes: () => nodes,
     members: () => ({ version: 1, members }),
@@ -25,8 +25,10 @@ function viewOf(state: MemoryState, members: MemberSet['members'], nodes: readon
     state,
     rs: { data: 3, parity: 2 },
     repairRate: () => 1000,
-  });
+  };
 }
+
+const viewOf = (...given: Parameters<typeof sourcesOf>) => distributedView(sourcesOf(...given));
 
 test('a removed node is not called down, and has no metrics', async () => {
   const members = [member(0, 'active'), member(1, 'active'), member(2, 'removed')];
@@ -118,4 +120,21 @@ test('the objects of an emptied disk are counted before the scan has queued them
     [new MemoryNode(0), new MemoryNode(1)],
   );
   expect(await view.repair()).toMatchObject({ objects: 26, bytes: 7800, etaSeconds: 8 });
+});
+
+test('a node that comes back shows at once, and only then does the measured speed of repair count', async () => {
+  const [state, node] = [new MemoryState(), new MemoryNode(0)];
+  const shape = { sizeBytes: 300, data: 1, parity: 1, blockSizeBytes: 300, layout: 0, placement: [0, 1] };
+  const content = { ...shape, contentId: randomBytes(32) };
+  const operations = [repairOperation(content, { locator: encodeLocator(content), missing: [0] })];
+  await state.batch({ conditions: [], operations });
+  const view = distributedView({
+    ...sourcesOf(state, [member(0, 'active')], [node]),
+    repairedPerSecond: async () => 0.01,
+  });
+  const seen = async () => [(await view.nodes())[0]?.state, (await view.repair()).etaSeconds];
+  node.current = 'down';
+  expect(await seen()).toEqual(['down', 1]);
+  node.current = 'up';
+  expect(await seen()).toEqual(['up', 100]);
 });

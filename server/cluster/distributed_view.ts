@@ -51,13 +51,20 @@ export interface ViewSources extends LayoutSources {
 
 /** Provides the data of `/cluster`, `/nodes`, `/health/ready` and the metrics for a distributed backend. */
 export function distributedView(sources: ViewSources): ClusterView {
-  const nodes = reusedFor(keptMs, () => viewNodes(sources));
-  const hosts = reusedFor(keptMs, async () => {
+  // Otherwise one answer could call a node both up and down.
+  const states = (): string =>
+    sources
+      .nodes()
+      .map((node) => node.state())
+      .join();
+  const kept = <T>(make: (expire: () => void) => T): (() => T) => reusedFor(keptMs, make, states);
+  const nodes = kept(() => viewNodes(sources));
+  const hosts = kept(async () => {
     const [seen, databases] = await Promise.all([nodes(), sources.databases()]);
     return { nodes: seen, databases, setSize: sources.members().setSize };
   });
   const readPlacements = placementReader(sources);
-  const metadata = reusedFor(keptMs, async (expire) => {
+  const metadata = kept(async (expire) => {
     const seen = await viewNodes(sources);
     const stored = await readPlacements(seen);
     const repair = await viewRepair(sources, stored);
@@ -80,10 +87,10 @@ export function distributedView(sources: ViewSources): ClusterView {
     },
     protectionOf: async (content, usable) =>
       viewContent(seenSituation(sources, await hosts()), { content, usable }),
-    notes: reusedFor(keptMs, async () => layoutNotes(sources, await nodes())),
+    notes: kept(async () => layoutNotes(sources, await nodes())),
     // Everybody may ask for these, and each answer needs a read of the database.
-    obstacles: reusedFor(keptMs, () => findObstacles(sources)),
-    warnings: reusedFor(keptMs, async () => [
+    obstacles: kept(() => findObstacles(sources)),
+    warnings: kept(async () => [
       ...setWarnings(viewSets(sources)),
       ...(await readWarnings(sources.state, { hasNodes: true })),
     ]),
@@ -170,7 +177,9 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
     ...(row === undefined || row.at === undefined ? [] : reasonsToMove(row)),
   ];
   const total = objects.reduce((sum, count) => sum + count, 0);
-  const perSecond = total === 0 ? undefined : await sources.repairedPerSecond?.();
+  // While all repairs wait for a node, the measured speed only fades.
+  const isUnderWay = sources.nodes().some((node) => shortOn.has(node.id) && node.state() === 'up');
+  const perSecond = isUnderWay ? await sources.repairedPerSecond?.() : undefined;
   return {
     objects: total,
     bytes: Math.round(bytes),
