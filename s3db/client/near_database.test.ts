@@ -5,8 +5,9 @@ import { NearDatabase, type NearReplica } from './near_database.ts';
 
 test('late reads reach the other replicas together, not as a call each', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  let nowMs = 0;
-  const now = vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 0.01));
+  let readings = 0;
+  // Unequal steps give each read another time that is left.
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => (readings += 1) ** 2 / 10_000);
   onTestFinished(() => {
     now.mockRestore();
     vi.useRealTimers();
