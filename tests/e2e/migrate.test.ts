@@ -6,18 +6,22 @@ import { startSource, type Source } from '../migration/sources.ts';
 import { Target } from '../migration/target.ts';
 import { Random } from '../sim/random.ts';
 
-// Both wait for much of their time: for the volumes of SeaweedFS, and for the lease after each kill.
+// Both wait for much of their time: for the volumes of SeaweedFS, for the lease after each kill, and in rests for the clients.
 it.concurrent.each([
   ['minio', 'distributed', 'gateways = 2'],
   ['seaweedfs', 'filesystem', ''],
-] as const)('moves from %s to the %s backend, with clients and kills', async (from, to, config) => {
-  await using source = await startSource(from);
-  await using old = new PlainClient(source);
-  await using target = await Target.start(to, config);
-  const random = new Random(1);
-  const original = await fill(old, { objects: 450, random });
-  expect(await moveUnderFaults({ source, original, target, random })).toMatchObject({ kills: 3 });
-});
+] as const)(
+  'moves from %s to the %s backend, with clients and kills',
+  { timeout: 600_000 },
+  async (from, to, config) => {
+    await using source = await startSource(from);
+    await using old = new PlainClient(source);
+    await using target = await Target.start(to, config);
+    const random = new Random(1);
+    const original = await fill(old, { objects: 450, random });
+    expect(await moveUnderFaults({ source, original, target, random })).toMatchObject({ kills: 3 });
+  },
+);
 
 describe('s3d admin migrate', () => {
   const stack = new AsyncDisposableStack();
