@@ -11,8 +11,6 @@ const transfers = 64;
 const objectBytes = 8 * mib;
 /** Every sixteenth client sends this, the size from which content may get larger blocks. */
 const largeBytes = 64 * mib;
-/** Time for which the load goes on once the new disk is in use. Repair yields to clients, so it may end only afterwards. */
-const loadMs = 30_000;
 const rebuildMs = 600_000;
 
 /**
@@ -74,9 +72,8 @@ export async function rebuildUnderLoad(conditions: Conditions): Promise<void> {
       await replaced.replace();
       await s3d('disk', 'replace', replaced.path);
       await untilInUse(shardCounts);
-      await sleep(loadMs);
+      await s3d('admin', 'heal', 'status', '-wait');
     }
-    await s3d('admin', 'heal', 'status', '-wait');
     await other.vanish();
     await eightAtOnce(({ check, id, kept }) => check(`kept${id}`, kept));
     print(`  ${(await cpuSeconds([server.pid])).toFixed(0)} s of CPU time`);
