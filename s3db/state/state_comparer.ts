@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Admission } from '../../base/admission.ts';
 import { sleep } from '../../base/clock.ts';
@@ -55,7 +56,7 @@ const defaultTiming: ComparisonTiming = {
   pauseMs: 1000,
 };
 const maxReportAttempts = 60;
-const rowsPerStep = 100;
+const rowsPerStep = 25;
 
 /**
  * Compares the states of the replicas at regular intervals. The leader starts a comparison, every replica reports its
@@ -203,7 +204,11 @@ export class StateComparer {
     const restsUntilMs = performance.now() + this.#timing.retryMs / 4;
     let count = 0;
     for await (const [key, value] of rows) {
-      if (++count % rowsPerStep === 0 && performance.now() < restsUntilMs) await admission?.turn();
+      if (++count % rowsPerStep === 0 && performance.now() < restsUntilMs) {
+        // Rows arrive in pages of a thousand, and a request would wait for a whole page at each of its steps.
+        await setImmediate();
+        await admission?.turn();
+      }
       if (!isCurrent()) return;
       digester.add(key, value);
     }
