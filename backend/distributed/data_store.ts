@@ -26,7 +26,7 @@ import { decodeLocator, encodeLocator } from './locator.ts';
 import type { ContentLayout } from './locator.ts';
 import { domainsFor } from './members/failure_domains.ts';
 import { Placer } from './members/placer.ts';
-import { Pace, type Rate } from '../../base/pace.ts';
+import { Pace, type Rate, type Turn } from '../../base/pace.ts';
 import { defaultTiming } from './ports.ts';
 import type { Membership, ShardNode, Timing } from './ports.ts';
 import { HedgeDelay } from './read/hedge_delay.ts';
@@ -72,6 +72,8 @@ export interface DistributedDataStoreOptions {
   readonly stripeBytes?: () => number;
   /** Rate in bytes per second at which `heal` reads shards. Default: no limit. */
   readonly healRate?: Rate;
+  /** Awaited before a series of damaged reads is queued for repair. */
+  readonly repairTurn?: Turn;
   /** Time limits for epochs. See `EpochsOptions`. */
   readonly epochs?: { readonly rollMs?: number; readonly leaseMs?: number; readonly lingerMs?: number };
 }

@@ -127,6 +127,7 @@ export async function openDistributed(
     refreshMembers: async () => membership.registry?.refresh(),
     epochs: epochTimes(config),
     healRate: () => rateOr(settings.current.repair.rate, healBytesPerSecond),
+    repairTurn: (signal) => context.admission?.turn({ isRepair: true, signal }),
   });
   const { observing, usages, migration, replication } = changeObservers(context, {
     logger,

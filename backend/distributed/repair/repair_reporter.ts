@@ -1,5 +1,6 @@
 import { makeRoom } from '../../../base/make_room.ts';
-import { essential } from '../../../s3db/database.ts';
+import type { Turn } from '../../../base/pace.ts';
+import { essential, type Operation } from '../../../s3db/database.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { GlobalState } from '../../global_state.ts';
@@ -11,60 +12,81 @@ import { repairOperation } from './repair_rows.ts';
 const quietMs = 60_000;
 /** Maximum number of reports to remember. */
 const maxRemembered = 10_000;
-/** Maximum number of rows that are written at the same time. */
-const maxWriting = 8;
+/** Maximum number of reports that wait to be written. */
+const maxWaiting = 100;
+/** The first reports of a series are written at once, so that `health` knows of the damage. A pause ends a series. */
+const series = { prompt: 8, pauseMs: 30_000 };
+
+interface RepairReporterOptions {
+  readonly state: Pick<GlobalState, 'batch'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly repairTurn?: Turn | undefined;
+}
 
 /**
  * Queues shards for repair that reads found missing or damaged. Reads never wait for it. If there are too many reports,
  * some are dropped; the next read or the scrubber finds the same shards again.
+ *
+ * While an empty disk is filled, many reads report, and a commit costs more than the read. So a series of reports is
+ * background work: it waits for its turn, and shares commits.
  */
 export class RepairReporter {
-  readonly #state: GlobalState;
-  readonly #clock: Clock;
-  readonly #logger: Logger;
+  readonly #options: RepairReporterOptions;
   readonly #reported = new Map<string, number>();
-  readonly #writing = new Set<Promise<void>>();
+  readonly #closing = new AbortController();
+  readonly #waiting: { readonly key: string; readonly operation: Operation }[] = [];
+  #writing: Promise<void> | undefined;
+  #series = { reports: 0, lastMs: -Infinity };
 
-  constructor(options: { readonly state: GlobalState; readonly clock: Clock; readonly logger: Logger }) {
-    this.#state = options.state;
-    this.#clock = options.clock;
-    this.#logger = options.logger;
+  constructor(options: RepairReporterOptions) {
+    this.#options = options;
   }
 
   /** Reports shards of the content as missing or damaged. */
   report(content: ContentLayout, missing: readonly number[]): void {
-    const key = `${Buffer.from(content.contentId).toString('hex')}/${[...missing].sort((a, b) => a - b).join()}`;
-    const nowMs = this.#clock.monotonicMs();
-    const lastMs = this.#reported.get(key);
-    if (lastMs !== undefined && nowMs - lastMs < quietMs) return;
-    if (this.#writing.size >= maxWriting) return;
+    const { clock, logger } = this.#options;
+    const contentId = Buffer.from(content.contentId).toString('hex');
+    const key = `${contentId}/${[...missing].sort((a, b) => a - b).join()}`;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - (this.#reported.get(key) ?? -Infinity) < quietMs) return;
+    if (this.#waiting.length >= maxWaiting) return;
     this.#reported.delete(key);
     makeRoom(this.#reported, maxRemembered);
     this.#reported.set(key, nowMs);
-    const writing = this.#write(content, missing).catch((error: unknown) => {
-      this.#reported.delete(key);
-      this.#logger.warn(
-        { err: error, content: key },
-        'could not queue a repair; the next read or scan will find the damage again',
-      );
-    });
-    this.#writing.add(writing);
-    void writing.then(() => this.#writing.delete(writing));
+    const { reports, lastMs } = this.#series;
+    this.#series = { reports: nowMs - lastMs < series.pauseMs ? reports + 1 : 1, lastMs: nowMs };
+    logger.warn({ contentId, missing }, 'a read found missing or damaged shards; they are queued for repair');
+    const operation = repairOperation(content, { locator: encodeLocator(content), missing });
+    this.#waiting.push({ key, operation });
+    this.#writing ??= this.#writeAll();
   }
 
   /** Waits until all reports are written or have failed. */
   async close(): Promise<void> {
-    await Promise.all(this.#writing);
+    this.#closing.abort();
+    await this.#writing;
   }
 
-  async #write(content: ContentLayout, missing: readonly number[]): Promise<void> {
-    this.#logger.warn(
-      { contentId: Buffer.from(content.contentId).toString('hex'), missing },
-      'a read found missing or damaged shards; they are queued for repair',
-    );
-    await this.#state.batch({
-      conditions: [essential],
-      operations: [repairOperation(content, { locator: encodeLocator(content), missing })],
-    });
+  async #writeAll(): Promise<void> {
+    while (this.#waiting.length > 0) {
+      if (this.#series.reports > series.prompt) await this.#options.repairTurn?.(this.#closing.signal);
+      await this.#writeWaiting();
+    }
+    this.#writing = undefined;
+  }
+
+  async #writeWaiting(): Promise<void> {
+    const { state, logger } = this.#options;
+    const reports = this.#waiting.splice(0);
+    try {
+      await state.batch({ conditions: [essential], operations: reports.map(({ operation }) => operation) });
+    } catch (error) {
+      for (const { key } of reports) this.#reported.delete(key);
+      logger.warn(
+        { err: error, content: reports[0]?.key, contents: reports.length },
+        'could not queue a repair; the next read or scan will find the damage again',
+      );
+    }
   }
 }
