@@ -74,6 +74,7 @@ describe('the admin listener', () => {
   const warnings: string[] = [];
   const failedDisks: FailedDiskView[] = [];
   const changes: string[] = [];
+  const invalidate = vi.fn();
   let isDatabaseAway = false;
   let nowMs = 0;
   /** Number of lookups after which all keys are removed. */
@@ -102,6 +103,7 @@ describe('the admin listener', () => {
         disks: async () => [],
         failedDisks: async () => failedDisks,
         warnings: async () => warnings,
+        invalidate,
       },
       control: controlThatNotes(changes),
       usages: async () => [{ bucket: 'first', bytes: 5, versions: 1 }],
@@ -304,6 +306,16 @@ describe('the admin listener', () => {
     expect(await post('/nodes/5/weight', { weight: 'big' })).toBe(400);
     expect((await send('DELETE', '/nodes/5', { keys: user })).status).toBe(401);
     expect(changes).toEqual(made);
+  });
+
+  test("only an administrator's change drops what the view has cached", async () => {
+    invalidate.mockClear();
+    await send('GET', '/nodes', { keys: admin });
+    await send('POST', '/audit/resume');
+    await send('POST', '/audit/resume', { keys: user });
+    expect(invalidate).not.toHaveBeenCalled();
+    await send('POST', '/audit/resume', { keys: admin });
+    expect(invalidate).toHaveBeenCalledOnce();
   });
 
   test('/metrics is Prometheus text', async () => {

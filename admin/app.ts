@@ -55,6 +55,11 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', storageClassRoutes(options));
   app.route('/', accountRoutes(options));
   app.use('*', login);
+  // Commands and scripts read the cluster right after they have changed it.
+  app.use('*', async (c, next) => {
+    await next();
+    if (c.req.method !== 'GET' && c.req.method !== 'HEAD') options.view.invalidate?.();
+  });
 
   app.route('/', metricsRoutes(options));
   app.get('/openapi.json', async (c) => c.json((await import('./openapi/document.ts')).openApiDocument()));

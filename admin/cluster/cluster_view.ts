@@ -33,6 +33,8 @@ export interface ClusterView {
   protection?(): Promise<ProtectionView>;
   /** What may fail for some content, of whose shards those with the indexes `usable` were found. */
   protectionOf?(content: ContentLayout, usable: readonly number[]): Promise<ContentProtection>;
+  /** Drops cached results, so that the next answer shows a change that was just made. */
+  invalidate?(): void;
 }
 
 export interface ContentProtection {

@@ -107,7 +107,7 @@ beforeAll(async () => {
   options = {
     console: gateway.console,
     diagnostics: failing(),
-    view: failing(),
+    view: Object.create(failing(), { invalidate: { value: ignore } }) as never,
     control: failing(),
     usages: failing(),
     backend: failing(),

@@ -300,6 +300,7 @@ describe('users made at run time', () => {
     const incoming = { headers: {}, socket: {} } as unknown as IncomingMessage;
     const app = createAdminApp({
       users,
+      view: {},
       authenticate: () =>
         Promise.resolve({
           owner: { id: '1', displayName: 'main' },

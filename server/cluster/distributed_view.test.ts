@@ -138,3 +138,32 @@ test('a node that comes back shows at once, and only then does the measured spee
   node.current = 'up';
   expect(await seen()).toEqual(['up', 100]);
 });
+
+test('a change of the members shows at once', async () => {
+  let set = { version: 1, members: [member(0, 'active')] };
+  const view = distributedView({
+    ...sourcesOf(new MemoryState(), [], [new MemoryNode(0)]),
+    members: () => set,
+  });
+  expect(await view.nodes()).toMatchObject([{ membership: 'active' }]);
+  set = { version: 2, members: [member(0, 'removing')] };
+  expect(await view.nodes()).toMatchObject([{ membership: 'removing' }]);
+});
+
+test('an order shows at once in a view that was invalidated', async () => {
+  const state = new MemoryState();
+  const shape = { sizeBytes: 300, data: 1, parity: 1, blockSizeBytes: 300, layout: 0, placement: [0, 1] };
+  const content = { ...shape, contentId: randomBytes(32) };
+  const operations = [repairOperation(content, { locator: encodeLocator(content), missing: [0] })];
+  await state.batch({ conditions: [], operations });
+  let isPaused = false;
+  const view = distributedView({
+    ...sourcesOf(state, [member(0, 'active')]),
+    isRepairPaused: () => isPaused,
+  });
+  const reason = 'an administrator has paused repair';
+  expect((await view.repair()).reasons).not.toContain(reason);
+  isPaused = true;
+  view.invalidate?.();
+  expect((await view.repair()).reasons).toContain(reason);
+});

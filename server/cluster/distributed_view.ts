@@ -51,12 +51,10 @@ export interface ViewSources extends LayoutSources {
 
 /** Provides the data of `/cluster`, `/nodes`, `/health/ready` and the metrics for a distributed backend. */
 export function distributedView(sources: ViewSources): ClusterView {
-  // Otherwise one answer could call a node both up and down.
+  let invalidations = 0;
+  // Otherwise one answer could call a node both up and down, or both active and draining.
   const states = (): string =>
-    sources
-      .nodes()
-      .map((node) => node.state())
-      .join();
+    [invalidations, sources.members().version, ...sources.nodes().map((node) => node.state())].join();
   const kept = <T>(make: (expire: () => void) => T): (() => T) => reusedFor(keptMs, make, states);
   const nodes = kept(() => viewNodes(sources));
   const hosts = kept(async () => {
@@ -74,6 +72,7 @@ export function distributedView(sources: ViewSources): ClusterView {
   });
   return {
     clusterId: sources.clusterId,
+    invalidate: () => void (invalidations += 1),
     databases: sources.databases,
     nodes,
     disks: async () => clusterDisks(await hosts()),

@@ -117,7 +117,7 @@ describe.each<[string, () => Promise<never>]>([
   ['hangs', () => new Promise(() => undefined)],
 ])('if a source %s', (_, fault) => {
   // A new member of the view is tested unless it is named here.
-  const others = ['clusterId', 'ring', 'sets', 'protectionOf'];
+  const others = ['clusterId', 'ring', 'sets', 'protectionOf', 'invalidate'];
   test.each(Object.keys(storeOf().view).filter((name) => !others.includes(name)))(
     '%s makes the verdict unknown',
     async (name) => {

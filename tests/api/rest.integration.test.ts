@@ -381,6 +381,13 @@ describe('the OpenAPI document', () => {
     for (const line of ['GET /nodes', 'POST /audit/resume', 'POST /audit/approve']) await ok(line);
   });
 
+  it('shows a change of a node in the next answer', async () => {
+    for (const weight of [2, 3, 4]) {
+      await ok('POST /nodes/1/weight', { json: { weight } });
+      expect(JSON.parse((await ok('GET /cluster')).text)).toHaveProperty('nodes.1.weight', weight);
+    }
+  });
+
   it('describes the diagnostics', async () => {
     for (const route of ['top?interval_ms=100', 'logs?limit=5', 'report'])
       await ok(`GET /diagnostics/${route}`);

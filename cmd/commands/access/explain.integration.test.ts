@@ -50,6 +50,7 @@ it('names the statement that decides for users, roles and keys', async () => {
   const server = await serveAdmin({
     ...{ host: '127.0.0.1', port, region, directory, backend: s3.backend },
     access: { configured: [main], clock: () => Date.now() + 3_600_000 },
+    view: {},
     authenticate: administrators({ credentials, region, clock: Date.now }),
     mayReadMetrics: () => false,
     logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },

@@ -16,6 +16,7 @@ test("s3d admin works with the token of an administrator's login, and not with t
   const [region, port, ignore] = ['us-east-1', await freePortBlock(), () => undefined];
   const server = await serveAdmin({
     ...{ host: '127.0.0.1', port, region, users },
+    view: {},
     authenticate: administrators({ credentials, region, clock: Date.now }),
     mayReadMetrics: () => false,
     logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },

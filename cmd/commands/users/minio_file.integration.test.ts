@@ -25,6 +25,7 @@ test("user import takes MinIO's zip, and prints what it leaves out", async () =>
   const [port, region, ignore] = [await freePortBlock(), 'us-east-1', () => undefined];
   const server = await serveAdmin({
     ...{ host: '127.0.0.1', port, directory, region, mayReadMetrics: () => false },
+    view: {},
     authenticate: administrators({ credentials, region, clock: Date.now }),
     logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
   } as unknown as Parameters<typeof serveAdmin>[0]);

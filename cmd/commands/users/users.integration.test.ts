@@ -57,6 +57,7 @@ async function openStore() {
       backend: { headBucket },
       console: { sessions, credentials, clock },
     },
+    view: {},
     authenticate: administrators({ credentials, region, clock }),
     usages: () => Promise.resolve([]),
     mayReadMetrics: () => false,
