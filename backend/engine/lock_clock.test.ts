@@ -32,6 +32,10 @@ describe('LockClock', () => {
 });
 
 describe('a retention', () => {
+  const withLock = new Map([
+    ['versioning', 'Enabled'],
+    ['object-lock', '{}'],
+  ] as const);
   let wallMs = Date.UTC(2026, 0, 1);
   let monotonicMs = 0;
   let storeMs = 0;
@@ -46,11 +50,7 @@ describe('a retention', () => {
   it('ends at its time, but not because a clock is set ahead', async () => {
     const { engine } = fixture;
     const where = { bucket: 'locked', key: 'k', authorize: anyone };
-    const settings = new Map([
-      ['versioning', 'Enabled'],
-      ['object-lock', '{}'],
-    ] as const);
-    await engine.createBucket({ bucket: 'locked', owner: alice, region, settings });
+    await engine.createBucket({ bucket: 'locked', owner: alice, region, settings: withLock });
     const lock = { retention: { mode: 'COMPLIANCE', untilMs: wallMs + 60_000 } } as const;
     const { versionId = '' } = await put(engine, where, 'x', { lock });
     wallMs += 3_600_000;
@@ -62,6 +62,17 @@ describe('a retention', () => {
     await refusal(engine.deleteObject({ ...where, versionId }), 'AccessDenied');
     storeMs += 60_000;
     await engine.deleteObject({ ...where, versionId });
+  });
+
+  it('is refused for a past date also while the time of the store is behind', async () => {
+    const { engine } = fixture;
+    const where = { bucket: 'locked', key: 'k', authorize: anyone };
+    await engine.createBucket({ bucket: 'locked', owner: alice, region, settings: withLock });
+    await put(engine, where, 'x');
+    storeMs -= 86_400_000;
+    const retention = { mode: 'COMPLIANCE', untilMs: wallMs - 1 } as const;
+    await refusal(put(engine, where, 'x', { lock: { retention } }), 'InvalidArgument');
+    await refusal(engine.updateObject({ ...where, retention }), 'InvalidArgument');
   });
 
   it('by default begins when the version is made, whatever the clock of the gateway shows', async () => {

@@ -187,6 +187,16 @@ describe.each<Kind>(['s3d', 'other'])('to a destination of the kind %s', (kind) 
     expect(await seen(far)).toEqual(await seen(near));
   });
 
+  test('sends a retention that has ended only by the wall clock of the sender', async () => {
+    const [near, far] = await openPair(kind);
+    const lock = { retention: { mode: 'COMPLIANCE', untilMs: near.nowMs + dayMs } } as const;
+    await near.put('k', 'v', { lock });
+    near.fixture.state.timeMs = () => far.nowMs;
+    near.nowMs += 2 * dayMs;
+    await near.send();
+    expect(await far.history()).toMatchObject([{ lock }]);
+  });
+
   test('shows a refusal as FAILED, sends other keys, and tries again slowly', async () => {
     const events: string[] = [];
     const [near, far] = await openPair(kind, {

@@ -11,7 +11,7 @@ import { existingObject } from './targets.ts';
  *   already ended
  */
 export function checkLockAsked(
-  context: Pick<EngineContext, 'lockClock'>,
+  context: Pick<EngineContext, 'lockClock' | 'clock'>,
   asked: ObjectLock | undefined,
   bucket: Bucket,
 ): void {
@@ -86,8 +86,12 @@ export function inForce(
 }
 
 /** @throws BackendError InvalidArgument */
-export function checkInFuture(context: Pick<EngineContext, 'lockClock'>, retention: Retention): void {
-  if (retention.untilMs > context.lockClock.nowMs()) return;
+export function checkInFuture(
+  context: Pick<EngineContext, 'lockClock' | 'clock'>,
+  retention: Retention,
+): void {
+  // The lock clock runs late on purpose, so it alone would take a past date.
+  if (retention.untilMs > Math.max(context.clock(), context.lockClock.nowMs())) return;
   refuse('InvalidArgument', 'The retain until date must be in the future!', {
     ArgumentName: 'RetainUntilDate',
     ArgumentValue: new Date(retention.untilMs).toISOString(),
