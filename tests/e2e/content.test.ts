@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { open, readdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import aws4 from 'aws4';
 import { expect, onTestFinished, test } from 'vitest';
 import { runS3d } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
+import { damageBytes, findBytes } from '../harness/stored_bytes.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfigOptions } from '../harness/test_config.ts';
 import { patternOf } from '../contract/requests.ts';
 import { awsSdk } from '../harness/aws_sdk.ts';
@@ -59,23 +60,9 @@ async function start(options: TestConfigOptions) {
   };
 }
 
-/** Returns the first file below the directory that contains the bytes, and their position. */
-async function find(directory: string, bytes: Buffer): Promise<{ path: string; at: number } | undefined> {
-  for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {
-    const path = join(entry.parentPath, entry.name);
-    // A temporary file, such as that of the scrubber's progress, may be renamed before it is read.
-    const at = entry.isFile() && !path.endsWith('.tmp') ? (await readFile(path)).indexOf(bytes) : -1;
-    if (at >= 0) return { path, at };
-  }
-  return undefined;
-}
-
 /** Changes stored content on the disk so that the CRC of its block stays right. */
 async function falsify(basePath: string, folder: string, content: Buffer): Promise<void> {
-  const { path, at } = (await find(join(basePath, folder), content.subarray(0, 32)))!;
-  await using file = await open(path, 'r+');
-  const wrong = Buffer.from(polynomial, 'hex').map((byte, i) => byte ^ content[i]!);
-  await file.write(wrong, 0, wrong.length, at);
+  await damageBytes(join(basePath, folder), content.subarray(0, 32), Buffer.from(polynomial, 'hex'));
 }
 
 test('filesystem backend: compression by bucket, and no complete answer with wrong content', async () => {
@@ -83,7 +70,7 @@ test('filesystem backend: compression by bucket, and no complete answer with wro
   const { basePath, put, read, rest, set, metric, log } = await start({ nodes: 0, databases: 0, extra });
   const text = Buffer.alloc(300_000, 'a line\n');
   await put('logs', 'text', text);
-  expect(await find(join(basePath, 'fs'), text.subarray(0, 100))).toBeUndefined();
+  expect(await findBytes(join(basePath, 'fs'), text.subarray(0, 100))).toEqual([]);
   expect(text.equals(await read('/logs/text'))).toBe(true);
 
   await set('integrity.verify_objects=true');
@@ -99,7 +86,7 @@ test('filesystem backend: compression by bucket, and no complete answer with wro
 
   await set('compression.algorithm=zstd');
   await put('plain', 'text', text);
-  expect(await find(join(basePath, 'fs'), text.subarray(0, 100))).toBeUndefined();
+  expect(await findBytes(join(basePath, 'fs'), text.subarray(0, 100))).toEqual([]);
   expect(text.equals(await read('/plain/text'))).toBe(true);
 });
 

@@ -1,8 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { createReadStream } from 'node:fs';
 import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CreateBucketCommand,
@@ -12,12 +10,14 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { makeCertificates } from '../../cmd/commands/setup/certs.ts';
+import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { parseFlags } from '../../server/config/flags.ts';
 import type { Cluster } from '../harness/cluster.ts';
 import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import type { Endpoint } from '../harness/endpoint.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
 import { clusterStatus } from '../harness/cluster_status.ts';
+import { damageBytes, findBytes } from '../harness/stored_bytes.ts';
 import { startDistributed } from './servers.ts';
 
 const MiB = 1 << 20;
@@ -209,20 +209,28 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
     await whole();
     // The first bytes of the object are in its first data shard, as they are.
     const start = body.subarray(0, 1000);
-    const found = await Promise.all(
-      cluster.config.nodes.map(async ({ id, path }) => ({ id, path, place: await findBytes(path, start) })),
-    );
-    const holder = found.find(({ place }) => place !== undefined);
-    if (holder?.place === undefined) throw new Error('no node has the first data shard');
+    const inspected = await runInProcess([
+      'admin',
+      'object',
+      'inspect',
+      'failures',
+      'scrubbed',
+      '-json',
+      '-config',
+      cluster.config.file,
+    ]);
+    const { parts } = JSON.parse(inspected.stdout) as { parts: [{ shards: [{ node: number }] }] };
+    const holder = cluster.config.nodes.find(({ id }) => id === parts[0].shards[0].node);
+    if (holder === undefined) throw new Error('no node has the first data shard');
     await cluster.nodes.get(holder.id)?.kill('SIGTERM');
-    await flipBits(holder.place.file, [holder.place.at]);
-    expect(await findBytes(holder.path, start)).toBeUndefined();
+    await damageBytes(holder.path, start);
+    expect(await findBytes(holder.path, start)).toEqual([]);
     // Without this file, a scrub is due at the start instead of a week after the last one.
     await rm(join(holder.path, 'scrub.json'));
     await cluster.startNode(holder.id);
     await expect
       .poll(() => findBytes(holder.path, start), { timeout: 120_000, interval: 1000 })
-      .not.toBeUndefined();
+      .not.toEqual([]);
     await whole();
     // With two other nodes down, the object can't be read without the repaired shard.
     const others = [1, 2, 3, 4].filter((id) => id !== holder.id).slice(0, 2);
@@ -274,20 +282,6 @@ async function flipBits(path: string, places: readonly number[]): Promise<void> 
   } finally {
     await file.close();
   }
-}
-
-/** Returns where these bytes are in the segment files of a node. */
-async function findBytes(
-  directory: string,
-  bytes: Uint8Array,
-): Promise<{ readonly file: string; readonly at: number } | undefined> {
-  for (const file of await segmentsOf(directory)) {
-    const at = (
-      await buffer(createReadStream(file, { end: await writtenBytes(file), highWaterMark: MiB }))
-    ).indexOf(bytes);
-    if (at >= 0) return { file, at };
-  }
-  return undefined;
 }
 
 /** Returns about how much of a segment is in use. It has its full size from the start, and the rest is a hole. */
