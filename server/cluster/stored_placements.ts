@@ -148,7 +148,7 @@ function freshReader({ state, nodes }: PlacementSources): PlacementReader {
 function doubtsOf({ id, state, shards, isUnchecked }: NodeView): string[] {
   if (state === 'down') return [];
   if (shards === undefined) return [`node ${id}: it did not report on its disk in time`];
-  return isUnchecked === true ? [`node ${id}: its disk has not been checked yet`] : [];
+  return isUnchecked === true ? [`node ${id}: it has not yet reported whether its disk lost shards`] : [];
 }
 
 /** Returns the number of objects that these entries of the queue stand for. */

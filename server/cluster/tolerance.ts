@@ -33,7 +33,7 @@ export interface Situation {
   readonly voters?: readonly Voter[];
   /** IDs of the nodes that don't answer. */
   readonly down?: readonly number[];
-  /** IDs of the nodes that answer, but may be empty. */
+  /** IDs of the nodes that answer, but may lack any of their shards. */
   readonly unchecked?: readonly number[];
   readonly full?: readonly number[];
   /** Whether the database refuses new objects for lack of space. */

@@ -36,9 +36,10 @@ export function followMetadata(
   const ports = { node, state, clock: systemClock, logger };
   const found = doubtOfRecovery(store.recovery, opened);
   const keeper = PositionKeeper.open({ ...ports, opened, found, disk: () => diskOf(store), randomBytes });
-  store.isChecked = async () => keeper.hasReported && (await isInPlace());
   const contents = new EngineContentIndex(state);
-  const damage = DamageWatch.open({ ...ports, contents, damaged: () => store.damaged() });
+  const damage = DamageWatch.open({ ...ports, contents, store });
+  store.isChecked = async () =>
+    keeper.hasReported && (store.damagedCount === 0 || damage.isReported) && (await isInPlace());
   scrubber.follow(() =>
     readScrubOrder(state).catch((error: unknown) => {
       // Other parts report a database that is away.

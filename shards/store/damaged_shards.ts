@@ -12,6 +12,7 @@ const MAX_DAMAGED = 100_000;
 export class DamagedShards {
   readonly #reasons = new Map<string, string>();
   readonly #onDamage: (() => void) | undefined;
+  #finds = 0;
 
   /** @param onDamage called when a shard is added that wasn't listed */
   constructor(onDamage?: () => void) {
@@ -20,6 +21,10 @@ export class DamagedShards {
 
   get size(): number {
     return this.#reasons.size;
+  }
+
+  get finds(): number {
+    return this.#finds;
   }
 
   list(): readonly { readonly shard: ShardKey; readonly reason: string }[] {
@@ -61,7 +66,10 @@ export class DamagedShards {
   }
 
   #mark(shardKey: Uint8Array, reason: string): void {
-    if (!this.#reasons.has(nameOf(shardKey))) this.#onDamage?.();
+    if (!this.#reasons.has(nameOf(shardKey))) {
+      this.#finds += 1;
+      this.#onDamage?.();
+    }
     if (this.#reasons.size < MAX_DAMAGED) this.#reasons.set(nameOf(shardKey), reason);
   }
 }

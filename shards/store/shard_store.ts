@@ -523,6 +523,11 @@ export class ShardStore implements ShardStorage {
     return this.#damaged.size;
   }
 
+  /** Number of times that a shard was found damaged which `damaged` didn't list. */
+  get damageFinds(): number {
+    return this.#damaged.finds;
+  }
+
   /** Position up to which the stored index covers the log. */
   get checkpointed(): LogPoint | undefined {
     return this.#index.position;

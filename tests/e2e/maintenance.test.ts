@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CreateBucketCommand,
@@ -16,6 +16,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { Cluster } from '../harness/cluster.ts';
 import { ServerProcess } from '../harness/server_process.ts';
+import { damageBytes } from '../harness/stored_bytes.ts';
 import { otherKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 
@@ -35,16 +36,6 @@ async function json(...words: string[]): Promise<Record<string, unknown>[]> {
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line) as Record<string, unknown>);
-}
-
-/** Changes some bytes in the middle of the largest file below a directory. */
-async function damageLargestFile(directory: string): Promise<void> {
-  const entries = await readdir(directory, { recursive: true, withFileTypes: true });
-  const paths = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name));
-  const sizes = await Promise.all(paths.map(async (path) => (await readFile(path)).length));
-  const file = await open(paths[sizes.indexOf(Math.max(...sizes))] ?? '', 'r+');
-  await file.write('damage', 50_000);
-  await file.close();
 }
 
 describe('a cluster', () => {
@@ -98,14 +89,25 @@ describe('a cluster', () => {
       parts: [{ storage: 'inline' }],
     });
     await admin('scrub', 'status', '-wait');
-    await damageLargestFile(join(config.basePath, 'shards', 'node-1', 'log'));
+    // The first shard begins with the first bytes of the object.
+    const { parts } = (await inspect(key)) as { parts: [{ shards: [{ node: number }] }] };
+    const holder = parts[0].shards[0].node;
+    const log = join(config.basePath, 'shards', `node-${holder}`, 'log');
+    const other = String((holder + 1) % 3);
+    await expect.poll(() => json('node', 'ok-to-stop', other), patience).toMatchObject([{ ok: true }]);
+    expect(await admin('jobs', 'pause', 'repair', '-all')).toMatchObject({ code: 0 });
+    const copies = await damageBytes(log, content.subarray(0, 32));
     expect(await json('object', 'inspect', Bucket, key, '-quick')).toMatchObject([{ state: 'unchecked' }]);
     const found = await admin('object', 'inspect', Bucket, key);
-    expect(found.stdout).toMatch(/node 1 {2}damaged[^]*short of shards; it may lose 0 more/);
+    expect(found.stdout).toContain(`node ${holder}  damaged`);
+    expect(found.stdout).toContain('short of shards; it may lose 0 more');
     expect(found.code).toBe(1);
+    // The node takes some seconds to queue the repair.
+    expect(await json('node', 'ok-to-stop', other)).toMatchObject([{ ok: false }]);
+    await admin('jobs', 'resume', 'repair', '-all');
 
     expect(await json('scrub', 'start', '-wait', ...through(2))).toMatchObject([
-      { nodes: [0, 1, 0].map((ranges) => ({ state: 'idle', damaged_ranges: ranges })) },
+      { nodes: [0, 1, 2].map((id) => ({ state: 'idle', damaged_ranges: id === holder ? copies : 0 })) },
     ]);
     await expect.poll(() => inspect(key), patience).toMatchObject({ state: 'ok' });
   });
@@ -263,11 +265,12 @@ describe('the filesystem backend', () => {
   });
 
   it('finds a damaged file', async () => {
-    await put('large', randomBytes(200_000));
+    const content = randomBytes(200_000);
+    await put('large', content);
     expect(await json('object', 'inspect', Bucket, 'large')).toMatchObject([
       { state: 'ok', parts: [{ storage: 'file' }] },
     ]);
-    await damageLargestFile(join(config.basePath, 'fs'));
+    await damageBytes(join(config.basePath, 'fs'), content.subarray(50_000, 50_032));
     expect(await json('object', 'inspect', Bucket, 'large')).toMatchObject([{ state: 'damaged' }]);
   });
 });

@@ -1,18 +1,20 @@
-import { essential } from '../../../s3db/database.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { sleep, type Clock } from '../../../base/clock.ts';
+import type { ShardKey } from '../../../shards/shard_storage.ts';
 import type { GlobalState } from '../../global_state.ts';
 import type { ContentIndex } from '../content_index.ts';
 import { decodeLocator } from '../locator.ts';
-import { repairOperation } from './repair_rows.ts';
+import { addToRepair } from './repair_rows.ts';
 
 export interface DamageWatchOptions {
   readonly node: number;
-  /** Returns the shards that the node's store found damaged and that were not replaced since. */
-  readonly damaged: () => readonly {
-    readonly shard: { readonly contentId: Uint8Array; readonly index: number };
-  }[];
-  readonly contents: ContentIndex;
+  readonly store: {
+    /** Returns the shards that were found damaged and not replaced since. */
+    damaged(): readonly { readonly shard: ShardKey }[];
+    /** Grows with each shard that is added to them. */
+    readonly damageFinds: number;
+  };
+  readonly contents: Pick<ContentIndex, 'find'>;
   readonly state: GlobalState;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -20,16 +22,17 @@ export interface DamageWatchOptions {
   readonly intervalMs?: number;
 }
 
-/** Time for which the same shard is not reported again. */
-const quietMs = 300_000;
 /** Maximum number of shards that are looked up per poll. */
 const maxAtOnce = 500;
 
 /** Queues shards for repair that a node of this process found damaged, by scrubbing or while reading. */
 export class DamageWatch {
   readonly #options: DamageWatchOptions;
-  readonly #reported = new Map<string, number>();
   readonly #stop = new AbortController();
+  #damage = new Map<string, { readonly shard: ShardKey; lastTurn: number; isReported: boolean }>();
+  #turns = 0;
+  /** The store's `damageFinds` at the last poll, if that left nothing to report. */
+  #reportedFinds: number | undefined;
   #running: Promise<void> = Promise.resolve();
 
   private constructor(options: DamageWatchOptions) {
@@ -48,26 +51,48 @@ export class DamageWatch {
     await this.#running;
   }
 
-  /** Looks for damaged shards once and queues them for repair. */
-  async look(): Promise<void> {
-    const { damaged, contents, state, node, clock, logger } = this.#options;
-    const nowMs = clock.monotonicMs();
-    for (const [name, atMs] of this.#reported) if (nowMs - atMs >= quietMs) this.#reported.delete(name);
-    for (const { shard } of damaged().slice(0, maxAtOnce)) {
-      const contentId = Buffer.from(shard.contentId).toString('hex');
-      const name = `${contentId}/${shard.index}`;
-      if (this.#reported.has(name)) continue;
-      const locator = await contents.find(shard.contentId);
-      this.#reported.set(name, nowMs);
-      if (locator === undefined) continue;
-      const content = decodeLocator(locator);
-      if (content.placement[shard.index] !== node) continue;
-      logger.warn({ contentId, shard: shard.index, node }, 'queued a damaged shard for repair');
-      await state.batch({
-        conditions: [essential],
-        operations: [repairOperation(content, { locator, missing: [shard.index] })],
-      });
+  /** Whether the repair queue has all damage that the node has found in shards that are in use. */
+  get isReported(): boolean {
+    return this.#reportedFinds === this.#options.store.damageFinds;
+  }
+
+  /**
+   * Reports new damage first. The rest is looked up again in turn, because another report can replace its row, and a
+   * restore can bring its content back.
+   */
+  async #look(): Promise<void> {
+    const { store } = this.#options;
+    const finds = store.damageFinds;
+    this.#damage = new Map(
+      store.damaged().map(({ shard }) => {
+        const name = `${Buffer.from(shard.contentId).toString('hex')}/${shard.index}`;
+        return [name, this.#damage.get(name) ?? { shard, lastTurn: 0, isReported: false }];
+      }),
+    );
+    const all = [...this.#damage.values()].sort((a, b) => a.lastTurn - b.lastTurn);
+    try {
+      for (const damage of all.slice(0, maxAtOnce)) {
+        if (this.#stop.signal.aborted) return;
+        damage.lastTurn = ++this.#turns;
+        damage.isReported = false;
+        await this.#report(damage.shard);
+        damage.isReported = true;
+      }
+    } finally {
+      this.#reportedFinds = all.every(({ isReported }) => isReported) ? finds : undefined;
     }
+  }
+
+  /** Queues the repair of a shard, unless its content is deleted or has the shard on another node. */
+  async #report({ contentId, index }: ShardKey): Promise<void> {
+    const { contents, state, node, logger } = this.#options;
+    const locator = await contents.find(contentId);
+    if (locator === undefined || decodeLocator(locator).placement[index] !== node) return;
+    if (!(await addToRepair(state, { locator, index }))) return;
+    logger.warn(
+      { contentId: Buffer.from(contentId).toString('hex'), shard: index, node },
+      'queued a damaged shard for repair',
+    );
   }
 
   async #run(): Promise<void> {
@@ -76,7 +101,7 @@ export class DamageWatch {
     const isClosed = (): boolean => signal.aborted;
     while (!isClosed()) {
       try {
-        await this.look();
+        await this.#look();
       } catch (error) {
         if (!isClosed()) logger.warn({ err: error }, 'could not queue damaged shards for repair; will retry');
       }

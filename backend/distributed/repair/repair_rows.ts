@@ -2,12 +2,13 @@ import { encode } from 'cborg';
 import { decodeList } from '../../../base/cbor_record.ts';
 import { given } from '../../../base/given.ts';
 
-import type { Operation } from '../../../s3db/database.ts';
+import { essential, type Condition, type Operation } from '../../../s3db/database.ts';
+import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { Locator } from '../../data_store.ts';
 import type { GlobalState } from '../../global_state.ts';
 import { beforePartition, partitionCount, partitionOf } from '../../partitions.ts';
 import type { Row } from '../../state_rows.ts';
-import type { ContentLayout } from '../locator.ts';
+import { decodeLocator, type ContentLayout } from '../locator.ts';
 
 const version = 1;
 const prefixText = 'repair/';
@@ -61,6 +62,39 @@ export function repairOperation(content: ContentLayout, row: RepairRow): Operati
     key: repairKey(content, row.missing.length),
     value: encodeRepairRow(row),
   };
+}
+
+/**
+ * Queues a shard together with those of its content that are queued already, because each node knows only its own damage.
+ * Resolves with false if the most urgent row of the content has it.
+ */
+export async function addToRepair(
+  state: Pick<GlobalState, 'get' | 'batch'>,
+  { locator, index }: { readonly locator: Locator; readonly index: number },
+): Promise<boolean> {
+  const content = decodeLocator(locator);
+  const levels = Math.max(content.parity, 1);
+  const keys = Array.from({ length: levels }, (_, spare) => repairKey(content, levels - spare));
+  for (let attempt = 1; ; attempt += 1) {
+    const values = await Promise.all(keys.map((key) => state.get('state', key)));
+    const queued = values.flatMap((value) => (value === undefined ? [] : [decodeRepairRow(value).missing]));
+    if (queued[0]?.includes(index) === true) return false;
+    const missing = [...new Set([...queued.flat(), index])];
+    const unchanged = keys.map((key, at): Condition => {
+      const equals = values[at];
+      return { table: 'state', key, ...(equals === undefined ? { exists: false } : { equals }) };
+    });
+    try {
+      await state.batch({
+        conditions: [essential, ...unchanged],
+        operations: [repairOperation(content, { locator, missing })],
+      });
+      return true;
+    } catch (error) {
+      // Each of the other nodes may come first once.
+      if (!(error instanceof ConditionFailedError) || attempt >= content.placement.length) throw error;
+    }
+  }
 }
 
 /** Returns the operation that queues content whose placement has too many shards in one failure domain. */
