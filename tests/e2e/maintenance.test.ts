@@ -99,8 +99,9 @@ describe('a cluster', () => {
     const copies = await damageBytes(log, content.subarray(0, 32));
     expect(await json('object', 'inspect', Bucket, key, '-quick')).toMatchObject([{ state: 'unchecked' }]);
     const found = await admin('object', 'inspect', Bucket, key);
-    expect(found.stdout).toContain(`node ${holder}  damaged`);
-    expect(found.stdout).toContain('short of shards; it may lose 0 more');
+    expect(found.stdout).toMatch(
+      new RegExp(`node ${holder} {2}damaged[^]*short of shards; it may lose 0 more`),
+    );
     expect(found.code).toBe(1);
     // The node takes some seconds to queue the repair.
     expect(await json('node', 'ok-to-stop', other)).toMatchObject([{ ok: false }]);
