@@ -5,22 +5,21 @@
  * the top folders may import.
  */
 const floors = {
+  // The file system opens LevelDB databases, and those use it.
+  base: ['text', 'bytes', 'time', 'async', 'threads', '(files|level)', 'http'],
   backend: [
-    'cache',
-    ...['requests', 'remotes', 'checksums', 'compression', 'encryption', 'frames', 'lifecycle', 'engine'],
+    ...['state', 'jobs', 'requests', 'remotes', 'content', 'lifecycle', 'engine'],
     ...['distributed', 'filesystem', 'notifications', 'quotas', 'replication', 'migration'],
   ],
+  'backend/content': ['cache', 'checksums', 'compression', 'encryption', 'frames'],
   'backend/engine': [
-    'rows',
-    'versions',
-    'content',
-    'objects',
-    'uploads',
-    'buckets',
-    'transitions',
-    'background',
+    ...['rows', 'versions', 'content', 'objects', 'uploads', 'buckets'],
+    ...['tiers', 'lifecycle', 'garbage', 'key_rotation'],
   ],
-  'backend/distributed': ['erasure', 'members', 'read', 'write', 'repair', 'heal'],
+  'backend/distributed': [
+    ...['erasure', 'placement', 'members', 'read', 'write'],
+    ...['transfer', 'repair', 'rebalance', 'audit', 'wrong_shards'],
+  ],
   s3db: [
     'tables',
     'locks',
@@ -76,6 +75,7 @@ const floors = {
     'gateway',
     'database',
     'shard_host',
+    'status',
     'cluster',
   ],
 };

@@ -35,10 +35,10 @@ $(INSTALLED): package.json package-lock.json
 	npm ci --no-audit --no-fund
 	@touch $(INSTALLED)
 
-WASM := $(addprefix backend/checksums/,crc64nvme.wasm crc64nvme_simd.wasm md5_simd.wasm) $(addprefix backend/distributed/erasure/,kernel.wasm kernel_shared.wasm)
-backend/checksums/%.wasm: backend/checksums/assembly/%.ts | $(INSTALLED)
+WASM := $(addprefix backend/content/checksums/,crc64nvme.wasm crc64nvme_simd.wasm md5_simd.wasm) $(addprefix backend/distributed/erasure/,kernel.wasm kernel_shared.wasm)
+backend/content/checksums/%.wasm: backend/content/checksums/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --noAssert --initialMemory 2
-backend/checksums/%_simd.wasm: backend/checksums/assembly/%.ts | $(INSTALLED)
+backend/content/checksums/%_simd.wasm: backend/content/checksums/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --noAssert --initialMemory 2 --enable simd
 backend/distributed/erasure/%.wasm: backend/distributed/erasure/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --importMemory --enable simd,relaxed-simd --noAssert
@@ -64,7 +64,7 @@ check: check-wasm check-source ## types, lint, format, import boundaries, dead c
 
 # This part rewrites files that tests load, so CI runs it before them.
 check-wasm: $(INSTALLED)
-	@$(MAKE) --silent $(addprefix -W ,$(wildcard backend/checksums/assembly/*.ts backend/distributed/erasure/assembly/*.ts)) $(WASM)
+	@$(MAKE) --silent $(addprefix -W ,$(wildcard backend/content/checksums/assembly/*.ts backend/distributed/erasure/assembly/*.ts)) $(WASM)
 	git diff --exit-code --stat -- $(WASM) # compiled again from its sources; 'git add' what has changed
 
 check-source: sbom

@@ -21,9 +21,9 @@ export * from './s3db/locks/lock_api.ts';
 export { RestLocks, type RestLocksOptions } from './s3db/locks/rest_locks.ts';
 export { InvalidRequestError, UnavailableError, UnknownOutcomeError } from './s3db/errors.ts';
 
-export { readKeyring, type KeySource } from './backend/encryption/key_source.ts';
-export { KeyringError } from './backend/encryption/errors.ts';
-export type { Keyring } from './backend/encryption/keyring.ts';
+export { readKeyring, type KeySource } from './backend/content/encryption/key_source.ts';
+export { KeyringError } from './backend/content/encryption/errors.ts';
+export type { Keyring } from './backend/content/encryption/keyring.ts';
 
 export type {
   EncryptionOptions,
@@ -32,12 +32,12 @@ export type {
   EnginePorts,
   EngineWorker,
 } from './backend/engine/engine.ts';
-export type { CacheOptions, RedisOptions } from './backend/cache/options.ts';
-export type { CompressionOptions, CompressionRule } from './backend/compression/rules.ts';
+export type { CacheOptions, RedisOptions } from './backend/content/cache/options.ts';
+export type { CompressionOptions, CompressionRule } from './backend/content/compression/rules.ts';
 export type {
   ContentControl,
   ContentSettings,
   ContentStats,
 } from './backend/engine/content/content_control.ts';
-export type { LifecycleOptions } from './backend/engine/background/lifecycle_worker.ts';
+export type { LifecycleOptions } from './backend/engine/lifecycle/lifecycle_worker.ts';
 export type { ChangeObserver, ChangeRows, ObjectChange } from './backend/object_changes.ts';

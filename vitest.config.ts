@@ -1,11 +1,11 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
-import { allowedSkips } from './tests/skipped/allowed.ts';
-import { SkippedTests } from './tests/skipped/reporter.ts';
-import { filesOf, needsOwnWorker } from './tests/tiers/tiers.ts';
+import { allowedSkips } from './tests/runner/allowed_skips.ts';
+import { SkippedTests } from './tests/runner/skipped_tests.ts';
+import { filesOf, needsOwnWorker } from './tests/runner/tiers.ts';
 
 const common = {
-  setupFiles: ['tests/fuzz/seed.ts', 'tests/tiers/memory_setup.ts'],
+  setupFiles: ['tests/fuzz/seed.ts', 'tests/runner/memory_setup.ts'],
   env: { S3D_POISON_MEMORY: '1' },
   pool: 'forks',
   // These only end what hangs. They are long, so that no test fails because the machine is busy.
@@ -15,7 +15,7 @@ const common = {
 };
 const unit = {
   ...common,
-  setupFiles: [...common.setupFiles, 'tests/tiers/unit_setup.ts'],
+  setupFiles: [...common.setupFiles, 'tests/runner/unit_setup.ts'],
   // One worker more than cores uses the time that the others wait for the disk.
   maxWorkers: Math.min(availableParallelism() + 1, 8),
 };

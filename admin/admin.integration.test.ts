@@ -19,7 +19,7 @@ import { bearerToken } from './http/bearer_token.ts';
 import type { ClusterControl } from './cluster/cluster_control.ts';
 import { ControlRefusedError } from './http/refused_error.ts';
 import { nothingToRepair, type FailedDiskView } from './cluster/cluster_view.ts';
-import { LoginThrottle } from '../base/login_throttle.ts';
+import { LoginThrottle } from '../base/http/login_throttle.ts';
 import type { AdminOptions } from './options.ts';
 import { serveAdmin, type AdminServer } from './server.ts';
 

@@ -17,7 +17,7 @@ import { joinRoutes } from './cluster/join_routes.ts';
 import { keyRoutes } from './keys/routes.ts';
 import { adminLockRoutes } from './locks/routes.ts';
 import { adminLogin } from './http/login.ts';
-import { LoginThrottle } from '../base/login_throttle.ts';
+import { LoginThrottle } from '../base/http/login_throttle.ts';
 import { maintenanceRoutes } from './maintenance/routes.ts';
 import { metricsRoutes, reportFailedLogins } from './cluster/metrics_routes.ts';
 import { nodeRoutes } from './cluster/node_routes.ts';

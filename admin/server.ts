@@ -1,11 +1,11 @@
 import { createServer as createHttp } from 'node:http';
 import { createServer as createHttps } from 'node:https';
 import { getRequestListener } from '@hono/node-server';
-import { limitCalls, limitConnections } from '../base/connection_limits.ts';
-import { answerHalfClosed } from '../base/half_closed.ts';
-import { explainPlainHttp } from '../base/plain_http.ts';
-import { TrustedProxies, type ProxySettings } from '../base/proxy/trusted_proxies.ts';
-import { serverNameOptions, type CertificateFor } from '../base/server_names.ts';
+import { limitCalls, limitConnections } from '../base/http/connection_limits.ts';
+import { answerHalfClosed } from '../base/http/half_closed.ts';
+import { explainPlainHttp } from '../base/http/plain_http.ts';
+import { TrustedProxies, type ProxySettings } from '../base/http/proxy/trusted_proxies.ts';
+import { serverNameOptions, type CertificateFor } from '../base/http/server_names.ts';
 import { tlsProtocols, type TlsIdentity } from '../s3/server.ts';
 import { createAdminApp } from './app.ts';
 import type { AdminOptions } from './options.ts';

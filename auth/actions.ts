@@ -1,5 +1,5 @@
 import { wildcardMatcher } from './policy/grants.ts';
-import { nearest } from '../base/nearest.ts';
+import { nearest } from '../base/text/nearest.ts';
 
 /** Actions that the owner of the object controls. The owner of the bucket controls all others. */
 const objectOwnerActions: ReadonlySet<string> = new Set([

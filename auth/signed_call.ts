@@ -2,8 +2,8 @@ import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import aws4 from 'aws4';
 import { given } from '../base/given.ts';
-import { tlsExpected } from '../base/plain_http.ts';
-import { readWhole } from '../base/read_whole.ts';
+import { tlsExpected } from '../base/http/plain_http.ts';
+import { readWhole } from '../base/bytes/read_whole.ts';
 import { sha256Hex } from './signature.ts';
 
 /** One request to an admin listener or a database replica. Requests to S3 go through `s3/client/`. */

@@ -1,4 +1,4 @@
-import { parseDate } from '../base/parse_date.ts';
+import { parseDate } from '../base/time/parse_date.ts';
 import { rememberLast } from '../base/remember_last.ts';
 
 const basicIso = /^(\d{4})(\d{2})(\d{2})T(\d{2})(\d{2})(\d{2})Z$/;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { hasCode } from './files/system_errors.ts';
+import { hasCode } from './system_errors.ts';
 
 /** The cgroup of this process for one controller. */
 interface OwnCgroup {

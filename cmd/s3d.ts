@@ -1,4 +1,4 @@
-import { visibleText } from '../base/visible_text.ts';
+import { visibleText } from '../base/text/visible_text.ts';
 import { isHelpFlag } from '../server/config/arguments.ts';
 import { completeCommands } from '../server/config/command_line.ts';
 import { UsageError } from '../server/errors.ts';

@@ -10,7 +10,7 @@ import { parseETags } from './request/preconditions.ts';
 import { parseRange } from './request/range.ts';
 import { parseResource } from './resource.ts';
 import { readXml } from './xml/read.ts';
-import { escapeXml } from '../base/escape_xml.ts';
+import { escapeXml } from '../base/text/escape_xml.ts';
 
 /** Any text that can be encoded as UTF-8, so without unpaired surrogates. */
 const text = fc.string({ unit: 'binary', maxLength: 200 }).map((value) => value.toWellFormed());

@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { Keyring } from '../backend/encryption/keyring.ts';
+import { Keyring } from '../backend/content/encryption/keyring.ts';
 import type { Engine } from '../backend/engine/engine.ts';
 import { openFilesystemBackend } from '../backend/filesystem/filesystem_backend.ts';
 import { aliceOwner, createHarness, dropbox, region, textOf, type Harness } from './testing/harness.ts';

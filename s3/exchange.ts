@@ -1,11 +1,11 @@
 import type { Logger } from '../base/logger.ts';
-import type { RequestClient, TlsSession } from '../base/request_client.ts';
+import type { RequestClient, TlsSession } from '../base/http/request_client.ts';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AccountDirectory, Credential, CredentialStore } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { StepBudget } from '../auth/step_budget.ts';
 import type { Backend, Bucket, Owner } from '../backend/backend.ts';
-import type { Checksums } from '../backend/checksums/checksums.ts';
+import type { Checksums } from '../backend/content/checksums/checksums.ts';
 import type { Policies } from '../auth/policy/policies.ts';
 import type { CorsRules } from './cors/rules.ts';
 import type { Refusal } from './errors.ts';

@@ -1,4 +1,4 @@
-import { withTimeout } from '../base/waiting.ts';
+import { withTimeout } from '../base/async/waiting.ts';
 import { isRefusal, refusalOf } from './errors.ts';
 import { errorElement } from './error_reply.ts';
 import type { Call } from './exchange.ts';

@@ -1,9 +1,9 @@
-import { limitCalls, limitConnections } from '../base/connection_limits.ts';
-import { answerHalfClosed } from '../base/half_closed.ts';
-import { explainPlainHttp } from '../base/plain_http.ts';
+import { limitCalls, limitConnections } from '../base/http/connection_limits.ts';
+import { answerHalfClosed } from '../base/http/half_closed.ts';
+import { explainPlainHttp } from '../base/http/plain_http.ts';
 import type { Logger } from '../base/logger.ts';
-import { TrustedProxies, type ProxySettings } from '../base/proxy/trusted_proxies.ts';
-import { serverNameOptions, type CertificateFor } from '../base/server_names.ts';
+import { TrustedProxies, type ProxySettings } from '../base/http/proxy/trusted_proxies.ts';
+import { serverNameOptions, type CertificateFor } from '../base/http/server_names.ts';
 import { ConnectionSpread, type PortSharer } from '../base/threads/connection_spread.ts';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';

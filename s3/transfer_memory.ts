@@ -1,4 +1,4 @@
-import { ClientCounts } from '../base/client_counts.ts';
+import { ClientCounts } from '../base/http/client_counts.ts';
 import { S3Error } from './errors.ts';
 
 export type Direction = 'upload' | 'download' | 'copy';

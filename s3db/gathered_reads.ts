@@ -1,4 +1,4 @@
-import { byteString } from '../base/byte_string.ts';
+import { byteString } from '../base/bytes/byte_string.ts';
 import { activeSpans, joinSpans, withSpans, type Spans } from '../base/tracing.ts';
 import type { ReadOptions } from './database.ts';
 

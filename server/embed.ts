@@ -1,6 +1,6 @@
 import { ownServers } from '../transport/drivers/in_process.ts';
-import { Admission } from '../base/admission.ts';
-import { causesOf } from '../base/error_causes.ts';
+import { Admission } from '../base/async/admission.ts';
+import { causesOf } from '../base/text/error_causes.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Engine } from '../backend/engine/engine.ts';
 import {

@@ -1,11 +1,11 @@
 /** Checks the options of the library's functions, whose callers may have no type checker. */
 import { inspect } from 'node:util';
-import { cacheRanges, isRedisUrl } from '../backend/cache/options.ts';
+import { cacheRanges, isRedisUrl } from '../backend/content/cache/options.ts';
 import {
   compressionAlgorithms,
   expectedLevel,
   type CompressionChoice,
-} from '../backend/compression/rules.ts';
+} from '../backend/content/compression/rules.ts';
 import { UsageError } from './errors.ts';
 
 /** Requirement for an option: a description and a test of the value. */

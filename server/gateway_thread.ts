@@ -3,7 +3,7 @@ import { flushCompileCache } from 'node:module';
 import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { Engine } from '../backend/engine/engine.ts';
-import type { GlobalState } from '../backend/global_state.ts';
+import type { GlobalState } from '../backend/state/global_state.ts';
 import type { Calls } from '../base/threads/calls.ts';
 import { ProviderError } from '../iam/providers/errors.ts';
 import type { S3App } from '../s3/app.ts';

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { hasCode } from '../base/files/system_errors.ts';
+import { hasCode } from '../base/system_errors.ts';
 
 /** Returns the version of this installation. */
 export async function readVersion(): Promise<string> {

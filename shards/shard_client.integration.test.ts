@@ -15,10 +15,10 @@ import type {
   RecentShards,
   WholeShard,
 } from './shard_storage.ts';
-import { bufferPool } from '../base/buffer_pool.ts';
+import { bufferPool } from '../base/bytes/buffer_pool.ts';
 import { http2Driver } from '../transport/drivers/http2.ts';
 import { http3Driver } from '../transport/drivers/http3.ts';
-import { PipeNetwork } from '../transport/drivers/pipe.ts';
+import { PipeNetwork } from '../transport/testing/pipe.ts';
 import { TransportError } from '../transport/errors.ts';
 import { ShardClient } from './shard_client.ts';
 import { maxScanLimit, shardMethods, statList } from './shard_protocol.ts';

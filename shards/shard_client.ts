@@ -1,4 +1,4 @@
-import { readWhole } from '../base/read_whole.ts';
+import { readWhole } from '../base/bytes/read_whole.ts';
 import { given } from '../base/given.ts';
 import type {
   BackgroundStorage,

@@ -27,7 +27,7 @@
  *
  * Older nodes answer `shard.mark` and `shard.recent` like any unknown method, and so the last five.
  */
-import { ByteReader, ByteWriter, MalformedBytesError } from '../base/byte_codec.ts';
+import { ByteReader, ByteWriter, MalformedBytesError } from '../base/bytes/byte_codec.ts';
 import { given } from '../base/given.ts';
 import type {
   ByteRange,

@@ -1,4 +1,4 @@
-import { inSlices } from '../base/in_slices.ts';
+import { inSlices } from '../base/async/in_slices.ts';
 import { ShardDamagedError, ShardNotFoundError } from './errors.ts';
 import type { BackgroundStorage, ShardStorage, WantedShard, WholeShard } from './shard_storage.ts';
 

@@ -1,4 +1,4 @@
-import { bufferPool } from '../base/buffer_pool.ts';
+import { bufferPool } from '../base/bytes/buffer_pool.ts';
 
 /** Returns a body that consists of `bytes`. */
 export async function* bodyOf(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {

@@ -18,7 +18,7 @@ import {
 } from './limits.ts';
 import { spanEndOf, writeTraceContext } from './trace_context.ts';
 import type { CallOptions, CallRequest, CallResponse } from './transport.ts';
-import { InFlight } from '../base/in_flight.ts';
+import { InFlight } from '../base/async/in_flight.ts';
 
 export interface OutgoingCall {
   readonly method: string;

@@ -1,4 +1,4 @@
-import { InFlight } from '../base/in_flight.ts';
+import { InFlight } from '../base/async/in_flight.ts';
 import { sweepMs } from './limits.ts';
 
 /** An operation that must make progress before a deadline. */

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { encodeMethod } from './client_lane.ts';
-import { PipeNetwork } from './drivers/pipe.ts';
+import { PipeNetwork } from './testing/pipe.ts';
 import { frameType } from './frame.ts';
 import { rawFrame } from './testing/raw_lane.ts';
 import { collect, turn } from './testing/bodies.ts';

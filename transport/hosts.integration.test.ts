@@ -1,7 +1,7 @@
 import { createServer, type AddressInfo } from 'node:net';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { formatAddress, parseAddress } from '../base/address.ts';
+import { formatAddress, parseAddress } from '../base/http/address.ts';
 import { http2Driver } from './drivers/http2.ts';
 import { http3Driver } from './drivers/http3.ts';
 import { selectDriver } from './drivers/select.ts';

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
-import { bufferPool } from '../base/buffer_pool.ts';
+import { bufferPool } from '../base/bytes/buffer_pool.ts';
 import type { ByteStream } from './driver.ts';
 import { TransportError, messageOf, type TransportErrorCode } from './errors.ts';
 import {

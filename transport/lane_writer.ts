@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { bufferPool } from '../base/buffer_pool.ts';
+import { bufferPool } from '../base/bytes/buffer_pool.ts';
 import type { ByteStream } from './driver.ts';
 import { flagEnd, frameHeaderBytes, frameType, writeFrameHeader } from './frame.ts';
 import { maxQueuedControlBytes } from './limits.ts';

@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getSystemErrorName } from 'node:util';
-import { formatAddress } from '../base/address.ts';
+import { formatAddress } from '../base/http/address.ts';
 import { messageOf } from './errors.ts';
 import { resolveHost, type Resolve } from './resolve.ts';
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest';
 import { bodyOf } from './bodies.ts';
 import { encodeMethod } from './client_lane.ts';
-import { PipeNetwork } from './drivers/pipe.ts';
+import { PipeNetwork } from './testing/pipe.ts';
 import { decodeNamed, flagEnd, frameType } from './frame.ts';
 import { initialWindowBytes, overdraftBytes } from './limits.ts';
 import { rawFrame, type RawLane } from './testing/raw_lane.ts';

@@ -1,4 +1,4 @@
-import { backoffMs } from '../base/backoff.ts';
+import { backoffMs } from '../base/async/backoff.ts';
 import { given } from '../base/given.ts';
 import type { Logger } from '../base/logger.ts';
 import { type OutgoingCall, cancelled, checkCall, encodeMethod } from './client_lane.ts';

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { ByteStream, Connection } from './driver.ts';
-import { PipeNetwork } from './drivers/pipe.ts';
+import { PipeNetwork } from './testing/pipe.ts';
 import { TransportError } from './errors.ts';
 import { decodeNamed, frameType } from './frame.ts';
 import { handshakeMs, maxLanesPerPeer, maxUnauthenticatedLanes, serverSilenceMs } from './limits.ts';

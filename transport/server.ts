@@ -1,7 +1,7 @@
 import { given } from '../base/given.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Tracer } from '../base/tracing.ts';
-import { withTimeout } from '../base/waiting.ts';
+import { withTimeout } from '../base/async/waiting.ts';
 import { CreditBudget } from './body_reader.ts';
 import type { ByteStream, Driver, Listener, ServerTls, StreamOrigin } from './driver.ts';
 import { type DriverName, selectDriver } from './drivers/select.ts';

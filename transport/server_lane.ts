@@ -11,7 +11,7 @@ import type { Lane, LaneRole } from './lane.ts';
 import { bulkWindowBytes, maxActiveRequests, maxHeaderBytes, smallWindowBytes } from './limits.ts';
 import { spanEndOf, TraceContextReader } from './trace_context.ts';
 import type { Handler, IncomingCall, PeerId } from './transport.ts';
-import { InFlight } from '../base/in_flight.ts';
+import { InFlight } from '../base/async/in_flight.ts';
 
 /** The handlers of a server, by method name. */
 interface HandlerTable {

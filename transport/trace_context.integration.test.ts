@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { afterEach, expect, it, vi } from 'vitest';
 import { RecordingTracer } from '../base/testing/recording_tracer.ts';
 import { withSpans, type Spans } from '../base/tracing.ts';
-import { PipeNetwork } from './drivers/pipe.ts';
+import { PipeNetwork } from './testing/pipe.ts';
 import { TransportError } from './errors.ts';
 import { frameType } from './frame.ts';
 import { LaneWriter } from './lane_writer.ts';

@@ -3,7 +3,7 @@ import type { File } from '../base/files/file_system.ts';
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, type LogIdentity } from './format.ts';
 import type { LogOptions } from './log_options.ts';
 import { SegmentFiles, type Segment } from './segment_files.ts';
-import { isNoSpace } from '../base/files/system_errors.ts';
+import { isNoSpace } from '../base/system_errors.ts';
 
 /** The newest segment, to which records are appended. */
 export interface ActiveSegment {

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { LogRecord, Position, ScanItem } from './append_log.ts';
 import { Log } from './log.ts';
 import type { LogOptions } from './log_options.ts';
-import { bufferPool } from '../base/buffer_pool.ts';
+import { bufferPool } from '../base/bytes/buffer_pool.ts';
 import { Random, SimulatedDisk } from '../base/files/testing/simulated_disk.ts';
 
 const DIRECTORY = '/log';

@@ -43,7 +43,7 @@ import type { RecoveryReport } from './recovery.ts';
 import type { SegmentFiles } from './segment_files.ts';
 import { measureOlder } from './segment_sizes.ts';
 import type { Summaries } from './summaries.ts';
-import { isNoSpace } from '../base/files/system_errors.ts';
+import { isNoSpace } from '../base/system_errors.ts';
 
 const MIB = 1024 * 1024;
 

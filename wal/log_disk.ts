@@ -1,6 +1,6 @@
 import { DiskCalls } from '../base/files/disk_calls.ts';
 import type { DirectoryLock, File, FileSystem } from '../base/files/file_system.ts';
-import { hasCode } from '../base/files/system_errors.ts';
+import { hasCode } from '../base/system_errors.ts';
 import { LogBusyError, LogClosedError, DiskStalledError, LogFailedError } from './errors.ts';
 import type { LogOptions } from './log_options.ts';
 

@@ -1,4 +1,4 @@
-import { bufferPool } from '../base/buffer_pool.ts';
+import { bufferPool } from '../base/bytes/buffer_pool.ts';
 import type { LogPoint, Position, ScanItem, ScanOptions, StoredRecord } from './append_log.ts';
 import { RecordDamagedError, SegmentNotFoundError } from './errors.ts';
 import type { File } from '../base/files/file_system.ts';
@@ -17,7 +17,7 @@ import {
 import type { Segment, SegmentFiles } from './segment_files.ts';
 import { scanSegment, type ScannedItem } from './segment_scanner.ts';
 import type { Summaries } from './summaries.ts';
-import { hasCode } from '../base/files/system_errors.ts';
+import { hasCode } from '../base/system_errors.ts';
 
 /** Maximum number of records for one call of `ScanOptions.prepare`. */
 const PREPARED_RECORDS = 512;

@@ -1,6 +1,6 @@
 import type { LogPoint } from './append_log.ts';
 import type { Log } from './log.ts';
-import { Pace, type Rate, type Turn } from '../base/pace.ts';
+import { Pace, type Rate, type Turn } from '../base/async/pace.ts';
 import type { DamagedRange } from './recovery.ts';
 
 /** Reads come in bursts of this length, short enough that requests can use the disk in between. */

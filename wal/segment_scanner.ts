@@ -8,7 +8,7 @@ import {
   type LogIdentity,
   type RecordHeader,
 } from './format.ts';
-import { hasCode } from '../base/files/system_errors.ts';
+import { hasCode } from '../base/system_errors.ts';
 
 const DEFAULT_CHUNK_BYTES = 4 * 1024 * 1024;
 /**

@@ -1,5 +1,5 @@
 import { readSmallFile, type FileSystem } from '../base/files/file_system.ts';
-import { hasCode, isNoSpace } from '../base/files/system_errors.ts';
+import { hasCode, isNoSpace } from '../base/system_errors.ts';
 import type { SegmentFiles } from './segment_files.ts';
 
 /** Number of newest segments whose size is read at once, so that a small log never shows an estimate. */

@@ -1,5 +1,5 @@
 import type { File, FileSystem } from '../base/files/file_system.ts';
-import { hasCode, isNoSpace } from '../base/files/system_errors.ts';
+import { hasCode, isNoSpace } from '../base/system_errors.ts';
 import type { Position } from './append_log.ts';
 import { MAX_RECORD_BYTES, RECORD_HEADER_BYTES } from './format.ts';
 import type { SummaryOptions } from './log_options.ts';

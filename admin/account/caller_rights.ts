@@ -1,7 +1,7 @@
 import type { Context } from 'hono';
 import type { Authorize, Bucket } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { requestClient } from '../../base/request_client.ts';
+import { requestClient } from '../../base/http/request_client.ts';
 import { accessPolicies } from '../../s3/access/condition_keys.ts';
 import { isPermitted, requireGrant, type AccessSubject } from '../../s3/authorization.ts';
 import { S3Error } from '../../s3/errors.ts';

@@ -5,8 +5,8 @@ import { dirname, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { parse, TomlError } from 'smol-toml';
 import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
-import { pastedInLine } from '../../base/pasted_characters.ts';
-import { repeatedName } from '../../base/repeated_name.ts';
+import { pastedInLine } from '../../base/text/pasted_characters.ts';
+import { repeatedName } from '../../base/text/repeated_name.ts';
 import { below, DeclarationError, isTable, refuse, type Table } from './problems.ts';
 
 const maxFileBytes = 4 * 1024 * 1024;

@@ -1,5 +1,5 @@
 import type { Hono } from 'hono';
-import { requestClient } from '../../base/request_client.ts';
+import { requestClient } from '../../base/http/request_client.ts';
 import { adminActor } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
 import { HttpError } from '../http/errors.ts';

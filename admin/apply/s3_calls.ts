@@ -1,7 +1,7 @@
 /** Runs S3's operations inside the process, for a caller who is already authenticated. */
 import { createHash } from 'node:crypto';
 import type { Credential } from '../../auth/credentials.ts';
-import type { RequestClient } from '../../base/request_client.ts';
+import type { RequestClient } from '../../base/http/request_client.ts';
 import type { S3App } from '../../s3/app.ts';
 import type { Call, Services, TranslatedRequest } from '../../s3/exchange.ts';
 import { WebClientBody } from '../../s3/http/client_body.ts';

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { Declaration, DeclaredKey } from './declaration.ts';
 
 const prefix = 'declared-key:';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { encodeReport } from '../../backend/audit_report.ts';
+import { encodeReport } from '../../backend/state/audit_report.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
-import { auditHaltedKey, auditReportKey } from '../../backend/lineage.ts';
+import { auditHaltedKey, auditReportKey } from '../../backend/state/lineage.ts';
 import { auditWarnings, readWarnings, refuseWhileHalted, viewAudit } from './audit_view.ts';
 
 describe('what an operator reads of the audit', () => {

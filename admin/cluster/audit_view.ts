@@ -1,7 +1,7 @@
-import { missedBackup, readBackups } from '../../backend/backup_rows.ts';
-import { decodeReport } from '../../backend/audit_report.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { auditHaltedKey, auditReportKey } from '../../backend/lineage.ts';
+import { missedBackup, readBackups } from '../../backend/state/backup_rows.ts';
+import { decodeReport } from '../../backend/state/audit_report.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { auditHaltedKey, auditReportKey } from '../../backend/state/lineage.ts';
 import { ControlRefusedError } from '../http/refused_error.ts';
 import type { AuditView } from './cluster_view.ts';
 

@@ -1,4 +1,4 @@
-import { counted } from '../../base/counted.ts';
+import { counted } from '../../base/text/counted.ts';
 import type { Health, MayFailAnswer } from './api.ts';
 import type { DirectoryView } from './cluster_view.ts';
 import { tolerable } from './protection.ts';

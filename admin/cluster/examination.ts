@@ -1,5 +1,5 @@
-import { sleep } from '../../base/clock.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { sleep } from '../../base/time/clock.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import type { FindingList, Health, NodeList } from './api.ts';
 import { diskNameOf } from './capacity.ts';
 import type { ClusterView, DatabaseView, DirectoryView } from './cluster_view.ts';

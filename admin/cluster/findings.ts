@@ -1,9 +1,9 @@
 /** Rules that find what is wrong. `GET /findings` applies them, and so does `s3d admin health`, which also asks earlier gateways. */
-import { isLoopback } from '../../base/address.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import { counted } from '../../base/counted.ts';
-import { readableSeconds } from '../../base/durations.ts';
-import { inText, shellQuote } from '../../base/shell_quote.ts';
+import { isLoopback } from '../../base/http/address.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { counted } from '../../base/text/counted.ts';
+import { readableSeconds } from '../../base/text/durations.ts';
+import { inText, shellQuote } from '../../base/text/shell_quote.ts';
 import type { Disk, FailedDisk, Finding, Health, Repair } from './api.ts';
 import { diskFaults, diskFaultText, holdsShards, replacedPath, type DiskFault } from './failed_disks.ts';
 import { unread } from './verdict.ts';

@@ -1,4 +1,4 @@
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import type { Protection } from './api.ts';
 import type { ClusterView, RepairView } from './cluster_view.ts';
 import { describeProtection } from './protection.ts';

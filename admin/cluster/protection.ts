@@ -1,4 +1,4 @@
-import { counted } from '../../base/counted.ts';
+import { counted } from '../../base/text/counted.ts';
 import type { MayFailAnswer, Protection } from './api.ts';
 
 const kinds = ['node', 'host', 'rack', 'zone', 'database'] as const;

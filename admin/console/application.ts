@@ -1,6 +1,6 @@
 import { Hono } from 'hono';
-import { isBrowserVisit } from '../../base/browser_visit.ts';
-import type { LoginThrottle } from '../../base/login_throttle.ts';
+import { isBrowserVisit } from '../../base/http/browser_visit.ts';
+import type { LoginThrottle } from '../../base/http/login_throttle.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { assetRoutes } from './asset_routes.ts';
 import { eventRoutes } from './event_routes.ts';

@@ -1,7 +1,7 @@
 import { html } from 'hono/html';
 import type { ObjectPage } from '../../backend/backend.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import { visibleText } from '../../base/visible_text.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import { page } from './page.ts';
 
 /**

@@ -2,7 +2,7 @@ import type { Context } from 'hono';
 import { z } from 'zod';
 import { currentCredentials, type Credential } from '../../auth/credentials.ts';
 import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
-import type { LoginThrottle } from '../../base/login_throttle.ts';
+import type { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { TokenTooLargeError, type TokenSource } from '../../iam/credentials/tokens.ts';
 import { ProviderError } from '../../iam/providers/errors.ts';
 import type { SignedIn } from '../../iam/providers/mapping.ts';

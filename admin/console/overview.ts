@@ -1,10 +1,10 @@
 import { html } from 'hono/html';
 import type { HtmlEscapedString } from 'hono/utils/html';
-import { readableDuration } from '../../base/durations.ts';
-import { counted } from '../../base/counted.ts';
+import { readableDuration } from '../../base/text/durations.ts';
+import { counted } from '../../base/text/counted.ts';
 import type { BucketInfo } from '../../backend/backend.ts';
 import type { ClusterView, DatabaseView, NodeView } from '../cluster/cluster_view.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import type { Health } from '../cluster/api.ts';
 import { examine } from '../cluster/examination.ts';
 import { findingsOf, isWhole } from '../cluster/findings.ts';

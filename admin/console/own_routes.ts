@@ -1,7 +1,7 @@
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
-import type { LoginThrottle } from '../../base/login_throttle.ts';
-import { requestClient } from '../../base/request_client.ts';
+import type { LoginThrottle } from '../../base/http/login_throttle.ts';
+import { requestClient } from '../../base/http/request_client.ts';
 import { OwnAccess } from '../../iam/login/own_access.ts';
 import { requestValues } from '../../iam/query/protocol.ts';
 import { signedRequest } from '../http/authenticate.ts';

@@ -1,6 +1,6 @@
 import { html } from 'hono/html';
 import type { HtmlEscapedString } from 'hono/utils/html';
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 
 type Html = HtmlEscapedString | Promise<HtmlEscapedString>;
 

@@ -2,7 +2,7 @@ import { Hono } from 'hono';
 import { html } from 'hono/html';
 import type { ContentfulStatusCode } from 'hono/utils/http-status';
 import { BackendError } from '../../backend/errors.ts';
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import { errorTable, type Refusal } from '../../s3/errors.ts';
 import type { Reply } from '../../s3/http/reply.ts';
 import { askedPage, listObjectsV2 } from '../../s3/operations/objects/list_objects_v2.ts';

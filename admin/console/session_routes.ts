@@ -4,7 +4,7 @@ import type { Credential } from '../../auth/credentials.ts';
 import { StepsExceededError } from '../../auth/errors.ts';
 import { evaluateAccess, principalArn } from '../../auth/policy/access.ts';
 import { auditAction, auditedAs, clientOf } from '../http/login.ts';
-import type { LoginThrottle } from '../../base/login_throttle.ts';
+import type { LoginThrottle } from '../../base/http/login_throttle.ts';
 import type { AdminEnv } from '../options.ts';
 import type { LoginChoices, Person, Tokens } from './api.ts';
 import { Logins } from './logins.ts';

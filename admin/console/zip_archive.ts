@@ -1,4 +1,4 @@
-import { coveringPrefixes } from '../../base/covering_prefixes.ts';
+import { coveringPrefixes } from '../../base/text/covering_prefixes.ts';
 import type { ReplyStream } from '../../s3/http/reply.ts';
 import { ConsoleError } from './requests.ts';
 import { ZipPaths } from './zip_paths.ts';

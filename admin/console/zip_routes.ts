@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { principalArn } from '../../auth/policy/access.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
-import { requestClient } from '../../base/request_client.ts';
+import { requestClient } from '../../base/http/request_client.ts';
 import { ClientGoneError, writeReply } from '../../s3/http/send.ts';
 import { defaultLimits } from '../../s3/limits.ts';
 import { proofOf } from '../http/session_proof.ts';

@@ -1,5 +1,5 @@
 import type { ContentfulStatusCode } from 'hono/utils/http-status';
-import type { RequestClient } from '../../base/request_client.ts';
+import type { RequestClient } from '../../base/http/request_client.ts';
 import type { S3App } from '../../s3/app.ts';
 import { signedHeaders, type Signer } from '../../s3/client/signing.ts';
 import { errorTable } from '../../s3/errors.ts';

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
-import { readLines } from '../../base/read_lines.ts';
+import { readLines } from '../../base/bytes/read_lines.ts';
 import { ageOf } from '../history/store_jobs.ts';
 import { claimsSession, sessionHeaders } from '../http/session_proof.ts';
 import { invalidParameter } from '../http/validation.ts';

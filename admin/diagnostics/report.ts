@@ -1,5 +1,5 @@
 import { problemText } from '../cluster/verdict.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { describeNode, describeRepair } from '../cluster/descriptions.ts';
 import { knownProtection } from '../cluster/known_repair.ts';
 import type { AdminOptions } from '../options.ts';

@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { AuthError } from '../../auth/errors.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { Waiters } from '../../base/waiting.ts';
+import { Waiters } from '../../base/async/waiting.ts';
 import type { StreamEnd, StreamLine } from './api.ts';
 
 interface StreamOptions {

@@ -1,5 +1,5 @@
 /** What the reports of the other gateways add to the jobs of this one. */
-import type { JobElsewhere } from '../../base/job.ts';
+import type { JobElsewhere } from '../../base/async/job.ts';
 import type { GatewayReport } from './source.ts';
 import { ageOf } from './store_jobs.ts';
 import type { DescribedJob } from '../jobs/api.ts';

@@ -1,5 +1,5 @@
 import type { Context } from 'hono';
-import { requestClient } from '../../base/request_client.ts';
+import { requestClient } from '../../base/http/request_client.ts';
 import { actorOf } from '../../iam/store/audit.ts';
 import type { Actor } from '../../iam/store/directory.ts';
 import type { AdminEnv } from '../options.ts';

@@ -1,7 +1,7 @@
 import type { ErrorHandler } from 'hono';
 import type { ContentfulStatusCode as Status } from 'hono/utils/http-status';
 import { AuthError, StepsExceededError } from '../../auth/errors.ts';
-import { TierRefusedError } from '../../backend/engine/transitions/tiers.ts';
+import { TierRefusedError } from '../../backend/engine/tiers/tiers.ts';
 import { BackendError, type BackendErrorCode } from '../../backend/errors.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import type { Logger } from '../../base/logger.ts';

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { requestClient } from '../../base/request_client.ts';
+import { requestClient } from '../../base/http/request_client.ts';
 
 /**
  * Returns whether the `Host` header of a request stands for the listener that received it: it has the listener's port,

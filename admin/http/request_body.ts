@@ -1,8 +1,8 @@
 import type { Context } from 'hono';
 import { decodePayload } from '../../auth/payload.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
-import { repeatedName } from '../../base/repeated_name.ts';
+import { repeatedName } from '../../base/text/repeated_name.ts';
 import { ControlRefusedError } from './refused_error.ts';
 import type { AdminEnv } from '../options.ts';
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { AuthError } from '../../auth/errors.ts';
-import { requestClient } from '../../base/request_client.ts';
+import { requestClient } from '../../base/http/request_client.ts';
 import type { Audience, Login } from '../options.ts';
 import { belongsTo } from './authenticate.ts';
 import type { SessionProof, Sessions } from './sessions.ts';

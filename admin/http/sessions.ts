@@ -3,7 +3,7 @@ import { currentCredentials, type Credential, type CredentialStore } from '../..
 import { AuthError } from '../../auth/errors.ts';
 import { equalInConstantTime } from '../../auth/signature.ts';
 import { BackendError } from '../../backend/errors.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { endSession, readEndedSessions, type EndedSessions } from '../../iam/store/ended_sessions.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 

@@ -2,7 +2,7 @@
 import type { Context } from 'hono';
 import { z } from 'zod';
 import { BackendError } from '../../backend/errors.ts';
-import { expectedIfMissing } from '../../base/missing_field.ts';
+import { expectedIfMissing } from '../../base/text/missing_field.ts';
 import { listProblems } from '../../iam/store/user_refusals.ts';
 import { Query } from '../../s3/http/query.ts';
 import type { Route } from './route.ts';

@@ -1,4 +1,4 @@
-import { readableSeconds } from '../../base/durations.ts';
+import { readableSeconds } from '../../base/text/durations.ts';
 import type { DescribedJob } from './api.ts';
 
 /** Says that a job can't keep its interval, and what to do. Returns undefined if it can. */

@@ -1,4 +1,4 @@
-import type { JobStatus } from '../../base/job.ts';
+import type { JobStatus } from '../../base/async/job.ts';
 
 export type JobOrder = 'pause' | 'resume' | 'run';
 

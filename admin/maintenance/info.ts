@@ -1,4 +1,4 @@
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { examine } from '../cluster/examination.ts';
 import { describeDisk, describeNode } from '../cluster/descriptions.ts';

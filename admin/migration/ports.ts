@@ -1,4 +1,4 @@
-import type { BucketEncryption } from '../../backend/encryption/bucket_encryption.ts';
+import type { BucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import type { MigrationControl } from '../../backend/migration/control.ts';
 import type { Remotes } from '../../backend/remotes/remote.ts';
 

@@ -2,8 +2,8 @@ import type { Hono } from 'hono';
 import type { Owner } from '../../backend/backend.ts';
 import { decodeLifecycle } from '../../backend/lifecycle/rules.ts';
 import type { MigrationStatus } from '../../backend/migration/control.ts';
-import { mapInLanes } from '../../base/lanes.ts';
-import { requestClient } from '../../base/request_client.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
+import { requestClient } from '../../base/http/request_client.ts';
 import { ControlRefusedError } from '../http/refused_error.ts';
 import { requireGrants } from '../http/key_rights.ts';
 import { Router } from '../http/router.ts';
@@ -37,7 +37,7 @@ export function migrationRoutes({ migration: ports, backend, s3, accounts }: Adm
     const options = { ...ports, caller, remote, owner, without, isDryRun };
     return {
       account_id: owner.id,
-      buckets: await mapInLanes(names, bucketsAtOnce, (name) => startBucket(name, options)),
+      buckets: await mapConcurrently(names, bucketsAtOnce, (name) => startBucket(name, options)),
     };
   });
   router.serve('GET /migrations', async () => ({ migrations: (await control.list()).map(describe) }));

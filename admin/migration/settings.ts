@@ -1,6 +1,6 @@
 /** Turns the settings of a bucket in another store into those of a bucket here. */
 import type { Bucket, BucketSetting } from '../../backend/backend.ts';
-import { parseBucketEncryption } from '../../backend/encryption/bucket_encryption.ts';
+import { parseBucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { quotaText } from '../../backend/quotas/quota.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';

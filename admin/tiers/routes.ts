@@ -1,5 +1,5 @@
 import type { Hono } from 'hono';
-import type { TierStatus } from '../../backend/engine/transitions/tiers.ts';
+import type { TierStatus } from '../../backend/engine/tiers/tiers.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { tiers as api, transitionClasses, type DescribedTier } from './api.ts';

@@ -1,6 +1,6 @@
 import type { Context, Hono } from 'hono';
 import { given } from '../../base/given.ts';
-import { pastedCharacter } from '../../base/pasted_characters.ts';
+import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import type { NewKey } from '../../iam/store/key_pair.ts';
 import { listProblems, UserRefusedError } from '../../iam/store/user_refusals.ts';
 import type { ImportedUser, OtherEntities } from '../../iam/users/user_import.ts';

@@ -1,5 +1,5 @@
-import { parseDate } from '../../base/parse_date.ts';
-import { repeatedName } from '../../base/repeated_name.ts';
+import { parseDate } from '../../base/time/parse_date.ts';
+import { repeatedName } from '../../base/text/repeated_name.ts';
 import { PolicyError } from '../errors.ts';
 import { parsePolicy, type DocumentKind, type Policy, type Statement } from './document.ts';
 import { idleActionsOf } from './idle_actions.ts';

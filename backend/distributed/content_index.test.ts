@@ -3,7 +3,7 @@ import { expect, it, vi } from 'vitest';
 
 import { currentKey, deletedKey } from '../engine/rows/row_keys.ts';
 import { encodeContent, encodeDeleted } from '../engine/rows/rows.ts';
-import { partitionCount, partitionOf } from '../partitions.ts';
+import { partitionCount, partitionOf } from '../jobs/partitions.ts';
 import { MemoryState } from '../testing/memory_state.ts';
 import { EngineContentIndex } from './content_index.ts';
 import { decodeLocator } from './locator.ts';

@@ -1,12 +1,12 @@
-import { byteString } from '../../base/byte_string.ts';
+import { byteString } from '../../base/bytes/byte_string.ts';
 import { given } from '../../base/given.ts';
 import { essential, type Batch, type Condition, type Operation, type ScanPage } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { ContentId, Locator } from '../data_store.ts';
 import { ARN_PREFIX, deletedKey, deletedPrefix } from '../engine/rows/row_keys.ts';
 import { decodeContent, encodeContent } from '../engine/rows/rows.ts';
-import type { GlobalState } from '../global_state.ts';
-import { beforePartition, partitionOf } from '../partitions.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { beforePartition, partitionOf } from '../jobs/partitions.ts';
 
 const contentIdBytes = 32;
 /** Number of conditions and operations at which a batch of changes is sent. Requests wait while it is applied. */

@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Operation } from '../../s3db/database.ts';
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import type {
   ContentCheck,
   ContentId,
@@ -10,10 +10,10 @@ import type {
   WriteContentOptions,
   WrittenContent,
 } from '../data_store.ts';
-import type { GlobalState } from '../global_state.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import { readContent } from './read/content_reader.ts';
-import { bufferPool } from '../../base/buffer_pool.ts';
-import { Healer } from './heal/healer.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
+import { Healer } from './wrong_shards/healer.ts';
 import { EngineContentIndex, type ContentIndex } from './content_index.ts';
 import { ReadAheadMemory } from './read/read_ahead.ts';
 import { writeContent } from './write/write_content.ts';
@@ -24,18 +24,18 @@ import { CodecFactory } from './erasure/codec_factory.ts';
 import { inlineId, rangeWithin, readInline, writeInline } from './inline_content.ts';
 import { decodeLocator, encodeLocator } from './locator.ts';
 import type { ContentLayout } from './locator.ts';
-import { domainsFor } from './members/failure_domains.ts';
-import { Placer } from './members/placer.ts';
-import { Pace, type Rate, type Turn } from '../../base/pace.ts';
+import { domainsFor } from './placement/failure_domains.ts';
+import { Placer } from './placement/placer.ts';
+import { Pace, type Rate, type Turn } from '../../base/async/pace.ts';
 import { defaultTiming } from './ports.ts';
 import type { Membership, ShardNode, Timing } from './ports.ts';
 import { HedgeDelay } from './read/hedge_delay.ts';
 import { RepairReporter } from './repair/repair_reporter.ts';
-import { removalOperation } from './repair/removal_queue.ts';
-import { crowdedOperation, repairOperation } from './repair/repair_rows.ts';
-import type { RepairerOptions } from './repair/placing.ts';
+import { removalOperation } from './audit/removal_queue.ts';
+import { crowdedOperation, repairOperation } from './transfer/repair_rows.ts';
+import type { RepairerOptions } from './transfer/placing.ts';
 import { Repairer } from './repair/repairer.ts';
-import { ShardMover } from './repair/shard_mover.ts';
+import { ShardMover } from './transfer/shard_mover.ts';
 import { SlowNodes } from './slow_nodes.ts';
 import { withDeadline } from './waiting.ts';
 

@@ -7,8 +7,8 @@ import {
   type ScanRequest,
   type WriteOptions,
 } from '../../s3db/database.ts';
-import type { GlobalState, Table } from '../global_state.ts';
-import { scanPages } from '../state_rows.ts';
+import type { GlobalState, Table } from '../state/global_state.ts';
+import { scanPages } from '../state/state_rows.ts';
 
 const keysPerPage = 1000;
 

@@ -1,11 +1,11 @@
 import type { Logger } from '../../base/logger.ts';
 import { encode } from 'cborg';
-import { decodeList } from '../../base/cbor_record.ts';
+import { decodeList } from '../../base/bytes/cbor_record.ts';
 
 import { essential, type Condition } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { GlobalState } from '../global_state.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import { decodeMembers, membersKey } from './members/members.ts';
 
 const version = 2;

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { afterEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../base/clock.ts';
-import { Pace } from '../../base/pace.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { Pace } from '../../base/async/pace.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
@@ -17,8 +17,8 @@ import {
   type MemberSet,
 } from './members/members.ts';
 import { changeErasureSet } from './members/set_changes.ts';
-import { decodeRebalanceRow, rebalanceKey, type RebalanceRow } from './repair/rebalance_row.ts';
-import { Rebalancer } from './repair/rebalancer.ts';
+import { decodeRebalanceRow, rebalanceKey, type RebalanceRow } from './rebalance/rebalance_row.ts';
+import { Rebalancer } from './rebalance/rebalancer.ts';
 import { chunks, get, openCluster, type TestCluster } from './testing/cluster.ts';
 import { MemoryNode } from './testing/memory_node.ts';
 

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { ContentDamagedError, ContentMissingError } from '../data_store.ts';
 import { decodeLocator } from './locator.ts';
-import { decodeRepairRow } from './repair/repair_rows.ts';
+import { decodeRepairRow } from './transfer/repair_rows.ts';
 import { shardLength } from './stripes.ts';
 import { chunks, openCluster, quickTiming } from './testing/cluster.ts';
 import type { TestCluster } from './testing/cluster.ts';

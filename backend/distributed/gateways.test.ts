@@ -16,7 +16,7 @@ import {
   startUpload,
   uploadParts,
 } from '../../tests/contract/requests.ts';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { openEngine, type Engine } from '../engine/engine.ts';
 import { BackendError } from '../errors.ts';
 import { LocalState } from '../filesystem/local_state.ts';

@@ -1,5 +1,5 @@
 import { given } from '../../base/given.ts';
-import { abortable } from '../../base/waiting.ts';
+import { abortable } from '../../base/async/waiting.ts';
 import { ShardDamagedError, ShardNotFoundError } from '../../shards/errors.ts';
 import type { ContentLayout } from './locator.ts';
 import type { ShardNode } from './ports.ts';

@@ -9,7 +9,7 @@ import { runInNewContext } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { ShardStore } from '../../shards/store/shard_store.ts';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { ContentMissingError } from '../data_store.ts';
 import { DistributedDataStore } from './data_store.ts';
 import { decodeLocator } from './locator.ts';

@@ -1,5 +1,5 @@
-import { backoffMs } from '../../base/backoff.ts';
-import type { Clock } from '../../base/clock.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
+import type { Clock } from '../../base/time/clock.ts';
 
 /** Number of late answers in a row after which a node counts as slow. */
 const lateInARow = 3;

@@ -1,6 +1,6 @@
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 
 /** Returns the outcome of `promise`, or rejects with UnavailableError after `ms`. A later outcome is ignored. */
 export function withDeadline<T>(

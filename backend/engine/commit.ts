@@ -1,4 +1,4 @@
-import { backoffMs } from '../../base/backoff.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
 import { essential, type Condition, type Operation } from '../../s3db/database.ts';
 import { ConditionFailedError, InvalidRequestError, UnavailableError } from '../../s3db/errors.ts';
 import { BackendError } from '../errors.ts';

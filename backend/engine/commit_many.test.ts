@@ -6,7 +6,7 @@ import { alice, anyone, keysOf, put, region } from '../../tests/contract/request
 import type { BucketSetting, DeleteObjectRequest } from '../backend.ts';
 import { BackendError } from '../errors.ts';
 import { QuotaObserver } from '../quotas/quota_observer.ts';
-import { readUsage } from '../read_usage.ts';
+import { readUsage } from '../state/read_usage.ts';
 import { bucketKey } from './rows/row_keys.ts';
 import { decodeBucket } from './rows/rows.ts';
 import type { EngineOptions } from './engine.ts';

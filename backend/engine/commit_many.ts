@@ -1,4 +1,4 @@
-import { mapInLanes } from '../../base/lanes.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { Batch } from '../../s3db/database.ts';
 import { InvalidRequestError } from '../../s3db/errors.ts';
 import { commit, observed, send, type Proposal } from './commit.ts';
@@ -85,7 +85,7 @@ async function prepare<Result>(
   changes: readonly Waiting<Result>[],
   round: number,
 ): Promise<Prepared<Result>[]> {
-  const lists = await mapInLanes(byObject(changes), keysAtOnce, async (ofObject) => {
+  const lists = await mapConcurrently(byObject(changes), keysAtOnce, async (ofObject) => {
     const pending = new PendingRows();
     const list: Prepared<Result>[] = [];
     for (const change of ofObject) {

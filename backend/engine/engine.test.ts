@@ -17,7 +17,7 @@ import {
 } from '../../tests/contract/requests.ts';
 import { given } from '../../base/given.ts';
 import type { Preconditions } from '../backend.ts';
-import { backupPrefix, recordBackup } from '../backup_rows.ts';
+import { backupPrefix, recordBackup } from '../state/backup_rows.ts';
 import { ContentMissingError } from '../data_store.ts';
 import type { Engine } from './engine.ts';
 import { currentKey, deletedPrefix, STATE_KEYS } from './rows/row_keys.ts';

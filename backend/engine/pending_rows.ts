@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { byteString } from '../../base/byte_string.ts';
+import { byteString } from '../../base/bytes/byte_string.ts';
 import type { Condition, Operation, ScanPage, ScanRequest } from '../../s3db/database.ts';
 import { bytesEqual, startsWith } from '../../s3db/key_bytes.ts';
-import type { GlobalState, Table } from '../global_state.ts';
+import type { GlobalState, Table } from '../state/global_state.ts';
 
 /** Returns a text that stands for a row, as the key of a Map. */
 export function rowName(row: { readonly table: string; readonly key: Uint8Array }): string {

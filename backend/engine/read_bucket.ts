@@ -1,4 +1,4 @@
-import { byteString } from '../../base/byte_string.ts';
+import { byteString } from '../../base/bytes/byte_string.ts';
 import { rememberLast } from '../../base/remember_last.ts';
 import type { Condition, ScanPage } from '../../s3db/database.ts';
 import type { BucketRequest, ExistingObject, ExistingUpload } from '../backend.ts';

@@ -1,7 +1,7 @@
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
-import { MissingCodecError } from '../compression/codecs.ts';
+import { MissingCodecError } from '../content/compression/codecs.ts';
 import { ContentDamagedError, ContentMissingError } from '../data_store.ts';
-import { KeyNotFoundError } from '../encryption/errors.ts';
+import { KeyNotFoundError } from '../content/encryption/errors.ts';
 import { BackendError } from '../errors.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import type { EngineContext } from './context.ts';

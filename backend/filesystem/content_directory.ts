@@ -4,7 +4,7 @@ import { makeEmptyDirectory } from '../../base/files/durable_directories.ts';
 import { replaceFile, syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
 import { isThere } from '../../base/files/is_there.ts';
 import { makePrivateDirectory } from '../../base/files/private_directory.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import type { FileFormat } from './block_file.ts';
 
 export const fanDirectories = Array.from({ length: 256 }, (_, i) => i.toString(16).padStart(2, '0'));

@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/logger.ts';
 import { diskOf, type Disk } from '../../base/files/free_space.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { DiskStatus } from './disk_status.ts';
 

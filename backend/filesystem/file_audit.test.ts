@@ -4,9 +4,9 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { auditApprovedKey } from '../audit_report.ts';
+import { auditApprovedKey } from '../state/audit_report.ts';
 import { MemoryState } from '../testing/memory_state.ts';
-import { Lineage } from '../lineage.ts';
+import { Lineage } from '../state/lineage.ts';
 import { FileDataStore } from './file_data_store.ts';
 import { FileAudit } from './file_audit.ts';
 

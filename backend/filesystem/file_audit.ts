@@ -1,4 +1,4 @@
-import { Job } from '../../base/job.ts';
+import { Job } from '../../base/async/job.ts';
 import type { Logger } from '../../base/logger.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import {
@@ -7,12 +7,12 @@ import {
   isLikeCrash,
   isSuspicious,
   type AuditReport,
-} from '../audit_report.ts';
+} from '../state/audit_report.ts';
 import type { DataStore } from '../data_store.ts';
-import type { GlobalState } from '../global_state.ts';
-import { auditReportKey, type Lineage, type MarkedStore } from '../lineage.ts';
-import { isAbsenceCertain } from '../state_rows.ts';
-import { WorkLoop } from '../../base/work_loop.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { auditReportKey, type Lineage, type MarkedStore } from '../state/lineage.ts';
+import { isAbsenceCertain } from '../state/state_rows.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
 import type { FileDataStore, StoredContent } from './file_data_store.ts';
 
 const filesPerPause = 100;

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { ContentDamagedError, type Locator } from '../data_store.ts';

@@ -1,6 +1,6 @@
 import { readdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { unobserved, type DiskObserver } from '../../base/files/disk_observer.ts';
 import type { File } from '../../base/files/file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
@@ -18,8 +18,8 @@ import {
   type WriteContentOptions,
   type WrittenContent,
 } from '../data_store.ts';
-import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
-import { OwnedStream } from '../../base/owned_stream.ts';
+import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
+import { OwnedStream } from '../../base/async/owned_stream.ts';
 import { inlineId, rangeWithin, readInline, writeInline } from '../distributed/inline_content.ts';
 import {
   defaultBlockBytes,
@@ -34,7 +34,7 @@ import { fanDirectories, prepareDirectory, type ContentDirectory } from './conte
 import type { DiskSpace } from './disk_space.ts';
 import { DiskStatus } from './disk_status.ts';
 import { NewFile, type NewFilePorts } from './new_file.ts';
-import { hasCode, isNoDescriptor, isNoSpace } from '../../base/files/system_errors.ts';
+import { hasCode, isNoDescriptor, isNoSpace } from '../../base/system_errors.ts';
 
 type LineageFile = Awaited<ReturnType<typeof openLineageFile>>;
 

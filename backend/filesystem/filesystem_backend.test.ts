@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { anyone, get, newBucket, patternOf, put, region } from '../../tests/contract/requests.ts';
 import type { Engine } from '../engine/engine.ts';
-import { decodeReport, type AuditReport } from '../audit_report.ts';
-import { auditHaltedKey, auditReportKey } from '../lineage.ts';
+import { decodeReport, type AuditReport } from '../state/audit_report.ts';
+import { auditHaltedKey, auditReportKey } from '../state/lineage.ts';
 import { openAuditedBackend } from './filesystem_backend.ts';
 import { LocalState } from './local_state.ts';
 

@@ -14,8 +14,8 @@ import { DeletedRanges } from '../../s3db/tables/deleted_ranges.ts';
 import { failureOf, openRebuiltTables, type RebuiltTablesOptions } from '../../s3db/tables/rebuilt_tables.ts';
 import { scanLevel } from '../../s3db/tables/scan.ts';
 import { compactTables } from '../../s3db/tables/space_reclaim.ts';
-import type { GlobalState, Table } from '../global_state.ts';
-import { scanPages } from '../state_rows.ts';
+import type { GlobalState, Table } from '../state/global_state.ts';
+import { scanPages } from '../state/state_rows.ts';
 import { storedTimeKey, StoredClock, type MachineClocks } from './stored_clock.ts';
 
 const maxWaitingBatches = 10_000;

@@ -1,11 +1,11 @@
 import fs from 'node:fs';
 import { dirname } from 'node:path';
-import { bufferPool } from '../../base/buffer_pool.ts';
-import { endOfTurn } from '../../base/end_of_turn.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
+import { endOfTurn } from '../../base/async/end_of_turn.ts';
 import { directAlignBytes } from '../../base/files/direct_io.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { syncDirectory } from '../../base/files/durable_files.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import type { BlockSink } from './block_file.ts';
 import type { DiskSpace } from './disk_space.ts';
 

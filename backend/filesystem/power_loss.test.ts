@@ -7,7 +7,7 @@ import { PowerLoss } from '../../base/files/testing/power_loss.ts';
 import { LevelPowerLoss } from '../../base/level/testing/level_power_loss.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { alice, anyone, bodyOf, put } from '../../tests/contract/requests.ts';
-import { auditReportKey } from '../lineage.ts';
+import { auditReportKey } from '../state/lineage.ts';
 import { FileDataStore } from './file_data_store.ts';
 import { openAuditedBackend } from './filesystem_backend.ts';
 import { LocalState } from './local_state.ts';

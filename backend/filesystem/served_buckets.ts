@@ -1,4 +1,4 @@
-import { mapInLanes } from '../../base/lanes.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type * as api from '../backend.ts';
 import { BackendError } from '../errors.ts';
 import type { EngineContext } from '../engine/context.ts';
@@ -105,7 +105,7 @@ export class ServedBuckets implements Engine {
     if (!requests.some(({ bucket }) => this.#trees.has(bucket))) return this.#engine.deleteObjects(requests);
     const outcomes: PromiseSettledResult<api.ObjectDeleted>[] = [];
     const byKey = Map.groupBy(requests.entries(), ([, { key }]) => key);
-    await mapInLanes([...byKey.values()], deletionsAtOnce, async (ofKey) => {
+    await mapConcurrently([...byKey.values()], deletionsAtOnce, async (ofKey) => {
       for (const [at, request] of ofKey)
         [outcomes[at]] = await Promise.allSettled([this.deleteObject(request)]);
     });

@@ -1,6 +1,6 @@
 import { decode, encode } from 'cborg';
 import type { Operation } from '../../s3db/database.ts';
-import { firstTimeMs, loneClockPace, SteadyClock } from '../../base/steady_clock.ts';
+import { firstTimeMs, loneClockPace, SteadyClock } from '../../base/time/steady_clock.ts';
 
 /** Clocks of the machine. */
 export interface MachineClocks {
@@ -22,7 +22,7 @@ export const storedTimeKey = { table, key } as const;
 /**
  * Clock of a store that only one process uses. It continues from a row that is written every half minute and advances
  * with the monotonic clock. So a wall clock that is wrong at the start, or jumps later, doesn't change it. Time during
- * which the process didn't run is added slowly (`base/steady_clock.ts`), because there is no other clock to compare the
+ * which the process didn't run is added slowly (`base/time/steady_clock.ts`), because there is no other clock to compare the
  * machine's with.
  */
 export class StoredClock {

@@ -1,4 +1,4 @@
-import { coveringPrefixes } from '../../base/covering_prefixes.ts';
+import { coveringPrefixes } from '../../base/text/covering_prefixes.ts';
 import type { Tags } from '../backend.ts';
 import type { LifecycleFilter, LifecycleRule } from './rules.ts';
 

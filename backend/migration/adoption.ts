@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
-import { mapInLanes } from '../../base/lanes.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import type { Authorize } from '../backend.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
@@ -65,7 +65,7 @@ export class Adoptions {
       // A key that the source lacks gets no row, or reads could fill the metadata.
       if (newest === undefined) return;
       await adoptVersion(transfer, newest);
-      await mapInLanes(older, versionsAtOnce, (version) => adoptVersion(transfer, version));
+      await mapConcurrently(older, versionsAtOnce, (version) => adoptVersion(transfer, version));
       await markArrived(transfer, key);
     } catch (cause) {
       if (!(cause instanceof BackendError)) throw cause;

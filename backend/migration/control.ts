@@ -11,9 +11,9 @@ import { refuse, type EngineContext } from '../engine/context.ts';
 import { bucketUnchanged, findBucket, rowUnchanged, type ReadRow } from '../engine/read_bucket.ts';
 import { bucketKey, orderedPrefix } from '../engine/rows/row_keys.ts';
 import { encodeBucket, type BucketRow } from '../engine/rows/rows.ts';
-import type { GlobalState } from '../global_state.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
-import { scanPages } from '../state_rows.ts';
+import { scanPages } from '../state/state_rows.ts';
 import {
   decodeMigration,
   decodeProblem,

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { endStream } from '../../base/owned_stream.ts';
+import { endStream } from '../../base/async/owned_stream.ts';
 import type { ForeignVersion, PartWritten, UploadRequest } from '../backend.ts';
 import { maxSinglePutBytes } from '../engine/content/ingest.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
@@ -14,7 +14,7 @@ import { createMultipartUpload } from '../engine/uploads/create_upload.ts';
 import { uploadPart } from '../engine/uploads/upload_part.ts';
 import { BackendError } from '../errors.ts';
 import { RemoteError, type RemoteBucket } from '../remotes/remote.ts';
-import { scanPages } from '../state_rows.ts';
+import { scanPages } from '../state/state_rows.ts';
 import type { Migration } from './rows.ts';
 import { readOf, type Source, type SourceVersion } from './source.ts';
 import { writeOf, type Transfer } from './transfer.ts';

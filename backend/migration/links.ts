@@ -1,6 +1,6 @@
 /** Links are versions whose rows are here while their bytes are still at the source. */
 import { given } from '../../base/given.ts';
-import { endStream } from '../../base/owned_stream.ts';
+import { endStream } from '../../base/async/owned_stream.ts';
 import { commit, type Proposal } from '../engine/commit.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { JointBatch } from '../engine/joint_batch.ts';

@@ -1,7 +1,7 @@
 /** Adds what hasn't arrived to the scan behind a listing, as the rows that it will have here. */
-import { byteString } from '../../base/byte_string.ts';
+import { byteString } from '../../base/bytes/byte_string.ts';
 import { given } from '../../base/given.ts';
-import { mapInLanes } from '../../base/lanes.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { ScanPage } from '../../s3db/database.ts';
 import type { Listing } from '../engine/migration_source.ts';
 import {
@@ -90,7 +90,7 @@ async function readPending(transfer: Transfer, listing: Listing): Promise<Pendin
     // SeaweedFS omits the object `dir/` from the versions with this prefix.
     if (pages++ === 0 && prefix.endsWith('/') && isInRange(prefix) && histories[0]?.key !== prefix)
       histories.push(await readHistory(source, prefix));
-    await mapInLanes(histories, readsAtOnce, async (history) => {
+    await mapConcurrently(histories, readsAtOnce, async (history) => {
       if (history.versions.length === 0 || (await hasArrived(transfer, history.key))) return;
       pending.keys.add(history.key);
       const entries = entriesOf(transfer, history, scan);
@@ -167,7 +167,7 @@ async function pendingPrefixes(
       ? prefixes
       : (await source.bucket.listObjects({ ...range, maxKeys: maxPageKeys, signal: source.signal })).prefixes,
   );
-  const isPending = await mapInLanes(prefixes, readsAtOnce, async (prefix) => {
+  const isPending = await mapConcurrently(prefixes, readsAtOnce, async (prefix) => {
     const arrived = await context.state.scan({
       table: 'state',
       prefix: KEYS.arrived(migration, prefix),
@@ -187,7 +187,7 @@ async function hasPendingKey(
   for (let pages = 0; pages < maxProbePages; pages++) {
     const request = { prefix, ...next, maxKeys: pages === 0 ? 16 : maxPageKeys, signal };
     const page = await (table === 'objects' ? bucket.listObjects(request) : bucket.listVersions(request));
-    const arrived = await mapInLanes(page.versions, readsAtOnce, ({ key }) => hasArrived(transfer, key));
+    const arrived = await mapConcurrently(page.versions, readsAtOnce, ({ key }) => hasArrived(transfer, key));
     if (arrived.includes(false)) return true;
     next = page.next;
     if (next === undefined) return false;

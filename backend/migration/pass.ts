@@ -1,10 +1,10 @@
-import type { Job } from '../../base/job.ts';
-import { mapInLanes } from '../../base/lanes.ts';
+import type { Job } from '../../base/async/job.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { Operation } from '../../s3db/database.ts';
 import { commit } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { readBucket, rowUnchanged } from '../engine/read_bucket.ts';
-import { scanPages } from '../state_rows.ts';
+import { scanPages } from '../state/state_rows.ts';
 import { copyKey, type KeyOutcome } from './copy_key.ts';
 import { abortLeftUploads } from './copy_version.ts';
 import { dropLink } from './links.ts';
@@ -193,7 +193,7 @@ export class Pass {
           message: problem.message.slice(0, maxMessageLength),
         }),
       );
-      const known = await mapInLanes(operations, keysAtOnce, ({ key }) =>
+      const known = await mapConcurrently(operations, keysAtOnce, ({ key }) =>
         this.#context.state.exists('state', key),
       );
       await this.#save(

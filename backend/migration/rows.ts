@@ -1,10 +1,10 @@
 /** The rows of migrations in table `state`. FORMAT.md describes them. */
 import { hash } from 'node:crypto';
-import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 import type { Operation } from '../../s3db/database.ts';
 import type { Bucket } from '../backend.ts';
 import type { ReadRow } from '../engine/read_bucket.ts';
-import type { GlobalState } from '../global_state.ts';
+import type { GlobalState } from '../state/global_state.ts';
 
 const phases = ['copy', 'verify', 'finished', 'cancelled'] as const;
 const steps = ['reset', 'versions', 'objects', 'links', 'cleanup', 'done'] as const;

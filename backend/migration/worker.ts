@@ -1,13 +1,13 @@
 import { setMaxListeners } from 'node:events';
-import { Job } from '../../base/job.ts';
+import { Job } from '../../base/async/job.ts';
 import type { ScanPage } from '../../s3db/database.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import type { EngineWorker } from '../engine/engine.ts';
 import type { Listing, MigrationSource } from '../engine/migration_source.ts';
 import { findBucket } from '../engine/read_bucket.ts';
-import type { LeasedRun } from '../lease.ts';
-import { LeasedLoop, leasedRound } from '../leased_loop.ts';
+import type { LeasedRun } from '../jobs/lease.ts';
+import { LeasedLoop, leasedRound } from '../jobs/leased_loop.ts';
 import { Adoptions } from './adoption.ts';
 import { MigrationControl } from './control.ts';
 import { scanMerged } from './merged_listing.ts';

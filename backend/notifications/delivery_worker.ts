@@ -1,9 +1,9 @@
-import { Job } from '../../base/job.ts';
-import { systemClock } from '../../base/clock.ts';
+import { Job } from '../../base/async/job.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import type { Logger } from '../../base/logger.ts';
-import { WorkLoop } from '../../base/work_loop.ts';
-import type { GlobalState } from '../global_state.ts';
-import { LeasedLoop } from '../leased_loop.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { LeasedLoop } from '../jobs/leased_loop.ts';
 import type { Destination } from './destination.ts';
 import { DestinationQueue, patienceOf, type QueueObservation } from './destination_queue.ts';
 import { destinationOfPrefix, NOTIFICATION_LEASE_KEY, queueEnd, queuePrefix } from './queue_rows.ts';

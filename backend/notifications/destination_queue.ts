@@ -1,10 +1,10 @@
-import type { Job } from '../../base/job.ts';
-import { backoffMs } from '../../base/backoff.ts';
+import type { Job } from '../../base/async/job.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
-import { abortable } from '../../base/waiting.ts';
-import type { GlobalState } from '../global_state.ts';
-import { scanPages } from '../state_rows.ts';
+import { abortable } from '../../base/async/waiting.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { scanPages } from '../state/state_rows.ts';
 import type { ScanPage } from '../../s3db/database.ts';
 import type { Destination } from './destination.ts';
 import { accountOfEvent } from './event_json.ts';

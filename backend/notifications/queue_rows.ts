@@ -1,4 +1,4 @@
-import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 
 const VERSION = 1;
 const PREFIX = Buffer.from('notify:queue:');

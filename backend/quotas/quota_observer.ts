@@ -1,9 +1,9 @@
 import { BackendError } from '../errors.ts';
-import type { GlobalState } from '../global_state.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import type { ChangeObserver, ChangeRows, ObjectChange } from '../object_changes.ts';
 import { quotaOf, type Quota } from './quota.ts';
-import { readUsage } from '../read_usage.ts';
-import { deltaKey, encodeUsage, gateKey, sumOf, type Usage } from '../usage_rows.ts';
+import { readUsage } from '../state/read_usage.ts';
+import { deltaKey, encodeUsage, gateKey, sumOf, type Usage } from '../state/usage_rows.ts';
 
 /** Time for which a bucket's usage is cached. */
 const believedMs = 1000;

@@ -5,8 +5,8 @@ import type { Engine, EngineOptions, EnginePorts } from '../engine/engine.ts';
 import { openFixture, type Fixture } from '../engine/testing/fixture.ts';
 import { quotaText, type Quota } from './quota.ts';
 import { QuotaObserver } from './quota_observer.ts';
-import { readUsages } from '../read_usage.ts';
-import { kindOfUsage, usagePrefix, type Usage } from '../usage_rows.ts';
+import { readUsages } from '../state/read_usage.ts';
+import { kindOfUsage, usagePrefix, type Usage } from '../state/usage_rows.ts';
 import { UsageWorker } from './usage_worker.ts';
 
 const observing: Partial<EngineOptions> = {

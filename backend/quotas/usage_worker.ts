@@ -1,10 +1,10 @@
-import { Job } from '../../base/job.ts';
+import { Job } from '../../base/async/job.ts';
 import { essential } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { EnginePorts, EngineWorker } from '../engine/engine.ts';
-import type { LeasedRun } from '../lease.ts';
-import { LeasedLoop } from '../leased_loop.ts';
-import { scanPages, type Row } from '../state_rows.ts';
+import type { LeasedRun } from '../jobs/lease.ts';
+import { LeasedLoop } from '../jobs/leased_loop.ts';
+import { scanPages, type Row } from '../state/state_rows.ts';
 import {
   bucketIdOfUsage,
   decodeUsage,
@@ -16,7 +16,7 @@ import {
   USAGE_LEASE_KEY,
   usagePrefix,
   type Usage,
-} from '../usage_rows.ts';
+} from '../state/usage_rows.ts';
 
 const rowsPerPage = 2000;
 

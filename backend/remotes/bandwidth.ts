@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import type { Clock } from '../../base/clock.ts';
-import { Pace } from '../../base/pace.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { Pace } from '../../base/async/pace.ts';
 import { ConditionFailedError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
-import type { GlobalState } from '../global_state.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import { decodeSharers, encodeSharers, sharersKey } from './remote_rows.ts';
 
 const announceMs = 2000;

@@ -1,4 +1,4 @@
-import type { GlobalState } from '../global_state.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import type { ObjectLock, Retention, Tags } from '../requests/buckets.ts';
 import type { ObjectMetadata } from '../requests/objects.ts';
 

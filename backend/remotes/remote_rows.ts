@@ -1,4 +1,4 @@
-import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 
 /** What administrators may see of a remote. */
 export interface RemoteSettings {

@@ -1,7 +1,7 @@
-import { systemClock, type Clock } from '../../base/clock.ts';
+import { systemClock, type Clock } from '../../base/time/clock.ts';
 import { makeRoom } from '../../base/make_room.ts';
-import type { Pace } from '../../base/pace.ts';
-import type { GlobalState } from '../global_state.ts';
+import type { Pace } from '../../base/async/pace.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import { Bandwidth } from './bandwidth.ts';
 import { noSuchRemote, RemoteError, type BucketPlace, type RemoteBucket, type Remotes } from './remote.ts';
 import { decodeRemote, remoteKey, type RemoteRow, type RemoteSettings } from './remote_rows.ts';

@@ -1,4 +1,4 @@
-import { backoffMs } from '../../base/backoff.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
 import { essential } from '../../s3db/database.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
@@ -12,7 +12,7 @@ import type { ContentRow, VersionRow } from '../engine/rows/rows.ts';
 import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
-import type { Row } from '../state_rows.ts';
+import type { Row } from '../state/state_rows.ts';
 import type { Destination } from './destination.ts';
 import type { LocalVersion } from './local_versions.ts';
 import type { Result } from './results.ts';

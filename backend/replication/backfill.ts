@@ -7,7 +7,7 @@ import { backfillKey, decodeBackfill, encodeReplicationRow } from '../engine/row
 import { orderedPrefix, versionsOfKey } from '../engine/rows/row_keys.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
-import { scanPages, type Row } from '../state_rows.ts';
+import { scanPages, type Row } from '../state/state_rows.ts';
 import { queueVersions, versionsIn } from './local_versions.ts';
 
 const pageRows = 256;

@@ -1,4 +1,4 @@
-import type { Turn } from '../../base/pace.ts';
+import type { Turn } from '../../base/async/pace.ts';
 import type { EngineContext } from '../engine/context.ts';
 
 /** How much of the thread clients need. */

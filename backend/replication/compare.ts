@@ -1,6 +1,6 @@
-import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { given } from '../../base/given.ts';
-import { mapInLanes } from '../../base/lanes.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
@@ -68,7 +68,7 @@ async function walkOurs(comparison: Comparison, cursor: Cursor): Promise<Step> {
     ...given({ startAfter: cursor.after }),
   });
   const versions = versionsIn(route.bucket, items).filter((version) => ruleFor(rules, version) !== undefined);
-  const found = await mapInLanes(versions, callsAtOnce, async (version) => {
+  const found = await mapConcurrently(versions, callsAtOnce, async (version) => {
     const kind = await differenceOf(comparison, version);
     if (kind === undefined) return [];
     // A replica never replaces a version in another s3d.
@@ -156,7 +156,7 @@ async function isHidden(comparison: Comparison, version: KeyVersion): Promise<bo
 async function walkTheirs(comparison: Comparison, cursor: Cursor): Promise<Step> {
   const { route, remote, signal } = comparison;
   const { versions, next } = await remote.listVersions({ ...cursor.listing, maxKeys: pageRows, signal });
-  const extra = await mapInLanes(versions, callsAtOnce, (version) => isExtra(comparison, version));
+  const extra = await mapConcurrently(versions, callsAtOnce, (version) => isExtra(comparison, version));
   const { destination } = route;
   return {
     compared: 0,

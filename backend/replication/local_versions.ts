@@ -11,7 +11,7 @@ import { headOf, readVersionTarget, unchanged, type Target } from '../engine/ver
 import { BackendError } from '../errors.ts';
 import type { BucketRequest } from '../requests/buckets.ts';
 import type { Route } from '../replication_configuration.ts';
-import type { Row } from '../state_rows.ts';
+import type { Row } from '../state/state_rows.ts';
 
 export interface KeyVersion {
   readonly key: string;

@@ -1,6 +1,6 @@
 import { hash, randomBytes } from 'node:crypto';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { mapInLanes } from '../../base/lanes.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { Retention, UpdateObjectRequest } from '../backend.ts';
 import type { EngineOptions } from '../engine/engine.ts';
 import { once, ring } from '../engine/testing/encrypted_objects.ts';
@@ -115,7 +115,7 @@ describe('failures that users of other stores report', () => {
     const [near, far] = await openPair('other');
     await near.set({ replication: undefined });
     // The versions of `k` lie on both sides of the end of the first page.
-    await mapInLanes([...Array(254).keys()], 16, (i) => near.put(`a${i}`, ''));
+    await mapConcurrently([...Array(254).keys()], 16, (i) => near.put(`a${i}`, ''));
     for (const content of ['1', '2', '3']) await near.put('k', content);
     await near.put('kz', 'old');
     await near.setRules({ prefix: 'k', existingObjects: true });

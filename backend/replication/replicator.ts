@@ -1,13 +1,13 @@
-import type { Turn } from '../../base/pace.ts';
-import { Job } from '../../base/job.ts';
-import { mapInLanes } from '../../base/lanes.ts';
-import { Waiters } from '../../base/waiting.ts';
+import type { Turn } from '../../base/async/pace.ts';
+import { Job } from '../../base/async/job.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
+import { Waiters } from '../../base/async/waiting.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { readBucket } from '../engine/read_bucket.ts';
 import { PROGRESS_PREFIX, routeName, WORK_PREFIX } from '../engine/rows/replication_rows.ts';
 import { mintEpoch } from '../engine/versions/replication_queue.ts';
-import type { LeasedRun } from '../lease.ts';
-import { LeasedLoop } from '../leased_loop.ts';
+import type { LeasedRun } from '../jobs/lease.ts';
+import { LeasedLoop } from '../jobs/leased_loop.ts';
 import { routesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { ClientPriority, watchLoad, type Demand } from './client_priority.ts';
@@ -96,7 +96,7 @@ export class Replicator implements ReplicationControl {
       bucket === undefined
         ? await routesUnder(context.state, PROGRESS_PREFIX)
         : routesOf((await readBucket(context, { ...asStore, bucket })).row);
-    return mapInLanes(routes, routesAtOnce, (route) => readStatus(context, route));
+    return mapConcurrently(routes, routesAtOnce, (route) => readStatus(context, route));
   }
 
   async retry(bucket: string): Promise<void> {
@@ -130,7 +130,7 @@ export class Replicator implements ReplicationControl {
   }
 
   async #eachSender(call: (sender: RouteSender) => Promise<void>): Promise<void> {
-    await mapInLanes([...this.#senders.values()], routesAtOnce, call);
+    await mapConcurrently([...this.#senders.values()], routesAtOnce, call);
   }
 
   async #keepOnly(routes: readonly Route[]): Promise<void> {

@@ -14,7 +14,7 @@ import type { Copy, VersionRow } from '../engine/rows/rows.ts';
 import { copyOn, isWaiting, withCopy } from '../engine/versions/replication_queue.ts';
 import type { ObjectChange } from '../object_changes.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
-import { isAbsenceCertain, type Row } from '../state_rows.ts';
+import { isAbsenceCertain, type Row } from '../state/state_rows.ts';
 import { findLocal, noChange, rewrite, type LocalVersion } from './local_versions.ts';
 
 /** How an attempt ended. It has neither `sent` nor `failure` if there was nothing to send. */

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
-import { backoffMs } from '../../base/backoff.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
 import { given } from '../../base/given.ts';
-import type { Waiters } from '../../base/waiting.ts';
+import type { Waiters } from '../../base/async/waiting.ts';
 import type { EngineContext } from '../engine/context.ts';
 import {
   decodeEntry,
@@ -16,7 +16,7 @@ import { headOf } from '../engine/versions/targets.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import type { Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
-import { scanPages, type Row } from '../state_rows.ts';
+import { scanPages, type Row } from '../state/state_rows.ts';
 import { attemptToSend, isDue, messageOf } from './attempt.ts';
 import { backfillKeyNow, backfillPage } from './backfill.ts';
 import type { ClientPriority } from './client_priority.ts';

@@ -1,9 +1,9 @@
 import { routeOfKey } from '../engine/rows/replication_rows.ts';
 import { settingKey } from '../engine/rows/row_keys.ts';
 import { decodeBucket } from '../engine/rows/rows.ts';
-import type { GlobalState } from '../global_state.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import { replicationOf, type Route } from '../replication_configuration.ts';
-import { scanPages } from '../state_rows.ts';
+import { scanPages } from '../state/state_rows.ts';
 
 /** Returns the routes that have rows under a prefix of table `state`. */
 export async function routesUnder(state: GlobalState, prefix: string): Promise<Route[]> {

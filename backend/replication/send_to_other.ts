@@ -3,7 +3,7 @@ import { compareVersions, versionsOfKey } from '../engine/rows/row_keys.ts';
 import { inForce } from '../engine/versions/object_lock.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
-import { scanPages } from '../state_rows.ts';
+import { scanPages } from '../state/state_rows.ts';
 import { differingAttributes, isSameVersion, lookAt } from './destination.ts';
 import { queueVersions, versionsIn } from './local_versions.ts';
 import { md5Of, readSection, upload, type Transfer } from './upload.ts';

@@ -8,7 +8,7 @@ import {
   type ScanRequest,
 } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
-import type { GlobalState, Table } from '../global_state.ts';
+import type { GlobalState, Table } from '../state/global_state.ts';
 
 /** GlobalState that keeps all rows in memory. */
 export class MemoryState implements GlobalState {

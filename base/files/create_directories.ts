@@ -1,6 +1,6 @@
 import { mkdir, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { hasCode } from './system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 
 /**
  * Creates a directory and its missing parents, and returns the first one that it created, or undefined if all were

@@ -3,8 +3,8 @@
  * fraction of the CPU time, because the kernel allocates, fills and tracks no pages. Position, length and memory address
  * must be multiples of the disk's block size.
  */
-import { bufferPool } from '../buffer_pool.ts';
-import { webAssembly, webAssemblyPageBytes } from '../webassembly.ts';
+import { bufferPool } from '../bytes/buffer_pool.ts';
+import { webAssembly, webAssemblyPageBytes } from '../bytes/webassembly.ts';
 
 /** A multiple of the block size of common disks. */
 export const directAlignBytes = 4096;

@@ -1,5 +1,5 @@
-import { InFlight } from '../in_flight.ts';
-import { processPace } from '../patient_clock.ts';
+import { InFlight } from '../async/in_flight.ts';
+import { processPace } from '../time/patient_clock.ts';
 
 export interface DiskCallsOptions {
   /** Returns the error for a call that is refused because so many are waiting. */

@@ -1,6 +1,6 @@
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { hasCode } from './system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 
 /** Writes and syncs a file that only its owner can read. Its directory entry is durable after `syncDirectory`. */
 export async function writeSynced(path: string, content: string | Uint8Array): Promise<void> {

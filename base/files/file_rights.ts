@@ -1,5 +1,5 @@
 import { chmod, type FileHandle } from 'node:fs/promises';
-import { hasCode } from './system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 
 /** Owner, group and permissions of a file. */
 export interface FileRights {

@@ -1,4 +1,4 @@
-import { hasCode } from './system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 /**
  * All file access of `wal/` uses this interface, so that tests can replace the disk by a simulated one that loses,
  * tears and refuses data like a real one. Paths are created with `node:path`. Errors are system errors with their

@@ -1,5 +1,5 @@
 import { access } from 'node:fs/promises';
-import { hasCode } from './system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 
 /**
  * Returns whether something exists at the path.

@@ -3,7 +3,7 @@ import { mkdtemp, readdir, readFile, readlink, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { bufferPool } from '../buffer_pool.ts';
+import { bufferPool } from '../bytes/buffer_pool.ts';
 import { NodeFileSystem } from './node_file_system.ts';
 
 let directory: string;

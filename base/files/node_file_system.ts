@@ -8,7 +8,7 @@ import type { DirectoryLock, File, FileSystem } from './file_system.ts';
 import { createDirectories } from './create_directories.ts';
 import { AlignedMemory, directAlignBytes, minDirectBytes } from './direct_io.ts';
 import { syncDirectory } from './durable_files.ts';
-import { hasCode } from './system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 
 /**
  * The real disk, through `node:fs`. Uses file descriptors and callbacks, because FileHandle does a third fewer small

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { makeDirectory } from './durable_directories.ts';
 import { syncDirectory } from './durable_files.ts';
 import { changeMode } from './file_rights.ts';
-import { hasCode } from './system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 
 const othersBits = 0o007;
 

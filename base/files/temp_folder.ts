@@ -1,7 +1,7 @@
 /** `TMPDIR` belongs to the whole process, so threads take turns to change it, and to read it. */
 import { tmpdir } from 'node:os';
 import { getEnvironmentData, setEnvironmentData, SHARE_ENV } from 'node:worker_threads';
-import { processPace } from '../patient_clock.ts';
+import { processPace } from '../time/patient_clock.ts';
 
 const lockName = 's3d.tempFolder';
 const lock =

@@ -2,7 +2,7 @@ import { link, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DiskCalls } from '../files/disk_calls.ts';
 import { syncDirectory } from '../files/durable_files.ts';
-import { hasCode } from '../files/system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 import { LevelDamagedError } from './damage.ts';
 import { checkAllButTables, checkTable, type LiveTable } from './level_check.ts';
 import { readLogFile } from './log_file.ts';

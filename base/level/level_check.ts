@@ -1,7 +1,7 @@
 import { open, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { MalformedBytesError } from '../byte_codec.ts';
-import { hasCode } from '../files/system_errors.ts';
+import { MalformedBytesError } from '../bytes/byte_codec.ts';
+import { hasCode } from '../system_errors.ts';
 import { LevelDamagedError } from './damage.ts';
 import { readLogFile } from './log_file.ts';
 import { firstManifest, readManifest, type LevelVersion, type TableFacts } from './manifest.ts';

@@ -3,7 +3,7 @@ import { link, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/pr
 import { join } from 'node:path';
 import { syncDirectory, writeSynced } from '../files/durable_files.ts';
 import { isThere } from '../files/is_there.ts';
-import { hasCode } from '../files/system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 import { LevelDamagedError } from './damage.ts';
 import { logWithRecord } from './log_file.ts';
 import { firstEdit, firstManifest } from './manifest.ts';

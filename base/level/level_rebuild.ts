@@ -5,7 +5,7 @@ import { LevelDamagedError } from './damage.ts';
 import { checkLevel } from './level_check.ts';
 import { destroyLevel, hasLevel, holdLevelLock, isWrittenSafely, LevelStore } from './level_store.ts';
 import { syncDirectory } from '../files/durable_files.ts';
-import { hasCode } from '../files/system_errors.ts';
+import { hasCode } from '../system_errors.ts';
 
 /**
  * Options for rebuilding a Level database that an older version of this program wrote, without `LevelStore`. In such a

@@ -2,7 +2,7 @@ import { readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Level } from 'level';
-import { causesOf } from '../error_causes.ts';
+import { causesOf } from '../text/error_causes.ts';
 import { isThere } from '../files/is_there.ts';
 import { BackgroundCheck, forgetCheck, type CheckOptions } from './background_check.ts';
 import { checkedCursor } from './checked_cursor.ts';
@@ -21,7 +21,7 @@ import { RowCache } from './row_cache.ts';
 import { openOnDiskThread } from './threads/disk_threads.ts';
 import { DiskCalls } from '../files/disk_calls.ts';
 import { makePrivateDirectory } from '../files/private_directory.ts';
-import { hasCode, isNoSpace } from '../files/system_errors.ts';
+import { hasCode, isNoSpace } from '../system_errors.ts';
 
 export type { LevelIterator, LevelOperation, LevelRange };
 

@@ -1,4 +1,4 @@
-import { ByteReader } from '../byte_codec.ts';
+import { ByteReader } from '../bytes/byte_codec.ts';
 import { LevelDamagedError } from './damage.ts';
 
 /** The files of a Level database according to its MANIFEST (LevelDB's db/version_edit.cc). */

@@ -1,5 +1,5 @@
 import { BoundedCache } from '../bounded_cache.ts';
-import { byteString } from '../byte_string.ts';
+import { byteString } from '../bytes/byte_string.ts';
 
 type Values = (Uint8Array | undefined)[];
 

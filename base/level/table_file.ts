@@ -1,5 +1,5 @@
 import type { FileHandle } from 'node:fs/promises';
-import { ByteReader } from '../byte_codec.ts';
+import { ByteReader } from '../bytes/byte_codec.ts';
 import { maskedCrc } from './log_file.ts';
 import { LevelDamagedError } from './damage.ts';
 import { snappyDecompress } from './snappy.ts';

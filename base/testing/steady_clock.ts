@@ -1,5 +1,5 @@
 import { setInterval } from 'node:timers';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../time/clock.ts';
 
 const stepMs = 5;
 let elapsedMs = 0;

@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { bufferPool } from '../buffer_pool.ts';
-import { endOfTurn } from '../end_of_turn.ts';
-import { InFlight } from '../in_flight.ts';
+import { bufferPool } from '../bytes/buffer_pool.ts';
+import { endOfTurn } from '../async/end_of_turn.ts';
+import { InFlight } from '../async/in_flight.ts';
 import { errorOf, fieldsOf, type ErrorFields, type ErrorKinds } from './errors.ts';
 import { StreamReader, StreamSender } from './streams.ts';
 import { Packer, unpack, type StreamName } from './values.ts';

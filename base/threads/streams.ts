@@ -1,6 +1,6 @@
 /** The two ends of a stream of bytes between threads. */
-import { bufferPool } from '../buffer_pool.ts';
-import { withTimeout } from '../waiting.ts';
+import { bufferPool } from '../bytes/buffer_pool.ts';
+import { withTimeout } from '../async/waiting.ts';
 
 /** Time after which the sender gives up a stream that is neither read nor closed. */
 const unreadMs = 600_000;

@@ -4,7 +4,7 @@
  */
 import { Socket } from 'node:net';
 import { MessagePort, type Transferable } from 'node:worker_threads';
-import { bufferPool, type SharedChunk } from '../buffer_pool.ts';
+import { bufferPool, type SharedChunk } from '../bytes/buffer_pool.ts';
 import { errorOf, fieldsOf, type ErrorFields, type ErrorKinds } from './errors.ts';
 
 const tags = {

@@ -1,5 +1,5 @@
-import { parseBytes } from '../../base/byte_sizes.ts';
-import { withPastedCharacter } from '../../base/pasted_characters.ts';
+import { parseBytes } from '../../base/text/byte_sizes.ts';
+import { withPastedCharacter } from '../../base/text/pasted_characters.ts';
 import { UsageError } from '../../server/errors.ts';
 import { usageLine, type Syntax } from './syntax.ts';
 import type { Output } from './output.ts';

@@ -1,4 +1,4 @@
-import { visibleLine } from '../../base/visible_text.ts';
+import { visibleLine } from '../../base/text/visible_text.ts';
 
 /** Returns the rows of a table as lines whose columns are aligned. */
 export function columns(table: readonly (readonly string[])[]): string[] {

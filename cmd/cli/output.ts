@@ -1,4 +1,4 @@
-import { visibleLine, visibleText } from '../../base/visible_text.ts';
+import { visibleLine, visibleText } from '../../base/text/visible_text.ts';
 import type { FailureKind } from '../../server/errors.ts';
 
 /** The part of a standard stream that commands use. */

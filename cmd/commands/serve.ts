@@ -1,9 +1,9 @@
 import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
 import { ownServers } from '../../transport/drivers/in_process.ts';
-import { Admission } from '../../base/admission.ts';
-import { formatAddress } from '../../base/address.ts';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { Admission } from '../../base/async/admission.ts';
+import { formatAddress } from '../../base/http/address.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { exitNow } from '../../base/files/exit_now.ts';
 import type { Logger } from '../../base/logger.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';

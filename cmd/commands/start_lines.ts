@@ -1,4 +1,4 @@
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import type { Config } from '../../server/config/config.ts';
 import type { Roles } from '../../server/config/roles.ts';
 import { nameOf } from '../../server/disks/directories.ts';

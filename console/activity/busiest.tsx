@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { RequestTotals } from '../../admin/diagnostics/api.ts';
-import { readableMs } from '../../base/durations.ts';
+import { readableMs } from '../../base/text/durations.ts';
 import { percentileMs } from '../../base/latency_histogram.ts';
 import type { Session } from '../api/session.ts';
 import { useJson } from '../ui/hooks.ts';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { CapacityHistory } from '../../admin/history/api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';
 import { useJson } from '../ui/hooks.ts';

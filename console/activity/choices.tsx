@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { GatewayList } from '../../admin/history/api.ts';
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import { useJson } from '../ui/hooks.ts';
 import type { PageProps } from '../ui/pages.tsx';
 import { hrefOf, type Route } from '../ui/route.ts';

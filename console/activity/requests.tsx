@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { TracedRequest } from '../../admin/diagnostics/api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import { readableMs } from '../../base/durations.ts';
-import { visibleText } from '../../base/visible_text.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { readableMs } from '../../base/text/durations.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
 import type { PageProps } from '../ui/pages.tsx';

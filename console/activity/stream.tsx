@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import type { StreamLine } from '../../admin/diagnostics/api.ts';
-import { readLines } from '../../base/read_lines.ts';
+import { readLines } from '../../base/bytes/read_lines.ts';
 import { ApiError, messageOf } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import type { TrafficHistory } from '../../admin/history/api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import { readableMs } from '../../base/durations.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { readableMs } from '../../base/text/durations.ts';
 import { counted } from '../ui/format.ts';
 import { useJson } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';

@@ -3,7 +3,7 @@
  * browser's own parser can't be used: the Content-Security-Policy forbids DOMParser, and S3 writes references to control
  * characters, which XML 1.0 forbids. Attributes and comments mean nothing to the gateway, and are left out.
  */
-import { escapeXml } from '../../base/escape_xml.ts';
+import { escapeXml } from '../../base/text/escape_xml.ts';
 
 /** An element. It has text or children, never both. */
 export interface Xml {

@@ -1,8 +1,8 @@
 /** Controls of the forms of settings. They know nothing of documents; see fields.tsx for those that do. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useState } from 'preact/hooks';
-import { parseBytes } from '../../base/byte_sizes.ts';
-import { visibleText } from '../../base/visible_text.ts';
+import { parseBytes } from '../../base/text/byte_sizes.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import { typedPrefix } from '../api/s3.ts';
 
 /** Values with their labels. */

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { LifecyclePreview } from '../../admin/account/lifecycle_api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { ApiError, messageOf } from '../api/http.ts';
 import { DestroyForm, Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';

@@ -1,4 +1,4 @@
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted } from '../ui/format.ts';
 import { childrenOf, find, textAt, type Xml } from '../api/xml.ts';
 import { conditionsOf } from './rules.ts';

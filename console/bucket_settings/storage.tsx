@@ -1,5 +1,5 @@
 /** Encryption, tags and the quota. */
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted } from '../ui/format.ts';
 import { Flag, inside, Tags, Text } from './fields.tsx';
 import { Input, Select } from './inputs.tsx';

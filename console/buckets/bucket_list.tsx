@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { AccountBucket } from '../../admin/account/buckets_api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { FirstRun } from '../first_run/first_run.tsx';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useId, useState } from 'preact/hooks';
-import { bucketNameMistake } from '../../base/bucket_name.ts';
-import { parseBytes } from '../../base/byte_sizes.ts';
+import { bucketNameMistake } from '../../base/text/bucket_name.ts';
+import { parseBytes } from '../../base/text/byte_sizes.ts';
 import { hasCode, isDenial, messageOf } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { AccountBucket } from '../../admin/account/buckets_api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';
 import { Badge, Name } from '../ui/parts.tsx';

@@ -1,5 +1,5 @@
-import { formatAddress } from '../../base/address.ts';
-import { shellQuote } from '../../base/shell_quote.ts';
+import { formatAddress } from '../../base/http/address.ts';
+import { shellQuote } from '../../base/text/shell_quote.ts';
 
 export interface NewDisk {
   readonly id: number;

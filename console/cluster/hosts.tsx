@@ -1,6 +1,6 @@
 import { Fragment, type VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted, readableTime } from '../ui/format.ts';
 import { Filter, usePaged } from '../ui/lists.tsx';
 import { Badge, Empty, Name, Sentence } from '../ui/parts.tsx';

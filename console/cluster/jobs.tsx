@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { StoreJobs } from '../../admin/history/api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import { readableSeconds } from '../../base/durations.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { readableSeconds } from '../../base/text/durations.ts';
 import type { Session } from '../api/session.ts';
 import { counted, readableTime } from '../ui/format.ts';
 import { useAction, useJson } from '../ui/hooks.ts';

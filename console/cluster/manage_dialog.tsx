@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Cluster, ShardNode } from '../../admin/cluster/api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { DestroyForm, Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Rebalance, Repair } from '../../admin/cluster/api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
-import { readableSeconds } from '../../base/durations.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { readableSeconds } from '../../base/text/durations.ts';
 import type { Session } from '../api/session.ts';
 import { DestroyForm, Dialog } from '../ui/dialog.tsx';
 import { counted, readableTime } from '../ui/format.ts';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 
 /** Shows how full a file system is. */
 export function Space(props: { readonly free: number | null; readonly size: number | null }): VNode {

@@ -1,5 +1,5 @@
 /** Settings to paste into S3 clients. Each value is quoted for the language of its text. */
-import { shellQuote as quoted } from '../../base/shell_quote.ts';
+import { shellQuote as quoted } from '../../base/text/shell_quote.ts';
 import { encodePath } from '../api/url_path.ts';
 
 export const authorityFile = 's3d-ca.pem';

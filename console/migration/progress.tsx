@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Migration } from '../../admin/migration/api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { counted, readableTime } from '../ui/format.ts';
 import { useAction, useJson } from '../ui/hooks.ts';

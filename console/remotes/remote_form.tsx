@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Remote, RemoteTest } from '../../admin/remotes/api.ts';
-import { parseBytes } from '../../base/byte_sizes.ts';
+import { parseBytes } from '../../base/text/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { exactSize } from '../bucket_settings/inputs.tsx';
 import { Inputs } from '../connections/connection_dialog.tsx';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { DescribedTier } from '../../admin/tiers/api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { Inputs } from '../connections/connection_dialog.tsx';
 import type { Field } from '../connections/fields.ts';

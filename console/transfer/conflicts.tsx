@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { DestroyForm, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
 import { Name } from '../ui/parts.tsx';

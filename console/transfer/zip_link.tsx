@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ZipSummary } from '../../admin/console/zip_api.ts';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { messageOf } from '../api/http.ts';
 import type { Entry, Folder } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';

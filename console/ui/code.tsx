@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import { useAction } from './hooks.ts';
 import { Icon } from './icon.tsx';
 import { Alert } from './parts.tsx';

@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import { useAction } from './hooks.ts';
 import { IconButton } from './icon.tsx';
 import { Alert, Name } from './parts.tsx';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 
 const paths = {
   bucket: 'M4 7a8 3 0 0 0 16 0A8 3 0 0 0 4 7l2 11a6 2.5 0 0 0 12 0l2-11',

@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import { useTitle } from './hooks.ts';
 import { Icon, type IconName } from './icon.tsx';
 

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import { visibleText } from '../../base/visible_text.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import { Empty } from '../ui/parts.tsx';
 
 /** Accepts files that are dropped anywhere in the window, and shows their destination while they are dragged. */

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { readableBytes } from '../../base/byte_sizes.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted } from '../ui/format.ts';
 import { useAction, useEvent } from '../ui/hooks.ts';
 import { IconButton } from '../ui/icon.tsx';

@@ -1,4 +1,4 @@
-import { backoffMs } from '../../base/backoff.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
 import { ApiError } from '../api/http.ts';
 import type { Transfer } from './transfer.ts';
 

@@ -1,6 +1,6 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
-import { ClientCounts } from '../../base/client_counts.ts';
-import { clientNetwork } from '../../base/client_network.ts';
+import { ClientCounts } from '../../base/http/client_counts.ts';
+import { clientNetwork } from '../../base/http/client_network.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 
 /** Lengths of a new password, in characters. The upper limit is AWS's. */

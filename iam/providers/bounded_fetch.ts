@@ -3,10 +3,10 @@ import { lookup } from 'node:dns';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { readPemFile } from '../../base/files/text_file.ts';
-import { readWhole } from '../../base/read_whole.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { readWhole } from '../../base/bytes/read_whole.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import type { IssuerOptions } from './options.ts';
 
 /** Longest time for one exchange with a provider. */

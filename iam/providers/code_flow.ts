@@ -1,8 +1,8 @@
 /** The authorization code flow with PKCE: https://openid.net/specs/openid-connect-core-1_0.html#CodeFlowAuth */
 import { randomBytes } from 'node:crypto';
 import type { Configuration } from 'openid-client';
-import type { Clock } from '../../base/clock.ts';
-import { causesOf } from '../../base/error_causes.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { causesOf } from '../../base/text/error_causes.ts';
 import { boundedFetch, checkReach } from './bounded_fetch.ts';
 import { ProviderError } from './errors.ts';
 import type { Issuer, VerifiedToken } from './issuer.ts';

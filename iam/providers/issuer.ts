@@ -1,7 +1,7 @@
 import type { JSONWebKeySet, JWTPayload, JWTVerifyGetKey } from 'jose';
 import type { ServerMetadata } from 'openid-client';
-import type { Clock } from '../../base/clock.ts';
-import { causesOf, joinMessages } from '../../base/error_causes.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { causesOf, joinMessages } from '../../base/text/error_causes.ts';
 import { readTextFile } from '../../base/files/text_file.ts';
 import type { Logger } from '../../base/logger.ts';
 import { boundedFetch } from './bounded_fetch.ts';

@@ -1,6 +1,6 @@
 import type { Client, Entry } from 'ldapts';
-import { causesOf, joinMessages } from '../../base/error_causes.ts';
-import { LoginThrottle } from '../../base/login_throttle.ts';
+import { causesOf, joinMessages } from '../../base/text/error_causes.ts';
+import { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { ProviderError } from './errors.ts';
 import type { Ports } from './issuer.ts';
 import { withLdapClient } from './ldap_connection.ts';

@@ -1,9 +1,9 @@
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 import type { Client } from 'ldapts';
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { readPemFile } from '../../base/files/text_file.ts';
-import { abortable, withTimeout } from '../../base/waiting.ts';
+import { abortable, withTimeout } from '../../base/async/waiting.ts';
 import { providerTimeoutMs } from './bounded_fetch.ts';
 import type { LdapOptions } from './options.ts';
 

@@ -1,5 +1,5 @@
 /** Maps what a provider says about a person to rights. */
-import { visibleLine } from '../../base/visible_text.ts';
+import { visibleLine } from '../../base/text/visible_text.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import type { ExternalIdentity } from '../store/entities.ts';
 import { ProviderError } from './errors.ts';

@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { ProviderError } from './errors.ts';
 
 /** Age at which a document is loaded again. A key that its provider withdraws works this long. */

@@ -1,4 +1,4 @@
-import { escapeXml } from '../../base/escape_xml.ts';
+import { escapeXml } from '../../base/text/escape_xml.ts';
 
 /** An array becomes `<member>` elements and a map `<entry>` elements. A field that is undefined is left out. */
 type Value = string | number | boolean | Date | Fields | readonly Value[] | ReadonlyMap<string, Value>;

@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { z } from 'zod';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { essential, type Operation, type ReadOptions, type ScanPage } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 

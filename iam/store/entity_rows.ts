@@ -1,7 +1,7 @@
 /** Keys and values of the rows that hold entities. See ../FORMAT.md. */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { given } from '../../base/given.ts';
 import { arnOf } from './arns.ts';
 import type { Holding } from './directory.ts';

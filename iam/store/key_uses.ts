@@ -1,5 +1,5 @@
-import type { GlobalState } from '../../backend/global_state.ts';
-import { decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 import type { Logger } from '../../base/logger.ts';
 import { makeRoom } from '../../base/make_room.ts';
 import type { KeyUse } from './directory.ts';

@@ -1,5 +1,5 @@
-import type { GlobalState } from '../../backend/global_state.ts';
-import { scanPages } from '../../backend/state_rows.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { scanPages } from '../../backend/state/state_rows.ts';
 import type { Condition, Operation } from '../../s3db/database.ts';
 
 const table = 'users';

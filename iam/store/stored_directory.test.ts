@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
-import { encodeRecord } from '../../base/cbor_record.ts';
+import { encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { memoryDirectory, testActor } from '../testing/memory_directory.ts';
 import type { DirectoryChange } from './directory.ts';
 import { readEndedSessions } from './ended_sessions.ts';

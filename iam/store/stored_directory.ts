@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ConditionFailedError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { describeChange } from './audit.ts';

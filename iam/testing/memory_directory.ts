@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Credential } from '../../auth/credentials.ts';
 import { staticAccounts, staticCredentials } from '../../auth/static_credentials.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { TokenSealer } from '../credentials/tokens.ts';
 import { UserCredentials } from '../credentials/user_credentials.ts';

@@ -2,7 +2,7 @@
 import type { PolicyGrant, Rights } from '../../auth/credentials.ts';
 import { documentWarnings } from '../../auth/policy/access.ts';
 import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
-import { nearest } from '../../base/nearest.ts';
+import { nearest } from '../../base/text/nearest.ts';
 
 /** Account and email address of a user, from the config file or the database. */
 export interface AccountMember {

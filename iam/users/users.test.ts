@@ -9,7 +9,7 @@ import { administrators } from '../../admin/http/authenticate.ts';
 import type { AdminOptions } from '../../admin/options.ts';
 import type { Credential } from '../../auth/credentials.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import type { UserCredentials } from '../credentials/user_credentials.ts';
 import { decodeUser } from '../store/entity_rows.ts';

@@ -1,4 +1,4 @@
-import { Job } from '../../base/job.ts';
+import { Job } from '../../base/async/job.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Backend, Bucket } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';

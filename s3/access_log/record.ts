@@ -1,4 +1,4 @@
-import type { TlsSession } from '../../base/request_client.ts';
+import type { TlsSession } from '../../base/http/request_client.ts';
 
 /** Fields of one line in an access log. Undefined is written as `-`. */
 export interface AccessRecord {

@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { sha256Hex } from '../../auth/signature.ts';
-import { sleep } from '../../base/clock.ts';
+import { sleep } from '../../base/time/clock.ts';
 import { given } from '../../base/given.ts';
-import { readWhole } from '../../base/read_whole.ts';
+import { readWhole } from '../../base/bytes/read_whole.ts';
 import { S3Error } from '../errors.ts';
 import { encodeForListing } from '../http/percent.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import type { RemoteBucket } from '../../backend/remotes/remote.ts';
-import { endStream, OwnedStream } from '../../base/owned_stream.ts';
+import { endStream, OwnedStream } from '../../base/async/owned_stream.ts';
 import { decodeHeaderText } from '../request/header_text.ts';
 import { BucketClient } from './bucket_client.ts';
 import { httpSender } from './http_sender.ts';

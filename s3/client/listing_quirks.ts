@@ -7,7 +7,7 @@ import {
   type RemotePage,
 } from '../../backend/remotes/remote.ts';
 import { given } from '../../base/given.ts';
-import { mapInLanes } from '../../base/lanes.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 
 export const fullPageKeys = 1000;
 const headsAtOnce = 8;
@@ -35,7 +35,7 @@ export async function withRealEtags(
   );
   if (doubtful.size === 0) return page;
   const objects = new Map((await bucket.listObjects(request)).versions.map(({ key, etag }) => [key, etag]));
-  const versions = await mapInLanes(page.versions, headsAtOnce, async (version) => {
+  const versions = await mapConcurrently(page.versions, headsAtOnce, async (version) => {
     const { key, isLatest } = version;
     if (!doubtful.has(version) || objects.get(key) === version.etag) return version;
     try {

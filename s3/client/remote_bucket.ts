@@ -16,8 +16,8 @@ import {
 } from '../../backend/remotes/remote.ts';
 import type { Retention, Tags } from '../../backend/requests/buckets.ts';
 import { given } from '../../base/given.ts';
-import { endStream, OwnedStream } from '../../base/owned_stream.ts';
-import type { Pace } from '../../base/pace.ts';
+import { endStream, OwnedStream } from '../../base/async/owned_stream.ts';
+import type { Pace } from '../../base/async/pace.ts';
 import { taggingXml } from '../request/tags.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';

@@ -3,7 +3,7 @@ import { Agent as HttpsAgent } from 'node:https';
 import { createSecureContext } from 'node:tls';
 import type { RemoteAccess, RemoteConnection } from '../../backend/remotes/stored_remotes.ts';
 import { given } from '../../base/given.ts';
-import type { Pace } from '../../base/pace.ts';
+import type { Pace } from '../../base/async/pace.ts';
 import { BucketClient, type BucketAccess } from './bucket_client.ts';
 import { httpSender, type HttpSender } from './http_sender.ts';
 import { S3RemoteBucket } from './remote_bucket.ts';

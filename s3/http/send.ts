@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { type PaceLimits, PacedWait } from './pace.ts';
 import type { Reply, ReplyStream } from './reply.ts';
 

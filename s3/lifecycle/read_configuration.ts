@@ -1,4 +1,4 @@
-import { parseDate } from '../../base/parse_date.ts';
+import { parseDate } from '../../base/time/parse_date.ts';
 import { given } from '../../base/given.ts';
 import { randomUUID } from 'node:crypto';
 import {

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context } from 'hono';
-import { causesOf } from '../../base/error_causes.ts';
+import { causesOf } from '../../base/text/error_causes.ts';
 import { isControlCall } from '../control.ts';
 import { errorReply, wireCode } from '../error_reply.ts';
 import { isRefusal, refusalOf } from '../errors.ts';

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
-import { isLoopback } from '../../base/address.ts';
-import { isBrowserVisit } from '../../base/browser_visit.ts';
-import { unmappedAddress } from '../../base/client_network.ts';
-import { requestClient, socketClient } from '../../base/request_client.ts';
+import { isLoopback } from '../../base/http/address.ts';
+import { isBrowserVisit } from '../../base/http/browser_visit.ts';
+import { unmappedAddress } from '../../base/http/client_network.ts';
+import { requestClient, socketClient } from '../../base/http/request_client.ts';
 import type { Exchange, S3Env } from '../exchange.ts';
 import { emptyReply, type Reply } from '../http/reply.ts';
 

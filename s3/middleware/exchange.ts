@@ -1,6 +1,6 @@
 import type { MiddlewareHandler } from 'hono';
-import { randomBytes } from '../../base/random_bytes.ts';
-import { requestClient } from '../../base/request_client.ts';
+import { randomBytes } from '../../base/bytes/random_bytes.ts';
+import { requestClient } from '../../base/http/request_client.ts';
 import type { Exchange, S3Env, Services } from '../exchange.ts';
 import { IncomingClientBody, WebClientBody } from '../http/client_body.ts';
 import { RequestHeaders } from '../http/headers.ts';

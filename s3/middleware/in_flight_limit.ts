@@ -1,5 +1,5 @@
-import { ClientCounts } from '../../base/client_counts.ts';
-import { clientNetwork } from '../../base/client_network.ts';
+import { ClientCounts } from '../../base/http/client_counts.ts';
+import { clientNetwork } from '../../base/http/client_network.ts';
 import { S3Error } from '../errors.ts';
 import type { Caller, Exchange } from '../exchange.ts';
 

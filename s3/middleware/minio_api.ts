@@ -1,7 +1,7 @@
 import type { Context } from 'hono';
 import type { Backend } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { S3Error } from '../errors.ts';
 import type { Exchange, S3Env } from '../exchange.ts';
 import type { Query } from '../http/query.ts';

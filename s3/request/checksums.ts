@@ -1,5 +1,5 @@
 import type { Checksum, ChecksumAlgorithm, ChecksumType } from '../../backend/backend.ts';
-import { CHECKSUM_BYTES, checksumAlgorithms } from '../../backend/checksums/checksums.ts';
+import { CHECKSUM_BYTES, checksumAlgorithms } from '../../backend/content/checksums/checksums.ts';
 import { S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import { element } from '../xml/write.ts';

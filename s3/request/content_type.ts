@@ -1,4 +1,4 @@
-import { typeOfName } from '../../base/file_type.ts';
+import { typeOfName } from '../../base/bytes/file_type.ts';
 import type { Call } from '../exchange.ts';
 import { defaultContentType } from './metadata.ts';
 

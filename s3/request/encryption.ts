@@ -1,5 +1,5 @@
 import { given } from '../../base/given.ts';
-import { repeatedName } from '../../base/repeated_name.ts';
+import { repeatedName } from '../../base/text/repeated_name.ts';
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Authorize, EncryptionRequest, ObjectEncryption } from '../../backend/backend.ts';
 import { authorize } from '../authorization.ts';

@@ -2,7 +2,7 @@ import { S3Error } from '../errors.ts';
 import type { Owner, ObjectSummary } from '../../backend/backend.ts';
 import type { Query } from '../http/query.ts';
 import { encodeForListing } from '../http/percent.ts';
-import { escapeXml } from '../../base/escape_xml.ts';
+import { escapeXml } from '../../base/text/escape_xml.ts';
 import { element, isoTime, parent } from '../xml/write.ts';
 import { invalidArgument, optional } from './parameters.ts';
 

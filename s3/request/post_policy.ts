@@ -1,5 +1,5 @@
-import { parseDate } from '../../base/parse_date.ts';
-import { repeatedName } from '../../base/repeated_name.ts';
+import { parseDate } from '../../base/time/parse_date.ts';
+import { repeatedName } from '../../base/text/repeated_name.ts';
 import { S3Error } from '../errors.ts';
 
 /** Fields of a form, by lower-case name, as the policy checks them. */

@@ -1,4 +1,4 @@
-import { parseDate } from '../../base/parse_date.ts';
+import { parseDate } from '../../base/time/parse_date.ts';
 import type { Preconditions } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';

@@ -7,7 +7,7 @@ import {
   type RemoteBucket,
   type Remotes,
 } from '../../backend/remotes/remote.ts';
-import { abortable } from '../../base/waiting.ts';
+import { abortable } from '../../base/async/waiting.ts';
 import type { S3App } from '../app.ts';
 import { BucketClient } from '../client/bucket_client.ts';
 import type { HttpAnswer, HttpRequest } from '../client/http_sender.ts';

@@ -1,4 +1,4 @@
-import { InFlight } from '../../base/in_flight.ts';
+import { InFlight } from '../../base/async/in_flight.ts';
 import type { Exchange, RequestWatcher } from '../exchange.ts';
 import { matches, recordOf, type RequestFilter, type RequestRecord } from './request_record.ts';
 

@@ -9,7 +9,7 @@ import { Query } from '../http/query.ts';
 import type { Reply } from '../http/reply.ts';
 import type { Operation } from '../operation.ts';
 import { readObject } from '../request/read_request.ts';
-import { escapeXml } from '../../base/escape_xml.ts';
+import { escapeXml } from '../../base/text/escape_xml.ts';
 import { websiteOf, type WebsiteConfiguration } from './configuration.ts';
 import { redirectAfter, redirectBefore, redirectToDirectory, type Redirect } from './redirects.ts';
 

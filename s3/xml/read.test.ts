@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { cpuMsOf } from '../../base/testing/cpu_time.ts';
 import { S3Error } from '../errors.ts';
 import { readXml, type XmlElement } from './read.ts';
-import { escapeXml } from '../../base/escape_xml.ts';
+import { escapeXml } from '../../base/text/escape_xml.ts';
 
 function read(text: string): XmlElement {
   return readXml(Buffer.from(text), 'a');

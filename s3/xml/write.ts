@@ -1,4 +1,4 @@
-import { escapeXml } from '../../base/escape_xml.ts';
+import { escapeXml } from '../../base/text/escape_xml.ts';
 import { rememberLast } from '../../base/remember_last.ts';
 
 export const xmlDeclaration = '<?xml version="1.0" encoding="UTF-8"?>\n';

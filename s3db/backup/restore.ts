@@ -1,4 +1,4 @@
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { createHash } from 'node:crypto';
 import { markRestore, type RestoreMark } from '../state/cluster_rows.ts';
 import { encodeBatch } from '../wire/command.ts';

@@ -1,6 +1,6 @@
-import { backoffMs } from '../../base/backoff.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
 import { given } from '../../base/given.ts';
-import { HedgeBudget } from '../../base/hedge_budget.ts';
+import { HedgeBudget } from '../../base/async/hedge_budget.ts';
 import { CallDeadline } from './call_deadline.ts';
 import { ClientEndpoint, type Endpoint } from './client_endpoint.ts';
 import { encodeBatch } from '../wire/command.ts';

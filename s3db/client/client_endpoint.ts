@@ -2,7 +2,7 @@ import { emptySha256, sha256Hex } from '../../auth/signature.ts';
 import { given } from '../../base/given.ts';
 import aws4 from 'aws4';
 import type { Pool } from 'undici';
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import { NotSentError } from '../wire/replica_link.ts';
 
 export interface Endpoint {

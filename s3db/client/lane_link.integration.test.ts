@@ -1,7 +1,7 @@
 import { given } from '../../base/given.ts';
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { MalformedBytesError } from '../../base/byte_codec.ts';
+import { MalformedBytesError } from '../../base/bytes/byte_codec.ts';
 import type { Batch, Database } from '../database.ts';
 import {
   ConditionFailedError,

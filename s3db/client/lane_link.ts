@@ -1,4 +1,4 @@
-import { readWhole } from '../../base/read_whole.ts';
+import { readWhole } from '../../base/bytes/read_whole.ts';
 import { given } from '../../base/given.ts';
 import { activeSpans, joinSpans, withSpans, type Spans } from '../../base/tracing.ts';
 import { TransportError } from '../../transport/errors.ts';

@@ -1,5 +1,5 @@
 import { given } from '../../base/given.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
 import {
   ConditionFailedError,

@@ -1,4 +1,4 @@
-import { formatAddress, type HostPort } from '../../base/address.ts';
+import { formatAddress, type HostPort } from '../../base/http/address.ts';
 import { messageOf } from '../../transport/errors.ts';
 import type { DbAddress } from '../cluster/db_address.ts';
 import {

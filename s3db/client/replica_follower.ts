@@ -1,6 +1,6 @@
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import type { Logger } from '../../base/logger.ts';
-import { WorkLoop } from '../../base/work_loop.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
 import type { DbAddress } from '../cluster/db_address.ts';
 import { listedReplica, type ReplicaList } from '../cluster/replica_list.ts';
 import type { Database } from '../database.ts';

@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { replaceFile } from '../../base/files/durable_files.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import { decodeReplicaList, isNewer, type ReplicaList } from '../cluster/replica_list.ts';
 
 /**

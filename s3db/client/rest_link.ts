@@ -1,4 +1,4 @@
-import { jsonFields } from '../../base/json_fields.ts';
+import { jsonFields } from '../../base/text/json_fields.ts';
 import { ClientEndpoint, type Answer as HttpAnswer, type Call } from './client_endpoint.ts';
 import type { ScanRequest } from '../database.ts';
 import { InvalidRequestError, StorageFullError, UnknownOutcomeError } from '../errors.ts';

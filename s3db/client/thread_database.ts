@@ -2,7 +2,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import { given } from '../../base/given.ts';
 import { Calls, PortClosedError } from '../../base/threads/calls.ts';
-import { abortable } from '../../base/waiting.ts';
+import { abortable } from '../../base/async/waiting.ts';
 import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
 import * as databaseErrors from '../errors.ts';
 import { UnavailableError, UnknownOutcomeError } from '../errors.ts';

@@ -1,6 +1,6 @@
-import { jsonFields } from '../../base/json_fields.ts';
+import { jsonFields } from '../../base/text/json_fields.ts';
 import { asBuffer } from '../key_bytes.ts';
-import { sleep } from '../../base/clock.ts';
+import { sleep } from '../../base/time/clock.ts';
 import { randomBytes } from 'node:crypto';
 import { TransportError } from '../../transport/errors.ts';
 import { discard } from '../../transport/bodies.ts';

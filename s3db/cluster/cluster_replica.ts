@@ -1,4 +1,4 @@
-import type { Admission } from '../../base/admission.ts';
+import type { Admission } from '../../base/async/admission.ts';
 import { given } from '../../base/given.ts';
 import { randomUUID } from 'node:crypto';
 import type { Handlers } from '../../transport/transport.ts';

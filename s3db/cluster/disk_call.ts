@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 import { discard } from '../../transport/bodies.ts';
 import type { Handler, Peer } from '../../transport/transport.ts';
 

@@ -1,4 +1,4 @@
-import { sleep } from '../../base/clock.ts';
+import { sleep } from '../../base/time/clock.ts';
 import { TransportError } from '../../transport/errors.ts';
 import { discard } from '../../transport/bodies.ts';
 import type { Handler, Peer } from '../../transport/transport.ts';

@@ -1,4 +1,4 @@
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import type { Peer, PeerState } from '../../transport/transport.ts';
 import type { DbAddress } from './db_address.ts';
 

@@ -1,4 +1,4 @@
-import { backoffMs, type Backoff } from '../../base/backoff.ts';
+import { backoffMs, type Backoff } from '../../base/async/backoff.ts';
 import type { ReplicaId, Status } from '../raft/types.ts';
 
 interface PreferredLeaderOptions {

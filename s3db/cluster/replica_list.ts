@@ -1,4 +1,4 @@
-import { jsonFields } from '../../base/json_fields.ts';
+import { jsonFields } from '../../base/text/json_fields.ts';
 import { asBuffer } from '../key_bytes.ts';
 import type { DbAddress } from './db_address.ts';
 

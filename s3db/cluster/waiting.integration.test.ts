@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import { until } from '../testing/driver_cluster.ts';
 import { TestCluster } from '../testing/test_cluster.ts';
 

@@ -1,5 +1,5 @@
 import type { AppendLog, AppendOptions, LogRecord } from '../../wal/append_log.ts';
-import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 import { readEntryHead, readSnapshotMeta, writeEntryHead, writeSnapshotMeta } from './log_record_codec.ts';
 import type { RaftStorage, StoredEntriesRead, StoredRange } from './driver_ports.ts';
 import { StoredEntries } from './stored_entries.ts';

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { foregroundClock, sleep, type Clock } from '../../base/clock.ts';
+import { foregroundClock, sleep, type Clock } from '../../base/time/clock.ts';
 import { given } from '../../base/given.ts';
 import { UnavailableError, UnknownOutcomeError } from '../errors.ts';
 import { LockError, type AcquireRequest, type Grant, type LockApi } from './lock_api.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { leasesOf, type LockLease, type LockRow } from './lock_rows.ts';
 
 /** Forgetting a lock is safe: it only delays the expiry of its leases. */

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { decodeRecord, encodeRecord, RecordFields } from '../../base/cbor_record.ts';
+import { decodeRecord, encodeRecord, RecordFields } from '../../base/bytes/cbor_record.ts';
 import { asBuffer } from '../key_bytes.ts';
 
 export const lockTable = 'state';

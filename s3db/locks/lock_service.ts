@@ -1,5 +1,5 @@
 import { randomBytes, randomUUID } from 'node:crypto';
-import { foregroundClock, sleep, type Clock } from '../../base/clock.ts';
+import { foregroundClock, sleep, type Clock } from '../../base/time/clock.ts';
 import { UnavailableError } from '../errors.ts';
 import {
   LockError,

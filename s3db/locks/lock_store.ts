@@ -1,5 +1,5 @@
-import { backoffMs } from '../../base/backoff.ts';
-import { foregroundClock, sleep, systemClock, type Clock } from '../../base/clock.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
+import { foregroundClock, sleep, systemClock, type Clock } from '../../base/time/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import {
   essential,

@@ -1,4 +1,4 @@
-import { backoffMs } from '../../base/backoff.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
 import { StorageFullError, UnavailableError } from '../errors.ts';
 
 /** The URL, the server or its database can't be used until an operator changes something. */

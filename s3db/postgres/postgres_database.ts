@@ -1,7 +1,7 @@
 import type { Registry } from 'prom-client';
-import { byteString } from '../../base/byte_string.ts';
-import { sleep } from '../../base/clock.ts';
-import { WorkLoop } from '../../base/work_loop.ts';
+import { byteString } from '../../base/bytes/byte_string.ts';
+import { sleep } from '../../base/time/clock.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
 import type { Batch, Database, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import { GatheredReads, type RowName } from '../gathered_reads.ts';

@@ -1,5 +1,5 @@
-import { sleep } from '../../base/clock.ts';
-import { abortable, withTimeout } from '../../base/waiting.ts';
+import { sleep } from '../../base/time/clock.ts';
+import { abortable, withTimeout } from '../../base/async/waiting.ts';
 import { UnavailableError } from '../errors.ts';
 import { retryPauseMs, isPassing, unavailable } from './failures.ts';
 import type { PostgresMetrics } from './metrics.ts';

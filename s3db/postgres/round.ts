@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { byteString } from '../../base/byte_string.ts';
+import { byteString } from '../../base/bytes/byte_string.ts';
 import { essential, type Batch, type Condition, type Operation } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import type { RowName } from '../gathered_reads.ts';

@@ -1,4 +1,4 @@
-import { byteString } from '../../base/byte_string.ts';
+import { byteString } from '../../base/bytes/byte_string.ts';
 import { plainView } from '../key_bytes.ts';
 import type { Rows, Statement } from './session.ts';
 

@@ -1,4 +1,4 @@
-import { firstTimeMs } from '../../base/steady_clock.ts';
+import { firstTimeMs } from '../../base/time/steady_clock.ts';
 import type { Dialect } from './dialect.ts';
 import { ConnectionLostError, PostgresSetupError, sqlState } from './failures.ts';
 import { schemaLock, useLock } from './locks.ts';

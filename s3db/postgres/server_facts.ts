@@ -1,4 +1,4 @@
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import { dialectOf, type Dialect } from './dialect.ts';
 import { PostgresSetupError, sqlState } from './failures.ts';
 import { Session, type Login } from './session.ts';

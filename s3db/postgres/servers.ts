@@ -1,4 +1,4 @@
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Dialect } from './dialect.ts';
 import { ConnectionLostError, isPassing, messageOf, PostgresSetupError, sqlState } from './failures.ts';

@@ -1,7 +1,7 @@
 import { Socket } from 'node:net';
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
 import pg from 'pg';
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import { readPemFile, readTextFile } from '../../base/files/text_file.ts';
 import { ConnectionLostError, messageOf, sqlState } from './failures.ts';
 import type { PostgresHost, PostgresUrl } from './url.ts';

@@ -1,4 +1,4 @@
-import { loneClockPace, SteadyClock } from '../../base/steady_clock.ts';
+import { loneClockPace, SteadyClock } from '../../base/time/steady_clock.ts';
 import type { Session } from './session.ts';
 
 /** Interval at which each process reads the time, and at which one of them stores it. */

@@ -1,4 +1,4 @@
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import { mintRequestId } from '../request_id.ts';
 import { ConnectionLostError, messageOf, sqlState } from './failures.ts';
 import { PendingBatch } from './pending_batch.ts';

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { z } from 'zod';
 import { replaceFile } from '../../base/files/durable_files.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import { readTextFile } from '../../base/files/text_file.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ConnectionLostError, messageOf, PostgresSetupError } from './failures.ts';

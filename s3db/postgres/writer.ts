@@ -1,4 +1,4 @@
-import { sleep } from '../../base/clock.ts';
+import { sleep } from '../../base/time/clock.ts';
 import { isEssential } from '../database.ts';
 import { UnavailableError } from '../errors.ts';
 import { mintRequestId } from '../request_id.ts';

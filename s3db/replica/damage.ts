@@ -1,6 +1,6 @@
 import { LogDamagedError, RecordDamagedError } from '../../wal/errors.ts';
-import { causesOf } from '../../base/error_causes.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { causesOf } from '../../base/text/error_causes.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import { LevelDamagedError } from '../../base/level/damage.ts';
 import { ValueDamagedError } from '../tables/level_tables.ts';
 import { ForgottenEntriesError } from '../raft/invariant.ts';

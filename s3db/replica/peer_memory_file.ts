@@ -5,7 +5,7 @@ import type { Logger } from '../../base/logger.ts';
 import { PeerMemory, type KnownPosition } from '../raft/peer_memory.ts';
 import type { Message, ReplicaId } from '../raft/types.ts';
 import { checksum } from './replica_identity.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 
 const fileName = 'peers.json';
 const format = 1;

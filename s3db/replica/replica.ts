@@ -1,6 +1,6 @@
 import { freeSpaceOf } from '../../base/files/free_space.ts';
-import { sleep } from '../../base/clock.ts';
-import { Waiters } from '../../base/waiting.ts';
+import { sleep } from '../../base/time/clock.ts';
+import { Waiters } from '../../base/async/waiting.ts';
 import type { Peer } from '../../transport/transport.ts';
 import type { RaftDriver } from '../driver/driver.ts';
 import {

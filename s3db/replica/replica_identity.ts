@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { replaceFile } from '../../base/files/durable_files.ts';
 import type { ReplicaId } from '../raft/types.ts';
 import { stateDirectories } from '../state/state_directory.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 
 /** A replica ID and its slot, which is the `id` of its `[[db]]` section in the configuration. */
 export interface SlotHolder {

@@ -13,7 +13,7 @@ import {
   type ReplicaIdentity,
 } from './replica_identity.ts';
 import { stateDirectories } from '../state/state_directory.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 
 /**
  * Quarantines the damaged data of a replica. The data is never used again, but it is kept for inspection: it moves to

@@ -1,8 +1,8 @@
-import { readWhole } from '../../base/read_whole.ts';
+import { readWhole } from '../../base/bytes/read_whole.ts';
 import { TransportError } from '../../transport/errors.ts';
 import { bodyOf, discard } from '../../transport/bodies.ts';
 import type { Handler, Peer } from '../../transport/transport.ts';
-import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 import { LeadershipLostError, NotLeaderError } from '../driver/driver_errors.ts';
 import { StorageFullError, UnavailableError, UnknownOutcomeError } from '../errors.ts';
 import { maxEncodedBatchBytes } from '../tables/level_tables.ts';

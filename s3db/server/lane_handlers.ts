@@ -1,9 +1,9 @@
-import { readWhole } from '../../base/read_whole.ts';
+import { readWhole } from '../../base/bytes/read_whole.ts';
 import { maxGatheredRows } from '../gathered_reads.ts';
 import { TransportError } from '../../transport/errors.ts';
 import { bodyOf } from '../../transport/bodies.ts';
 import type { Handler, Handlers } from '../../transport/transport.ts';
-import { MalformedBytesError } from '../../base/byte_codec.ts';
+import { MalformedBytesError } from '../../base/bytes/byte_codec.ts';
 import { decodeBatch, UnknownCommandError } from '../wire/command.ts';
 import type { Batch } from '../database.ts';
 import { ReplicaFailedError } from '../driver/driver_errors.ts';

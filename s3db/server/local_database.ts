@@ -1,4 +1,4 @@
-import { abortable } from '../../base/waiting.ts';
+import { abortable } from '../../base/async/waiting.ts';
 import type { NearReplica } from '../client/near_database.ts';
 import type { Batch, ReadOptions, ScanPage, ScanRequest, WriteOptions } from '../database.ts';
 import { ConditionFailedError, InvalidRequestError, UnknownOutcomeError } from '../errors.ts';

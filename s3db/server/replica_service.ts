@@ -1,6 +1,6 @@
-import { Waiters } from '../../base/waiting.ts';
+import { Waiters } from '../../base/async/waiting.ts';
 import type { Registry } from 'prom-client';
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import type { LogFeed } from '../backup/archive/log_feed.ts';
 import { backupStream } from '../backup/backup_stream.ts';
 import type { ClusterReplica } from '../cluster/cluster_replica.ts';

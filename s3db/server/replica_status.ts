@@ -1,4 +1,4 @@
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import type { ClusterReplica } from '../cluster/cluster_replica.ts';
 import type { SlotHolders } from '../cluster/peer_links.ts';
 import type { PeerSet } from '../cluster/peer_set.ts';

@@ -56,7 +56,7 @@ import { noteDamage, removeOutlived } from '../replica/set_aside.ts';
 import { allAddresses, canBeRebuilt, mustJoin, otherVoters } from './configured_replicas.ts';
 import { replicaStatus } from './replica_status.ts';
 import { ReplicaService } from './replica_service.ts';
-import { patientClock } from '../../base/patient_clock.ts';
+import { patientClock } from '../../base/time/patient_clock.ts';
 
 /**
  * One replica of the database, with its files, its membership in the cluster and its REST listener. It listens at once,

@@ -1,4 +1,4 @@
-import type { Admission } from '../../base/admission.ts';
+import type { Admission } from '../../base/async/admission.ts';
 import type { DbAddress } from '../cluster/db_address.ts';
 import type { ReplicaList } from '../cluster/replica_list.ts';
 import type { Registry } from 'prom-client';

@@ -1,5 +1,5 @@
 import { createHash, type Hash } from 'node:crypto';
-import { ByteReader, MalformedBytesError } from '../../base/byte_codec.ts';
+import { ByteReader, MalformedBytesError } from '../../base/bytes/byte_codec.ts';
 import {
   endOfFrame,
   framesOfRows,

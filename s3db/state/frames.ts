@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/byte_codec.ts';
+import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes/byte_codec.ts';
 
 /** A frame of a snapshot or backup: `type, 1 byte | length, 4 bytes big-endian | payload`. */
 export interface Frame {

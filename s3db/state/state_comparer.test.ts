@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { Admission } from '../../base/admission.ts';
+import { Admission } from '../../base/async/admission.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import type { Status } from '../raft/types.ts';

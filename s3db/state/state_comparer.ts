@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import type { Admission } from '../../base/admission.ts';
-import { sleep } from '../../base/clock.ts';
+import type { Admission } from '../../base/async/admission.ts';
+import { sleep } from '../../base/time/clock.ts';
 import type { Batch } from '../database.ts';
 import { ReplicaFailedError } from '../driver/driver_errors.ts';
 import type { Logger } from '../../base/logger.ts';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { ContentsDigest, type BackupRow } from './backup_file.ts';
 import { BatchRound } from '../tables/batch_round.ts';
-import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 import {
   asksForComparison,
   commandVersionIn,

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { ByteReader } from '../../base/byte_codec.ts';
+import { ByteReader } from '../../base/bytes/byte_codec.ts';
 import {
   endOfFrame,
   framesOfRows,

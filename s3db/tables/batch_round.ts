@@ -1,4 +1,4 @@
-import { byteString } from '../../base/byte_string.ts';
+import { byteString } from '../../base/bytes/byte_string.ts';
 import { essential, type Batch, type Condition } from '../database.ts';
 import { ConditionFailedError } from '../errors.ts';
 import { bytesEqual, startsWith } from '../key_bytes.ts';

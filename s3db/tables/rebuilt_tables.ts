@@ -1,5 +1,5 @@
 import { LevelDamagedError } from '../../base/level/damage.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import { openRebuilt, RebuildImpossibleError, type RebuildProgress } from '../../base/level/level_rebuild.ts';
 import { openBytesLevel, type BytesLevel, type TablesMemory } from './level_tables.ts';
 import type { Logger } from '../../base/logger.ts';

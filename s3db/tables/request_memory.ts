@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
-import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
-import { byteString } from '../../base/byte_string.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
+import { byteString } from '../../base/bytes/byte_string.ts';
 import { openValue, sealValue, type BytesLevel, type LevelOperation } from './level_tables.ts';
 import { requestIdTimeMs } from '../request_id.ts';
 

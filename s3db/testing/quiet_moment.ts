@@ -1,4 +1,4 @@
-import { sleep } from '../../base/clock.ts';
+import { sleep } from '../../base/time/clock.ts';
 
 /** Resolution of the times in an archive. */
 const resolutionMs = 2;

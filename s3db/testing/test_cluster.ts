@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../base/testing/free_ports.ts';
 import type { Driver } from '../../transport/driver.ts';
-import { PipeNetwork } from '../../transport/drivers/pipe.ts';
+import { PipeNetwork } from '../../transport/testing/pipe.ts';
 import type { DriverName } from '../../transport/drivers/select.ts';
 import { TestAuthority } from '../../transport/testing/certificates.ts';
 import { dialPeer } from '../../transport/peer.ts';

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 import { mintRequestId } from '../request_id.ts';
 import { encodeBatch, type BatchCommand, type DecodedCommand } from '../wire/command.ts';
 

@@ -1,5 +1,5 @@
 import { agreedTimeMs, type ClockReading } from './machine_clock.ts';
-import { firstTimeMs, loneClockPace, SteadyClock } from '../../base/steady_clock.ts';
+import { firstTimeMs, loneClockPace, SteadyClock } from '../../base/time/steady_clock.ts';
 
 interface LogClockOptions {
   /** Returns the highest timestamp of any applied command; 0 if there is none. */

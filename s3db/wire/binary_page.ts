@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 import type { ScanPage } from '../database.ts';
 
 /**

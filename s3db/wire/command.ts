@@ -1,5 +1,5 @@
 import type { Batch, Condition, Operation } from '../database.ts';
-import { ByteReader, ByteWriter } from '../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 
 /**
  * A command of the replicated state machine. Format in a Raft entry:

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/byte_codec.ts';
+import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes/byte_codec.ts';
 import type { ScanRequest } from '../database.ts';
 import { InvalidRequestError, StorageFullError, UnknownOutcomeError } from '../errors.ts';
 import type { Outcome } from '../tables/request_memory.ts';
@@ -15,7 +15,7 @@ import type { Reply } from './replica_link.ts';
  *
  *     answer:  format 1 | leader's host:port, empty if not known | count | replies, or a page
  *
- * The answer for the time is one reply. base/byte_codec.ts defines the encoding of numbers, byte strings and texts.
+ * The answer for the time is one reply. base/bytes/byte_codec.ts defines the encoding of numbers, byte strings and texts.
  */
 const format = 1;
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { dirname } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
-import { pastedInLine } from '../../base/pasted_characters.ts';
+import { pastedInLine } from '../../base/text/pasted_characters.ts';
 import { CertificateError } from './errors.ts';
 import { createOnce, ensureDirectory, readIfPresent, requirePrivate } from './files.ts';
 

@@ -1,4 +1,4 @@
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import type { Config } from '../config/config.ts';

@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/logger.ts';
 import { randomBytes } from 'node:crypto';
-import { auditApprovedKey } from '../../backend/audit_report.ts';
-import { systemClock } from '../../base/clock.ts';
+import { auditApprovedKey } from '../../backend/state/audit_report.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { balanceMembers, locateHost } from '../../backend/distributed/members/balancing.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import {
@@ -14,10 +14,10 @@ import {
   type MemberSet,
 } from '../../backend/distributed/members/members.ts';
 import { changeErasureSet } from '../../backend/distributed/members/set_changes.ts';
-import { NodeLineage } from '../../backend/distributed/repair/node_lineage.ts';
+import { NodeLineage } from '../../backend/distributed/audit/node_lineage.ts';
 import { defaultTiming, type Membership } from '../../backend/distributed/ports.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { Lineage } from '../../backend/lineage.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { Lineage } from '../../backend/state/lineage.ts';
 import { refuseWhileHalted } from '../../admin/cluster/audit_view.ts';
 import type { ClusterControl } from '../../admin/cluster/cluster_control.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';

@@ -2,7 +2,7 @@ import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
 import { isRebalanceStopped, readScrubOrder } from '../../backend/distributed/repair/operator_rows.ts';
 import { scanProgress } from '../../backend/distributed/repair/scan_cursor.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { InService } from '../disks/in_service.ts';
 import type { JobBoard } from '../gateway/job_board.ts';
 import { sharedReading } from '../metrics/reading.ts';

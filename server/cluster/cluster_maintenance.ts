@@ -9,10 +9,10 @@ import {
   setRebalanceStopped,
   writeScrubOrder,
 } from '../../backend/distributed/repair/operator_rows.ts';
-import { decodeRebalanceRow, rebalanceKey } from '../../backend/distributed/repair/rebalance_row.ts';
-import { hasRepairs } from '../../backend/distributed/repair/repair_rows.ts';
+import { decodeRebalanceRow, rebalanceKey } from '../../backend/distributed/rebalance/rebalance_row.ts';
+import { hasRepairs } from '../../backend/distributed/transfer/repair_rows.ts';
 import { scanProgress, scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { essential } from '../../s3db/database.ts';
 import { askScrub } from '../../shards/scrub_protocol.ts';
 import { ShardClient } from '../../shards/shard_client.ts';

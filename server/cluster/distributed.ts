@@ -3,7 +3,7 @@ import type { Registry } from 'prom-client';
 import type { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { addNodeJobs, linkClusterJobs } from './cluster_jobs.ts';
 import { JobBoard } from '../gateway/job_board.ts';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { newPort } from '../../base/threads/calls.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
@@ -31,7 +31,7 @@ import { StoppingDatabase } from '../database/stopping_database.ts';
 import { clusterControl } from './cluster_control.ts';
 import { clusterMaintenance } from './cluster_maintenance.ts';
 import { joinEndpoint } from './join_endpoint.ts';
-import { distributedView } from './distributed_view.ts';
+import { distributedView } from '../status/distributed_view.ts';
 import { contentOptions, superviseContent } from '../gateway/content.ts';
 import { openWithKeys, withKeyProblems } from '../gateway/encryption.ts';
 import { startGateway } from '../gateway/gateway.ts';
@@ -48,8 +48,8 @@ import type { NearbyNode, OwnNode } from '../shard_host/own_node.ts';
 import { openOwnNodes } from '../shard_host/own_nodes.ts';
 import { LiveNodes } from './live_nodes.ts';
 import { openMembership } from './membership.ts';
-import { startTolerance } from './tolerance_line.ts';
-import { withWriteObstacle } from './write_readiness.ts';
+import { startTolerance } from '../status/tolerance_line.ts';
+import { withWriteObstacle } from '../status/write_readiness.ts';
 
 /** Rate at which a gateway repairs what its reads find wrong, unless `[repair] rate` is set. */
 const healBytesPerSecond = 50 * 1024 ** 2;

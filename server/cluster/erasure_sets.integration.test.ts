@@ -8,7 +8,7 @@ import {
   seedMembers,
   type MemberSet,
 } from '../../backend/distributed/members/members.ts';
-import { encodeRebalanceRow, rebalanceKey } from '../../backend/distributed/repair/rebalance_row.ts';
+import { encodeRebalanceRow, rebalanceKey } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import { chunks } from '../../backend/distributed/testing/cluster.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -19,10 +19,10 @@ import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { loadConfig } from '../config/load.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { Shutdown } from '../process/shutdown.ts';
-import { distributedView } from './distributed_view.ts';
+import { distributedView } from '../status/distributed_view.ts';
 import type { LiveNodes } from './live_nodes.ts';
 import { openMembership } from './membership.ts';
-import { setTolerance } from './set_tolerance.ts';
+import { setTolerance } from '../status/set_tolerance.ts';
 import { openStampedStore } from '../shard_host/shard_nodes.ts';
 
 const rs = { data: 3, parity: 2 };

@@ -1,6 +1,6 @@
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { reusedFor } from '../../base/reused_for.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { reusedFor } from '../../base/async/reused_for.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { isSame, readFailedDisks } from '../disks/failed_disk_rows.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';

@@ -1,6 +1,6 @@
 import { dayMs, trafficIntervalMs, type GatewayReport } from '../../admin/history/source.ts';
 import { BackendError } from '../../backend/errors.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { readReports } from '../history/stored_history.ts';
 import { formatVersion } from '../version.ts';
 

@@ -2,7 +2,7 @@ import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import type { EngineOptions } from '../../backend/engine/engine.ts';
 import { given } from '../../base/given.ts';
-import { reusedFor } from '../../base/reused_for.ts';
+import { reusedFor } from '../../base/async/reused_for.ts';
 import { defaultReserveBytes } from '../../s3db/replica/replica.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 import type { Config } from '../config/config.ts';

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { parse } from 'smol-toml';
 import { readConfigText } from '../config/config_text.ts';
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import { given } from '../../base/given.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import type { Config } from '../config/config.ts';

@@ -1,6 +1,6 @@
 import { takesShards, type Member, type MemberSet } from '../../backend/distributed/members/members.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import type { DialedPeer } from '../../transport/peer.ts';
 import { ShardClient } from '../../shards/shard_client.ts';
 import { StoreClosedError } from '../../shards/errors.ts';

@@ -1,4 +1,4 @@
-import { sleep, systemClock } from '../../base/clock.ts';
+import { sleep, systemClock } from '../../base/time/clock.ts';
 import { balanceMembers } from '../../backend/distributed/members/balancing.ts';
 import { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import {
@@ -11,7 +11,7 @@ import {
   type Member,
   type MemberSet,
 } from '../../backend/distributed/members/members.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { dialPeer } from '../../transport/peer.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { UsageError } from '../errors.ts';

@@ -2,7 +2,7 @@ import { recordCapacity } from '../../backend/distributed/members/balancing.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import type { Membership } from '../../backend/distributed/ports.ts';
 import { withDeadline } from '../../backend/distributed/waiting.ts';
-import { sleep, type Clock } from '../../base/clock.ts';
+import { sleep, type Clock } from '../../base/time/clock.ts';
 import { diskOf } from '../../base/files/free_space.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { NodeConfig } from '../config/roles.ts';

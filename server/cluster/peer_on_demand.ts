@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { TransportError } from '../../transport/errors.ts';
 import type { Peer } from '../../transport/transport.ts';
 

@@ -1,4 +1,4 @@
-import { durationText } from '../../base/durations.ts';
+import { durationText } from '../../base/text/durations.ts';
 
 /** Whether the target of an archive is meant as a URL, and not as a directory. */
 export function isUrl(target: string): boolean {

@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { inText, shellQuote } from '../../base/shell_quote.ts';
+import { inText, shellQuote } from '../../base/text/shell_quote.ts';
 import { givenValue } from './arguments.ts';
 
 export { inText, shellQuote };

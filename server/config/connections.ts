@@ -1,7 +1,7 @@
 /** Tables of the config that administrators can also add at run time: `[[notifications]]`, `[[oidc]]` and `[ldap]`. */
 import type { Connection, ConnectionName } from '../../admin/connections/api.ts';
 import { missingNatsPackages } from '../../backend/notifications/destinations/nats.ts';
-import { visibleLine } from '../../base/visible_text.ts';
+import { visibleLine } from '../../base/text/visible_text.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
 import { checkProviders } from './identity.ts';

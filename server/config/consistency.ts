@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
 import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
-import { formatAddress } from '../../base/address.ts';
-import { withPastedCharacter } from '../../base/pasted_characters.ts';
-import { visibleLine } from '../../base/visible_text.ts';
+import { formatAddress } from '../../base/http/address.ts';
+import { withPastedCharacter } from '../../base/text/pasted_characters.ts';
+import { visibleLine } from '../../base/text/visible_text.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
 import { checkProviders } from './identity.ts';

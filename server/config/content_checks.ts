@@ -1,4 +1,4 @@
-import { expectedLevel, type CompressionChoice } from '../../backend/compression/rules.ts';
+import { expectedLevel, type CompressionChoice } from '../../backend/content/compression/rules.ts';
 import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { knownClasses } from '../../backend/engine/known_classes.ts';
 import type { Config } from './config.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { parseAddress } from '../../base/address.ts';
+import { parseAddress } from '../../base/http/address.ts';
 
 const seed = z.string().transform((text, context) => {
   const address = parseAddress(text);

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { parseArgs } from 'node:util';
 import { argumentsRefusal, withLongFlags } from './arguments.ts';
-import { withPastedCharacter } from '../../base/pasted_characters.ts';
+import { withPastedCharacter } from '../../base/text/pasted_characters.ts';
 import { UsageError } from '../errors.ts';
 import type { BackendType } from './backend.ts';
 import { readEnvironment } from './environment.ts';

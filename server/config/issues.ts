@@ -1,8 +1,8 @@
 import type { z } from 'zod';
-import { expectedIfMissing, valueAt } from '../../base/missing_field.ts';
-import { nearest } from '../../base/nearest.ts';
-import { pastedCharacter } from '../../base/pasted_characters.ts';
-import { visibleLine } from '../../base/visible_text.ts';
+import { expectedIfMissing, valueAt } from '../../base/text/missing_field.ts';
+import { nearest } from '../../base/text/nearest.ts';
+import { pastedCharacter } from '../../base/text/pasted_characters.ts';
+import { visibleLine } from '../../base/text/visible_text.ts';
 import { configSchema } from './schema.ts';
 
 type Path = readonly PropertyKey[];

@@ -1,6 +1,6 @@
 import { isAbsolute, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
-import { pastedInLine } from '../../base/pasted_characters.ts';
+import { pastedInLine } from '../../base/text/pasted_characters.ts';
 import { UsageError } from '../errors.ts';
 import { chooseBackend, type BackendType } from './backend.ts';
 import { checkConsistency } from './consistency.ts';

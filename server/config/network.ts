@@ -1,9 +1,9 @@
 /** Keys of the config for certificates of clients, proxies and bind addresses. docs/deploy/network.md explains them. */
 import { isIP } from 'node:net';
 import { z } from 'zod';
-import { forwardedHeaders } from '../../base/proxy/forwarded_headers.ts';
-import { isLoopback } from '../../base/address.ts';
-import { parseNetwork } from '../../base/proxy/networks.ts';
+import { forwardedHeaders } from '../../base/http/proxy/forwarded_headers.ts';
+import { isLoopback } from '../../base/http/address.ts';
+import { parseNetwork } from '../../base/http/proxy/networks.ts';
 
 export { isLoopback };
 

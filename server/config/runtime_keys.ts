@@ -1,4 +1,4 @@
-import { durationText } from '../../base/durations.ts';
+import { durationText } from '../../base/text/durations.ts';
 import type { Config } from './config.ts';
 
 const byteUnits = [

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { cacheDefaults, isRedisUrl } from '../../backend/cache/options.ts';
-import { compressionAlgorithms } from '../../backend/compression/rules.ts';
+import { cacheDefaults, isRedisUrl } from '../../backend/content/cache/options.ts';
+import { compressionAlgorithms } from '../../backend/content/compression/rules.ts';
 import { discoverySchema } from './discovery.ts';
 import { ldapSchema, oidcSchema } from './identity.ts';
 import { bindSchema, proxySchema, tlsSchema } from './network.ts';

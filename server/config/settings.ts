@@ -1,4 +1,4 @@
-import { nearest } from '../../base/nearest.ts';
+import { nearest } from '../../base/text/nearest.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
 import { checkConsistency } from './consistency.ts';

@@ -1,4 +1,4 @@
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { SealedSecretError, type SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';

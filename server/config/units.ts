@@ -1,7 +1,7 @@
 /** Schemas of the config's sizes, rates and durations. They give bytes, bytes per second and milliseconds. */
 import { z } from 'zod';
-import { unitsMs } from '../../base/durations.ts';
-import { parseBytes } from '../../base/byte_sizes.ts';
+import { unitsMs } from '../../base/text/durations.ts';
+import { parseBytes } from '../../base/text/byte_sizes.ts';
 
 /**
  * Text with a unit. Numbers are read as text, so that `0` needs no quotes, and the message about a missing unit says what

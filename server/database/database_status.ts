@@ -1,8 +1,8 @@
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { ClientEndpoint, type EndpointOptions } from '../../s3db/client/client_endpoint.ts';
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 
 /** A replica that doesn't answer within this time is reported as down. */

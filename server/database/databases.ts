@@ -7,9 +7,9 @@ import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import type { Database } from '../../s3db/database.ts';
 import { NearDatabase } from '../../s3db/client/near_database.ts';
 import { LaneLink } from '../../s3db/client/lane_link.ts';
-import { formatAddress } from '../../base/address.ts';
+import { formatAddress } from '../../base/http/address.ts';
 import type { Logger } from '../../base/logger.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { databaseMetricsReaders } from '../gateway/metrics_token.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { InService, Nearby } from '../disks/in_service.ts';
@@ -22,7 +22,7 @@ import { databaseDriver } from '../process/transport_driver.ts';
 import { trustedAuthority, type TrustedAuthority } from '../process/trusted_authority.ts';
 import { localReplica, openHostedReplica, type NearbyReplica, type OwnReplica } from './hosted_replica.ts';
 import { discover, discoverFor, openReplica, type ReplicaToRun } from './open_replica.ts';
-import { patientForegroundClock } from '../../base/patient_clock.ts';
+import { patientForegroundClock } from '../../base/time/patient_clock.ts';
 
 /** Maximum time to wait for a leader at the start. A replica of a new cluster waits for all others. */
 const readyMs = 120_000;

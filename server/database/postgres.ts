@@ -1,8 +1,8 @@
 import type { Registry } from 'prom-client';
 import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
-import { reusedFor } from '../../base/reused_for.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { reusedFor } from '../../base/async/reused_for.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { isPassing, PostgresSetupError } from '../../s3db/postgres/failures.ts';
 import { PostgresDatabase } from '../../s3db/postgres/postgres_database.ts';
 import { serverStatuses, type ServerStatus } from '../../s3db/postgres/status.ts';

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { sleep } from '../../base/clock.ts';
+import { sleep } from '../../base/time/clock.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import type { Database } from '../../s3db/database.ts';

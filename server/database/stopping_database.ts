@@ -1,5 +1,5 @@
-import { systemClock, type Clock } from '../../base/clock.ts';
-import { InFlight } from '../../base/in_flight.ts';
+import { systemClock, type Clock } from '../../base/time/clock.ts';
+import { InFlight } from '../../base/async/in_flight.ts';
 import type { Batch, Database, WriteOptions } from '../../s3db/database.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 

@@ -1,5 +1,5 @@
-import { causesOf, joinMessages } from '../../base/error_causes.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { causesOf, joinMessages } from '../../base/text/error_causes.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
 import type { ErrorKinds } from '../../base/threads/errors.ts';
 import { InvariantError } from '../../s3db/raft/invariant.ts';

@@ -1,4 +1,4 @@
-import { sleep, type Clock } from '../../base/clock.ts';
+import { sleep, type Clock } from '../../base/time/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { DiskProblem } from './directories.ts';
 import type { Probed } from './probe.ts';

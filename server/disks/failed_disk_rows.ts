@@ -1,7 +1,7 @@
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/cbor_record.ts';
-import { WorkLoop } from '../../base/work_loop.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
 import { essential, type Operation } from '../../s3db/database.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { DataDirectory } from './directories.ts';

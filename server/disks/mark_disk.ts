@@ -1,6 +1,6 @@
 import { lchown, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import type { Config } from '../config/config.ts';
 import { UsageError } from '../errors.ts';
 import { directoriesOf, nameOf, type DataDirectory } from './directories.ts';

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { isolateDisks } from '../../base/level/threads/disk_threads.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import type { Config } from '../config/config.ts';
 import { hasSeeds } from '../config/discovery.ts';
 import type { Roles } from '../config/roles.ts';
@@ -13,7 +13,7 @@ import { hangMs } from './disk_watch.ts';
 import { InService } from './in_service.ts';
 import { noMark, probe } from './probe.ts';
 import { Supervisor, type Session } from './supervisor.ts';
-import { patientForegroundClock } from '../../base/patient_clock.ts';
+import { patientForegroundClock } from '../../base/time/patient_clock.ts';
 
 /** Context of a shard node or replica. Its `shutdown` and `fatal` concern only the node or replica. */
 export interface DiskContext extends ProcessContext, Pick<Session, 'isNew' | 'reportOpening'> {

@@ -2,7 +2,7 @@ import { open, stat, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { identityFile } from '../../s3db/replica/replica_identity.ts';
 import { STAMP_FILES } from '../../shards/store/stamp.ts';
-import { hasCode, isNoDescriptor, isNoSpace } from '../../base/files/system_errors.ts';
+import { hasCode, isNoDescriptor, isNoSpace } from '../../base/system_errors.ts';
 import type { DataDirectory, DiskProblem } from './directories.ts';
 import { problemOf } from './disk_errors.ts';
 

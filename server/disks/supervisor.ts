@@ -1,13 +1,13 @@
-import { backoffMs } from '../../base/backoff.ts';
-import { sleep, systemClock, type Clock } from '../../base/clock.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
+import { sleep, systemClock, type Clock } from '../../base/time/clock.ts';
 import type { Logger } from '../../base/logger.ts';
-import { abortable } from '../../base/waiting.ts';
+import { abortable } from '../../base/async/waiting.ts';
 import { Shutdown } from '../process/shutdown.ts';
 import { nameOf, type DataDirectory, type DiskProblem } from './directories.ts';
 import { isDiskError, ProbeFailedError, problemOf, ReopeningNeededError } from './disk_errors.ts';
 import { DiskWatch, tickMs } from './disk_watch.ts';
 import { noMark, probe } from './probe.ts';
-import { patientClock } from '../../base/patient_clock.ts';
+import { patientClock } from '../../base/time/patient_clock.ts';
 
 /** One period in which a directory is open. */
 export interface Session {

@@ -11,14 +11,14 @@ import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import type { Credential } from '../../auth/credentials.ts';
 import type { Authorize } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import { abortable, withTimeout } from '../../base/waiting.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { backoffMs } from '../../base/async/backoff.ts';
+import { abortable, withTimeout } from '../../base/async/waiting.ts';
 import type { Directory } from '../../iam/store/directory.ts';
 import type { S3App } from '../../s3/app.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { patientForegroundClock } from '../../base/patient_clock.ts';
+import { patientForegroundClock } from '../../base/time/patient_clock.ts';
 
 /** The start waits this long for the first attempt, so that `s3d ready` usually means that all is there. */
 const firstAttemptMs = 10_000;

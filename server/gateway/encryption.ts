@@ -1,6 +1,6 @@
-import { MissingCodecError } from '../../backend/compression/codecs.ts';
-import { KeyringError } from '../../backend/encryption/errors.ts';
-import { parseKeys, readKeys, type KeySource } from '../../backend/encryption/key_source.ts';
+import { MissingCodecError } from '../../backend/content/compression/codecs.ts';
+import { KeyringError } from '../../backend/content/encryption/errors.ts';
+import { parseKeys, readKeys, type KeySource } from '../../backend/content/encryption/key_source.ts';
 import type { Engine, EngineOptions } from '../../backend/engine/engine.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import type { Config } from '../config/config.ts';

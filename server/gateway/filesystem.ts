@@ -15,7 +15,7 @@ import {
   openThreadEngine,
   type ServerOptions,
 } from '../../backend/filesystem/filesystem_backend.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import type { Config } from '../config/config.ts';
 import { metadataMemory } from '../config/metadata.ts';

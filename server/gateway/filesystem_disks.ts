@@ -2,7 +2,7 @@ import { diskNameOf } from '../../admin/cluster/capacity.ts';
 import type { ClusterView, DirectoryView, DiskView } from '../../admin/cluster/cluster_view.ts';
 import { reserveOf } from '../../backend/filesystem/disk_space.ts';
 import { diskOf, type Disk } from '../../base/files/free_space.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import type { Config } from '../config/config.ts';
 
 /** Time after which a disk counts as not answering. */

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { describeJob } from '../../admin/jobs/routes.ts';
-import type { LeasedRun } from '../../backend/lease.ts';
-import { LeasedLoop, leasedRound } from '../../backend/leased_loop.ts';
+import type { LeasedRun } from '../../backend/jobs/lease.ts';
+import { LeasedLoop, leasedRound } from '../../backend/jobs/leased_loop.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
-import { Job } from '../../base/job.ts';
+import { Job } from '../../base/async/job.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
 import { UnavailableError } from '../../s3db/errors.ts';

@@ -1,17 +1,22 @@
 import { randomUUID } from 'node:crypto';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
-import type { Admission } from '../../base/admission.ts';
+import type { Admission } from '../../base/async/admission.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import type { GatewayReport } from '../../admin/history/source.ts';
 import type { JobControl, JobOrder, ListedJob } from '../../admin/jobs/ports.ts';
 import { describeJob } from '../../admin/jobs/routes.ts';
 import { jobElsewhere, lateWarnings } from '../../admin/history/shared_jobs.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { readJobOrders, writeJobPause, writeJobRequest, type JobOrders } from '../../backend/job_rows.ts';
-import { systemClock, type Clock } from '../../base/clock.ts';
-import type { Job, JobElsewhere, JobProgress, JobStatus } from '../../base/job.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import {
+  readJobOrders,
+  writeJobPause,
+  writeJobRequest,
+  type JobOrders,
+} from '../../backend/jobs/job_rows.ts';
+import { systemClock, type Clock } from '../../base/time/clock.ts';
+import type { Job, JobElsewhere, JobProgress, JobStatus } from '../../base/async/job.ts';
 import type { Logger } from '../../base/logger.ts';
-import { WorkLoop } from '../../base/work_loop.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { summedStatus } from './thread_jobs.ts';

@@ -3,7 +3,7 @@ import type { MigrationPorts } from '../../admin/migration/ports.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
-import { counted } from '../../base/counted.ts';
+import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
 
 /** Anybody can ask for the health, so its answer must be cheap. */

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { readTextFile } from '../../base/files/text_file.ts';
 import type { LdapOptions, OidcOptions, Secret } from '../../iam/providers/options.ts';
 import { Providers, type ProvidersOptions } from '../../iam/providers/providers.ts';

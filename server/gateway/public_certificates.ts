@@ -1,4 +1,4 @@
-import type { CertificateFor } from '../../base/server_names.ts';
+import type { CertificateFor } from '../../base/http/server_names.ts';
 import { PublicCertificates } from '../certificates/public_certificates.ts';
 import type { ProcessContext } from '../process/context.ts';
 

@@ -1,5 +1,5 @@
 import type { RemoteUses } from '../../backend/remotes/remote.ts';
-import { tiersOfRemote } from '../../backend/engine/transitions/tiers.ts';
+import { tiersOfRemote } from '../../backend/engine/tiers/tiers.ts';
 import { migrationUses } from '../../backend/migration/control.ts';
 import { replicationUses } from '../../backend/replication/routes.ts';
 

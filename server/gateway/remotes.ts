@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { RemoteControl } from '../../admin/remotes/remote_control.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { connectRemote } from '../../s3/client/remote_connection.ts';

@@ -3,8 +3,8 @@ import type { Registry } from 'prom-client';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import type { RouteStatus } from '../../backend/replication/control.ts';
 import { Replicator } from '../../backend/replication/replicator.ts';
-import { counted } from '../../base/counted.ts';
-import { readableDuration } from '../../base/durations.ts';
+import { counted } from '../../base/text/counted.ts';
+import { readableDuration } from '../../base/text/durations.ts';
 import { readCounter, readGauge } from '../metrics/instruments.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
 

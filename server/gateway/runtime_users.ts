@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { TokenSealer } from '../../iam/credentials/tokens.ts';
 import { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { refreshLastingKeys } from '../../iam/login/lasting_keys.ts';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import type { ServedRequest } from '../../base/admission.ts';
+import type { ServedRequest } from '../../base/async/admission.ts';
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
-import type { CertificateFor } from '../../base/server_names.ts';
+import type { CertificateFor } from '../../base/http/server_names.ts';
 import type { PortSharer } from '../../base/threads/connection_spread.ts';
 import type { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { AccessLog } from '../../s3/access_log/access_log.ts';

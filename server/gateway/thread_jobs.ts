@@ -1,4 +1,4 @@
-import type { JobStatus } from '../../base/job.ts';
+import type { JobStatus } from '../../base/async/job.ts';
 
 /** Returns the status of a job of which each gateway thread runs its own, as that of the whole process. */
 export function summedStatus(own: JobStatus, ofThreads: readonly JobStatus[]): JobStatus {

@@ -4,7 +4,7 @@ import { dayMs, startOf, trafficIntervalMs } from '../../admin/history/source.ts
 import { summarizeTraffic } from '../../admin/history/traffic.ts';
 import type { DescribedJob } from '../../admin/jobs/api.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
 import { UnavailableError } from '../../s3db/errors.ts';

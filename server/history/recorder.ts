@@ -12,12 +12,12 @@ import {
   type Traffic,
   type TrafficRow,
 } from '../../admin/history/source.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
-import type { Row } from '../../backend/state_rows.ts';
-import { systemClock, type Clock } from '../../base/clock.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import type { Row } from '../../backend/state/state_rows.ts';
+import { systemClock, type Clock } from '../../base/time/clock.ts';
 import type { Logger } from '../../base/logger.ts';
-import { abortable } from '../../base/waiting.ts';
-import { WorkLoop } from '../../base/work_loop.ts';
+import { abortable } from '../../base/async/waiting.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import type { Operation, WriteOptions } from '../../s3db/database.ts';
 import * as rows from './rows.ts';

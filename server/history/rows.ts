@@ -7,8 +7,13 @@ import { eventTarget } from '../../admin/history/api.ts';
 import { capacityIntervalMs, startOf } from '../../admin/history/source.ts';
 import type { Capacity, GatewayReport, TrafficRow } from '../../admin/history/source.ts';
 import { jobFields } from '../../admin/jobs/api.ts';
-import type { Row } from '../../backend/state_rows.ts';
-import { CorruptRecordError, decodeRecord, encodeRecord, type RecordFields } from '../../base/cbor_record.ts';
+import type { Row } from '../../backend/state/state_rows.ts';
+import {
+  CorruptRecordError,
+  decodeRecord,
+  encodeRecord,
+  type RecordFields,
+} from '../../base/bytes/cbor_record.ts';
 import { given } from '../../base/given.ts';
 
 const version = 1;

@@ -1,6 +1,6 @@
 import { dayMs, trafficIntervalMs, type GatewayReport } from '../../admin/history/source.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
-import { scanPages, type Row } from '../../backend/state_rows.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { scanPages, type Row } from '../../backend/state/state_rows.ts';
 import { capacityPrefix, decodeReport, reportKey, reportPrefix, timeKey, trafficPrefix } from './rows.ts';
 
 /** How long traffic and the reports of gateways are kept. */

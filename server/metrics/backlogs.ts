@@ -1,7 +1,7 @@
 import type { Registry } from 'prom-client';
-import type { JobProgress } from '../../base/job.ts';
-import { countGarbage, countLifecyclePasses } from '../../backend/engine/background/backlogs.ts';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { JobProgress } from '../../base/async/job.ts';
+import { countGarbage, countLifecyclePasses } from '../../backend/engine/garbage/backlogs.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { AccessLog } from '../../s3/access_log/access_log.ts';
 import { readCounter, readGauge } from './instruments.ts';
 import { keepMsOfRows, sharedReading } from './reading.ts';

@@ -1,6 +1,6 @@
 import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
-import { Job } from '../../base/job.ts';
+import { Job } from '../../base/async/job.ts';
 import { jobMetrics } from './jobs.ts';
 
 it('has a series for each figure of a job that is known', async () => {

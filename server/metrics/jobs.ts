@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import type { Admission } from '../../base/admission.ts';
+import type { Admission } from '../../base/async/admission.ts';
 import type { ListedJob } from '../../admin/jobs/ports.ts';
 import { readCounter, readGauge, type Labels, type ReadMetric } from './instruments.ts';
 import { sharedReading } from './reading.ts';

@@ -1,4 +1,4 @@
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 
 /** Time after which a scrape goes on without a value. Prometheus waits 10 s for the whole scrape by default. */
 const defaultWaitMs = 3000;

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Registry } from 'prom-client';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import { readCounter } from './instruments.ts';
 
 const tasks = '/proc/self/task';

@@ -1,9 +1,9 @@
 import { rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from '../../base/logger.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
-import { hasCode, isNoSpace } from '../../base/files/system_errors.ts';
+import { hasCode, isNoSpace } from '../../base/system_errors.ts';
 
 interface BallastSizes {
   /**

@@ -3,7 +3,7 @@ import { unknownAction } from '../../auth/actions.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { isGranted } from '../../auth/policy/grants.ts';
 import { closingCommand } from '../../base/files/file_rights.ts';
-import { pastedCharacter } from '../../base/pasted_characters.ts';
+import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import { grantWarnings, sharingAdvice, similarAccount } from '../../iam/users/user_warnings.ts';
 import { windowWarnings } from '../config/archive.ts';
 import { shellQuote } from '../config/command_line.ts';

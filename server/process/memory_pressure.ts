@@ -1,5 +1,5 @@
-import { hasCode } from '../../base/files/system_errors.ts';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { hasCode } from '../../base/system_errors.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import type { MemoryPlan } from '../config/memory.ts';
 import { fullCollection, releaseIdleMemory } from './idle_memory.ts';
 

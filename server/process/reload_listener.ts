@@ -1,4 +1,4 @@
-import { sleep, systemClock } from '../../base/clock.ts';
+import { sleep, systemClock } from '../../base/time/clock.ts';
 import { ListenError } from '../../transport/listen_any.ts';
 import type { Identity } from '../certificates/identity.ts';
 import type { ProcessContext } from './context.ts';

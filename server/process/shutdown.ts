@@ -1,6 +1,6 @@
 import { exitNow } from '../../base/files/exit_now.ts';
 import type { Logger } from '../../base/logger.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 
 /**
  * Time that every part gets to close, even after the deadline. So the shard stores and databases, which are closed

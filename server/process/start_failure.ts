@@ -1,4 +1,4 @@
-import { causesOf, joinMessages } from '../../base/error_causes.ts';
+import { causesOf, joinMessages } from '../../base/text/error_causes.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
 import { InvariantError } from '../../s3db/raft/invariant.ts';
 import { exitCodes, UsageError } from '../errors.ts';

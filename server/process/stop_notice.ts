@@ -1,4 +1,4 @@
-import { sleep } from '../../base/clock.ts';
+import { sleep } from '../../base/time/clock.ts';
 
 /** A load balancer that asked for the health within this time is given the chance to ask once more. */
 const recentMs = 30_000;

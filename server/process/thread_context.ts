@@ -1,5 +1,5 @@
 import type { OwnServers } from '../../transport/drivers/in_process.ts';
-import type { Admission } from '../../base/admission.ts';
+import type { Admission } from '../../base/async/admission.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Tracer } from '../../base/tracing.ts';
 import type { SharedThread } from '../../shards/store/disk_pace.ts';

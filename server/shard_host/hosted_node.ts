@@ -1,7 +1,7 @@
 /** Both sides of a shard node on a storage thread. */
 import type { MessagePort } from 'node:worker_threads';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
-import type { JobStatus } from '../../base/job.ts';
+import type { JobStatus } from '../../base/async/job.ts';
 import { newPort, type Calls } from '../../base/threads/calls.ts';
 import { serveDatabase, ThreadDatabase } from '../../s3db/client/thread_database.ts';
 import { ThreadStorage } from '../../shards/thread_storage.ts';

@@ -4,7 +4,7 @@ import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { decodePosition, positionKey } from '../../backend/distributed/repair/node_position.ts';
 import { PositionKeeper } from '../../backend/distributed/repair/position_keeper.ts';
 import { pendingComparisons } from '../../backend/distributed/repair/scan_cursor.ts';

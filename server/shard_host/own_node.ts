@@ -1,5 +1,5 @@
 import type { MessagePort } from 'node:worker_threads';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { ShardStorage } from '../../shards/shard_storage.ts';
 import type { ScrubStatus } from '../../shards/store/scrubber.ts';
 import type { BoardJob, ReadProgress } from '../gateway/job_board.ts';

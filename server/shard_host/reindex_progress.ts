@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import type { OnReindex, ReindexProgress } from '../../shards/store/shard_replay.ts';
 
 /** A shorter rebuild isn't reported, so the process waits for it and starts with all its nodes. */

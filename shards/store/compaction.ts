@@ -1,4 +1,4 @@
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import type { Position, ScanItem, ScanOptions, StoredRecord } from '../../wal/append_log.ts';
 import { LogFullError } from '../../wal/errors.ts';
 import type { Log } from '../../wal/log.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { streamOf } from '../single_calls.ts';
 import { DiskPace, SharedThread, type DiskRate, type RepairCost } from './disk_pace.ts';

@@ -1,7 +1,7 @@
-import type { Admission } from '../../base/admission.ts';
-import { ClientActivity } from '../../base/client_activity.ts';
-import { foregroundClock, type Clock } from '../../base/clock.ts';
-import { Pace, type Turn } from '../../base/pace.ts';
+import type { Admission } from '../../base/async/admission.ts';
+import { ClientActivity } from '../../base/async/client_activity.ts';
+import { foregroundClock, type Clock } from '../../base/time/clock.ts';
+import { Pace, type Turn } from '../../base/async/pace.ts';
 
 const MIB = 1024 * 1024;
 /** Fixed cost of an operation in bytes, which stands for its seek and its CPU time. */

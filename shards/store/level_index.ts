@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LogFullError } from '../../wal/errors.ts';
-import { causesOf } from '../../base/error_causes.ts';
-import { abortable } from '../../base/waiting.ts';
+import { causesOf } from '../../base/text/error_causes.ts';
+import { abortable } from '../../base/async/waiting.ts';
 import { IndexDamagedError, IndexLostError } from '../errors.ts';
 import type { CheckOptions } from '../../base/level/background_check.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import type { IndexOperation, IndexStorage } from '../../base/level/index_storage.ts';
 import { LevelDamagedError } from '../../base/level/damage.ts';
 import { needsRebuild } from '../../base/level/level_rebuild.ts';

@@ -1,8 +1,8 @@
-import { Job } from '../../base/job.ts';
+import { Job } from '../../base/async/job.ts';
 import { readSmallFile, writeFileDurably, type FileSystem } from '../../base/files/file_system.ts';
 import { given } from '../../base/given.ts';
-import { passRate } from '../../base/pass_pace.ts';
-import { WorkLoop } from '../../base/work_loop.ts';
+import { passRate } from '../../base/async/pass_pace.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
 import type { LogPoint } from '../../wal/append_log.ts';
 import type { ScrubReport } from '../../wal/scrub.ts';
 import type { DiskPace, DiskRate } from './disk_pace.ts';

@@ -1,4 +1,4 @@
-import { inSlices, slicesOf } from '../../base/in_slices.ts';
+import { inSlices, slicesOf } from '../../base/async/in_slices.ts';
 import type { Position, StoredRecord } from '../../wal/append_log.ts';
 import type { Log } from '../../wal/log.ts';
 import { ShardInvalidError } from '../errors.ts';

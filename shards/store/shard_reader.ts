@@ -1,4 +1,4 @@
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import type { DamagedShards } from './damaged_shards.ts';
 import { RecordDamagedError, SegmentNotFoundError } from '../../wal/errors.ts';
 import type { Log } from '../../wal/log.ts';

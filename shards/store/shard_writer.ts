@@ -1,6 +1,6 @@
 import { crc32 } from '@node-rs/crc32';
-import { bufferPool } from '../../base/buffer_pool.ts';
-import { CRC32, CrcCombiner } from '../../base/crc_combine.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
+import { CRC32, CrcCombiner } from '../../base/bytes/crc_combine.ts';
 import type { LogRecord } from '../../wal/append_log.ts';
 import type { Log } from '../../wal/log.ts';
 import { encodeBlockKey, RECORD_BLOCK, type BlockPlace } from './shard_format.ts';

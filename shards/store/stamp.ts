@@ -1,8 +1,8 @@
 import { crc32 } from '@node-rs/crc32';
 import { readSmallFile, writeFileDurably, type FileSystem } from '../../base/files/file_system.ts';
-import { jsonFields } from '../../base/json_fields.ts';
+import { jsonFields } from '../../base/text/json_fields.ts';
 import { StampDamagedError, StampMismatchError, StampMissingError, type Stamp } from '../errors.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 
 export const STAMP_FILE = 'stamp.json';
 /** Copy of the stamp, so that one bad sector does not make the node unusable. */

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Random, SimulatedDisk } from '../../base/files/testing/simulated_disk.ts';
 import { LevelStore } from '../../base/level/level_store.ts';
 import { MemoryIndex } from '../../base/level/testing/memory_index.ts';
-import { abortable } from '../../base/waiting.ts';
+import { abortable } from '../../base/async/waiting.ts';
 import { isIndexLost, LevelIndex } from './level_index.ts';
 import { ShardStore } from './shard_store.ts';
 import { bodyOf, numberedShard, openSimulatedStore } from './testing/simulated_files.ts';

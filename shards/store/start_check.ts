@@ -1,5 +1,5 @@
-import { sleep } from '../../base/clock.ts';
-import { isNoDescriptor } from '../../base/files/system_errors.ts';
+import { sleep } from '../../base/time/clock.ts';
+import { isNoDescriptor } from '../../base/system_errors.ts';
 import { StoreClosedError } from '../errors.ts';
 
 /** One part of the check. It may be run again, and ends soon after the signal aborts. */

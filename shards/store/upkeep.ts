@@ -1,5 +1,5 @@
-import { Job } from '../../base/job.ts';
-import { WorkLoop } from '../../base/work_loop.ts';
+import { Job } from '../../base/async/job.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
 import type { FileSystem } from '../../base/files/file_system.ts';
 import type { ScrubReport } from '../../wal/scrub.ts';
 import { CompactionPostponedError, type CompactedSegment } from './compaction.ts';

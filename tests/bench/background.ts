@@ -9,7 +9,7 @@ import { availableParallelism, setPriority, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { mapInLanes } from '../../base/lanes.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { Cgroup } from '../harness/cgroup.ts';
 import { Disk } from '../harness/disks.ts';
 import { remoteFlags } from '../harness/remote_flags.ts';
@@ -62,7 +62,7 @@ interface Sample {
 
 async function fill(client: S3Caller, { bucket, count }: { bucket: string; count: number }): Promise<void> {
   assert.equal((await client.call({ method: 'PUT', path: `/${bucket}` })).status, 200);
-  await mapInLanes([...Array(count).keys()], 16, async (key) => {
+  await mapConcurrently([...Array(count).keys()], 16, async (key) => {
     assert.equal((await client.call({ method: 'PUT', path: `/${bucket}/${key}`, body })).status, 200);
   });
 }
@@ -108,12 +108,12 @@ async function measure(name: string, folder: string): Promise<boolean> {
     'old',
     ...(await remoteFlags({ directory: folder }, source.endpoint)),
   );
-  await mapInLanes([...Array(1000).keys()], clients, () => request(store.client, objects));
+  await mapConcurrently([...Array(1000).keys()], clients, () => request(store.client, objects));
   // The lost disk has a replica too. If that one leads, the election is due to the loss, and is over before the job.
   const [, lost = assert.fail()] = disks;
   await lost.replace();
   while (!((await store.metric('s3d_disk_failed')) > 0)) await sleep(500);
-  await mapInLanes([...Array(100).keys()], clients, () => request(store.client, objects));
+  await mapConcurrently([...Array(100).keys()], clients, () => request(store.client, objects));
 
   await group.set({ cores: machine.cores });
   for (let loop = 0; loop < machine.loops * availableParallelism(); loop += 1) {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Checksums } from '../../backend/checksums/checksums.ts';
+import { Checksums } from '../../backend/content/checksums/checksums.ts';
 import { cpuMsOf } from '../../base/testing/cpu_time.ts';
 import { runS3d } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';

@@ -6,7 +6,7 @@ import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import { openEngine } from '../../backend/engine/engine.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { ShardStore } from '../../shards/store/shard_store.ts';
 import { alice, anyone, patternOf, put, region } from '../contract/requests.ts';

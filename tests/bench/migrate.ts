@@ -4,12 +4,12 @@ import { parseArgs, promisify } from 'node:util';
 import { z } from 'zod';
 import { readSeed } from '../campaign/seed.ts';
 import { testKeys, testRegion } from '../harness/test_config.ts';
-import { fill } from '../migration/fill.ts';
-import { buckets, checkListings, historiesOf } from '../migration/model.ts';
-import { PlainClient } from '../migration/plain_client.ts';
-import { moveUnderFaults } from '../migration/scenario.ts';
-import { sourceKinds, startSource } from '../migration/sources.ts';
-import { Target, targetKinds } from '../migration/target.ts';
+import { fill } from '../harness/migration/fill.ts';
+import { buckets, checkListings, historiesOf } from '../harness/migration/model.ts';
+import { PlainClient } from '../harness/migration/plain_client.ts';
+import { moveUnderFaults } from '../harness/migration/scenario.ts';
+import { sourceKinds, startSource } from '../harness/migration/sources.ts';
+import { Target, targetKinds } from '../harness/migration/target.ts';
 import { Random } from '../sim/random.ts';
 
 /** The manual's flags for rclone, with the fastest way to list. */

@@ -7,7 +7,7 @@ import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import { defaultTiming } from '../../backend/distributed/ports.ts';
-import { decodeRebalanceRow, rebalanceKey } from '../../backend/distributed/repair/rebalance_row.ts';
+import { decodeRebalanceRow, rebalanceKey } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import { RepairScanner } from '../../backend/distributed/repair/repair_scanner.ts';
 import {
   cursorKey,
@@ -20,10 +20,10 @@ import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 import { decodeBucket } from '../../backend/engine/rows/rows.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import { encodeLifecycle } from '../../backend/lifecycle/rules.ts';
-import { auditReportKey } from '../../backend/lineage.ts';
+import { auditReportKey } from '../../backend/state/lineage.ts';
 import { QuotaObserver } from '../../backend/quotas/quota_observer.ts';
 import { UsageWorker } from '../../backend/quotas/usage_worker.ts';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { startRepair } from '../../server/cluster/repair.ts';
 import { Shutdown } from '../../server/process/shutdown.ts';

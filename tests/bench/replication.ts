@@ -14,8 +14,8 @@ import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { ReplicationRoute } from '../../admin/replication/api.ts';
-import { Link } from '../replication/link.ts';
-import { createVersioned, Site } from '../replication/site.ts';
+import { Link } from '../harness/replication/link.ts';
+import { createVersioned, Site } from '../harness/replication/site.ts';
 import { drive, type Load } from './load.ts';
 import { spreadOf } from './spread.ts';
 

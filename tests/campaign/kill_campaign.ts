@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
-import { auditHaltedKey } from '../../backend/distributed/repair/orphan_audit.ts';
+import { auditHaltedKey } from '../../backend/distributed/audit/orphan_audit.ts';
 import { loadConfig } from '../../server/config/load.ts';
 import type { Config } from '../../server/config/config.ts';
 import { parseFlags } from '../../server/config/flags.ts';

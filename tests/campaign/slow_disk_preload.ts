@@ -8,7 +8,7 @@ import type { File } from '../../base/files/file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { within } from './range.ts';
 import { controlVariable, type DiskDelays } from './slow_disk.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 
 /** Maximum age of the control file's cached content in milliseconds. */
 const refreshMs = 200;

@@ -1,6 +1,6 @@
 import { access, writeFile } from 'node:fs/promises';
 import { replaceFile } from './control_file.ts';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 
 const machines: Readonly<Partial<Record<string, string>>> = { x64: 'x86_64', arm64: 'aarch64' };
 const library = `/usr/lib/${machines[process.arch] ?? process.arch}-linux-gnu/faketime/libfaketimeMT.so.1`;

@@ -1,5 +1,5 @@
 /** What format version 3 added: replicas, a queue of replication and a tier. The store is its own remote. */
-import { sleep } from '../../base/clock.ts';
+import { sleep } from '../../base/time/clock.ts';
 import { nameOf, sha256, text, Writer } from './contents.ts';
 import { owner, type StoreClient } from './store.ts';
 

@@ -7,7 +7,7 @@ import { backendContract } from './backend.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { region } from './requests.ts';
 import { ShardStore } from '../../shards/store/shard_store.ts';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { openEngine } from '../../backend/engine/engine.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';

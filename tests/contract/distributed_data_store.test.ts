@@ -5,7 +5,7 @@ import { join } from 'node:path';
 
 import { dataStoreContract } from './data_store.ts';
 import { ShardStore } from '../../shards/store/shard_store.ts';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { openCluster } from '../../backend/distributed/testing/cluster.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';

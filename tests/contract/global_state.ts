@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { GlobalState } from '../../backend/global_state.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { Batch, Condition, Operation, ScanPage, ScanRequest } from '../../s3db/database.ts';
 import { ConditionFailedError, InvalidRequestError } from '../../s3db/errors.ts';
 

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Keyring } from '../../backend/encryption/keyring.ts';
+import { Keyring } from '../../backend/content/encryption/keyring.ts';
 import { openFilesystemBackend } from '../../backend/filesystem/filesystem_backend.ts';
 import { backendContract } from './backend.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';

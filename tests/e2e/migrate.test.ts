@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { fill } from '../migration/fill.ts';
-import { PlainClient } from '../migration/plain_client.ts';
-import { moveUnderFaults } from '../migration/scenario.ts';
-import { startSource, type Source } from '../migration/sources.ts';
-import { Target } from '../migration/target.ts';
+import { fill } from '../harness/migration/fill.ts';
+import { PlainClient } from '../harness/migration/plain_client.ts';
+import { moveUnderFaults } from '../harness/migration/scenario.ts';
+import { startSource, type Source } from '../harness/migration/sources.ts';
+import { Target } from '../harness/migration/target.ts';
 import { Random } from '../sim/random.ts';
 
 // Both wait for much of their time: for the volumes of SeaweedFS, for the lease after each kill, and in rests for the clients.

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { oddKeys, startAdminStore } from '../api/store.ts';
+import { oddKeys, startAdminStore } from '../integration/api/store.ts';
 import { testKeys } from '../harness/test_config.ts';
 import { runCommand } from './clients/command.ts';
 

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import { createClient, RESP_TYPES } from '@redis/client';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Keyring } from '../../backend/encryption/keyring.ts';
+import { Keyring } from '../../backend/content/encryption/keyring.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { openFixture } from '../../backend/engine/testing/fixture.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';

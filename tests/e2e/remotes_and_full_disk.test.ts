@@ -10,7 +10,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
-import { createVersioned, Site } from '../replication/site.ts';
+import { createVersioned, Site } from '../harness/replication/site.ts';
 
 const mib = 1024 ** 2;
 const Key = 'k';

@@ -7,9 +7,9 @@ import { awsSdk } from '../harness/aws_sdk.ts';
 import { rawRequest } from '../harness/raw_request.ts';
 import { runS3d } from '../harness/run_s3d.ts';
 import { testKeys } from '../harness/test_config.ts';
-import { startSource } from '../migration/sources.ts';
-import { Link } from '../replication/link.ts';
-import { createVersioned, Site } from '../replication/site.ts';
+import { startSource } from '../harness/migration/sources.ts';
+import { Link } from '../harness/replication/link.ts';
+import { createVersioned, Site } from '../harness/replication/site.ts';
 import { Random } from '../sim/random.ts';
 
 const Bucket = 'photos';

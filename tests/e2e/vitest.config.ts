@@ -1,6 +1,6 @@
 import { defineConfig } from 'vitest/config';
-import { SkippedTests } from '../skipped/reporter.ts';
-import { filesOf, root } from '../tiers/tiers.ts';
+import { SkippedTests } from '../runner/skipped_tests.ts';
+import { filesOf, root } from '../runner/tiers.ts';
 
 /**
  * These kill or stall processes under load and expect the others to answer in time, so no browser or build runs beside
@@ -17,7 +17,7 @@ const faultTests = [
 ].map((name) => `tests/e2e/${name}.test.ts`);
 const common = {
   root,
-  setupFiles: ['tests/fuzz/seed.ts', 'tests/tiers/memory_setup.ts'],
+  setupFiles: ['tests/fuzz/seed.ts', 'tests/runner/memory_setup.ts'],
   env: { S3D_POISON_MEMORY: '1' },
   testTimeout: 240_000,
   hookTimeout: 240_000,

@@ -1,6 +1,6 @@
 import { open, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 
 /** Returns all places at which the files below a directory have these bytes. */
 export async function findBytes(directory: string, bytes: Buffer): Promise<{ path: string; at: number }[]> {

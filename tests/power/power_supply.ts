@@ -6,7 +6,7 @@ import { execFile, execFileSync } from 'node:child_process';
 import { openSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import { Random } from '../sim/random.ts';
 import { CachedImage } from './cached_image.ts';
 import { serveFiles } from './fuse_files.ts';

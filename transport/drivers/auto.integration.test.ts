@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import type { Driver } from '../driver.ts';
 import { TransportError } from '../errors.ts';
 import { mib } from '../limits.ts';

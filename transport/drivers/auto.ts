@@ -1,4 +1,4 @@
-import { sleep, systemClock } from '../../base/clock.ts';
+import { sleep, systemClock } from '../../base/time/clock.ts';
 import { given } from '../../base/given.ts';
 import type { Connection, Driver, DriverConnectOptions, Listener } from '../driver.ts';
 import { TransportError, messageOf } from '../errors.ts';

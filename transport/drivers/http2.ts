@@ -11,8 +11,8 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { AddressInfo } from 'node:net';
-import { formatAddress } from '../../base/address.ts';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { formatAddress } from '../../base/http/address.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { connectAny } from '../connect_any.ts';
 import type {
   AcceptStream,

@@ -1,8 +1,8 @@
 import type { ServerHttp2Stream } from 'node:http2';
 import { given } from '../../base/given.ts';
 import type * as Http3 from '@currentspace/http3';
-import { formatAddress } from '../../base/address.ts';
-import { withTimeout } from '../../base/waiting.ts';
+import { formatAddress } from '../../base/http/address.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
 import { CreditBudget } from '../body_reader.ts';
 import { connectAny } from '../connect_any.ts';
 import { withPrivateTemp } from './private_temp.ts';

@@ -1,6 +1,6 @@
 import { transportContract } from '../../tests/contract/transport.ts';
 import { ownServers, withinProcess, type OwnServers } from './in_process.ts';
-import { PipeNetwork } from './pipe.ts';
+import { PipeNetwork } from '../testing/pipe.ts';
 
 transportContract('process', {
   driver: () => {

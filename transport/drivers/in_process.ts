@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import { BroadcastChannel } from 'node:worker_threads';
-import { formatAddress } from '../../base/address.ts';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { formatAddress } from '../../base/http/address.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { given } from '../../base/given.ts';
 import type { AcceptStream, ByteStream, ByteStreamEvents, Connection, Driver } from '../driver.ts';
 import { TransportError } from '../errors.ts';

@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { hasCode } from '../../base/files/system_errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
 import { tempFolder, withTempFolder } from '../../base/files/temp_folder.ts';
 
 /**

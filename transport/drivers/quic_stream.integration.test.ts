@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { Duplex } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { echo, Rig } from '../testing/rig.ts';
 import { http3Driver } from './http3.ts';
 import { QuicByteStream } from './quic_stream.ts';

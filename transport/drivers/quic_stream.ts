@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { bufferPool } from '../../base/buffer_pool.ts';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { joinChunks } from '../bodies.ts';
 import { kib } from '../limits.ts';
 import { DuplexByteStream } from './duplex.ts';

@@ -1,5 +1,5 @@
 import { onTestFinished, vi } from 'vitest';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 
 /**
  * Until the end of the test, the drivers that choose a protocol try the second one only if the first one fails, and not

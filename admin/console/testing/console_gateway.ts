@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { Hono } from 'hono';
-import { LoginThrottle } from '../../../base/login_throttle.ts';
+import { LoginThrottle } from '../../../base/http/login_throttle.ts';
 import { refreshLastingKeys } from '../../../iam/login/lasting_keys.ts';
 import { Passwords } from '../../../iam/login/passwords.ts';
 import { ProviderError } from '../../../iam/providers/errors.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
-import { bufferPool } from '../../../base/buffer_pool.ts';
+import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { CodecFactory } from './codec_factory.ts';
 import type { Codec } from './codec.ts';
 import { CrateCodec } from './crate_codec.ts';

@@ -4,8 +4,8 @@ import { checkShape } from './codec.ts';
 import type { Allocate, Codec, CodeShape } from './codec.ts';
 import { CrateCodec } from './crate_codec.ts';
 import { KernelCodec, type KernelModules } from './kernel_codec.ts';
-import { webAssembly } from '../../../base/webassembly.ts';
-import type { CompiledModule } from '../../../base/webassembly.ts';
+import { webAssembly } from '../../../base/bytes/webassembly.ts';
+import type { CompiledModule } from '../../../base/bytes/webassembly.ts';
 
 /**
  * Creates codecs. Uses the SIMD kernel if the runtime supports it, otherwise the slower WebAssembly build of the Rust

@@ -1,4 +1,4 @@
-import { bufferPool } from '../../../base/buffer_pool.ts';
+import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { makeRoom } from '../../../base/make_room.ts';
 import assert from 'node:assert/strict';
 
@@ -7,8 +7,8 @@ import { multiply } from './galois.ts';
 import { encodingMatrix, inverse, pickRows, product } from './matrix.ts';
 import type { Matrix } from './matrix.ts';
 import { PiecesCursor, piecesLength, slicePieces } from './pieces.ts';
-import { webAssembly } from '../../../base/webassembly.ts';
-import type { CompiledModule } from '../../../base/webassembly.ts';
+import { webAssembly } from '../../../base/bytes/webassembly.ts';
+import type { CompiledModule } from '../../../base/bytes/webassembly.ts';
 
 /** Amount of data that the kernel processes at once, so that it fits into the second-level cache of a core. */
 const workingSetBytes = 512 * 1024;

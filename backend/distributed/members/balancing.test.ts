@@ -2,8 +2,8 @@ import { decode } from 'cborg';
 import { describe, expect, it } from 'vitest';
 
 import { balanceMembers, locateHost, recordCapacity } from './balancing.ts';
-import { groupBySet } from './erasure_sets.ts';
-import { FailureDomains } from './failure_domains.ts';
+import { groupBySet } from '../placement/erasure_sets.ts';
+import { FailureDomains } from '../placement/failure_domains.ts';
 import {
   addMember,
   decodeMembers,

@@ -1,7 +1,7 @@
 import type { Logger } from '../../../base/logger.ts';
 import { ConditionFailedError, UnavailableError } from '../../../s3db/errors.ts';
-import type { Clock } from '../../../base/clock.ts';
-import type { GlobalState } from '../../global_state.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 import { decodeMembers, encodeMembers, membersKey, type MemberSet } from './members.ts';
 
 interface MemberRegistryOptions {

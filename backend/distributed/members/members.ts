@@ -1,8 +1,8 @@
 import { encode } from 'cborg';
-import { CorruptRecordError, decodeList, type ListFields } from '../../../base/cbor_record.ts';
+import { CorruptRecordError, decodeList, type ListFields } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
-import { groupBySet } from './erasure_sets.ts';
-import { assignSets } from './set_assignment.ts';
+import { groupBySet } from '../placement/erasure_sets.ts';
+import { assignSets } from '../placement/set_assignment.ts';
 
 /**
  * State of a member. `active`: accepts new shards. `draining`: its shards are being moved to other nodes. `drained`: no

@@ -1,4 +1,4 @@
-import { completeSets, groupBySet } from './erasure_sets.ts';
+import { completeSets, groupBySet } from '../placement/erasure_sets.ts';
 import { MemberChangeError, takesShards, type MemberSet, type MemberState } from './members.ts';
 
 /** State that each change gives to the nodes of a set, and the states that it applies to. */

@@ -1,8 +1,8 @@
 import type { CodeShape } from '../erasure/codec.ts';
-import { balancedShares } from './balanced_ring.ts';
-import { completeSets } from './erasure_sets.ts';
+import { balancedShares } from '../placement/balanced_ring.ts';
+import { completeSets } from '../placement/erasure_sets.ts';
 import { takesShards, type Member, type MemberSet } from './members.ts';
-import { divide, nodeShares, takerOf } from './shares.ts';
+import { divide, nodeShares, takerOf } from '../placement/shares.ts';
 
 /** Below this share, more capacity is lost than chance and the usual differences between disks explain. */
 const evenShare = 0.8;

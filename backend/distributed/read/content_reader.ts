@@ -1,8 +1,8 @@
 import { given } from '../../../base/given.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
-import { sleep, type Clock } from '../../../base/clock.ts';
+import { sleep, type Clock } from '../../../base/time/clock.ts';
 import type { ContentRange, Locator } from '../../data_store.ts';
-import { OwnedStream } from '../../../base/owned_stream.ts';
+import { OwnedStream } from '../../../base/async/owned_stream.ts';
 import type { Codec } from '../erasure/codec.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import type { ShardNode, Timing } from '../ports.ts';

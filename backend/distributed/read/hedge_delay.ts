@@ -1,4 +1,4 @@
-import { HedgeBudget } from '../../../base/hedge_budget.ts';
+import { HedgeBudget } from '../../../base/async/hedge_budget.ts';
 import type { Timing } from '../ports.ts';
 
 /**

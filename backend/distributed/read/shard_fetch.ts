@@ -1,4 +1,4 @@
-import type { Clock } from '../../../base/clock.ts';
+import type { Clock } from '../../../base/time/clock.ts';
 import type { Pieces } from '../erasure/codec.ts';
 import type { ShardNode } from '../ports.ts';
 

@@ -2,8 +2,8 @@ import { ShardDamagedError, ShardNotFoundError } from '../../../shards/errors.ts
 import assert from 'node:assert/strict';
 
 import { UnavailableError } from '../../../s3db/errors.ts';
-import { bufferPool } from '../../../base/buffer_pool.ts';
-import type { Clock } from '../../../base/clock.ts';
+import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
+import type { Clock } from '../../../base/time/clock.ts';
 import { ContentDamagedError, ContentMissingError } from '../../data_store.ts';
 import type { Codec, Pieces } from '../erasure/codec.ts';
 import { piecesEqual, slicePieces } from '../erasure/pieces.ts';

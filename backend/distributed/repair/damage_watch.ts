@@ -1,10 +1,10 @@
 import type { Logger } from '../../../base/logger.ts';
-import { sleep, type Clock } from '../../../base/clock.ts';
+import { sleep, type Clock } from '../../../base/time/clock.ts';
 import type { ShardKey } from '../../../shards/shard_storage.ts';
-import type { GlobalState } from '../../global_state.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 import type { ContentIndex } from '../content_index.ts';
 import { decodeLocator } from '../locator.ts';
-import { addToRepair } from './repair_rows.ts';
+import { addToRepair } from '../transfer/repair_rows.ts';
 
 export interface DamageWatchOptions {
   readonly node: number;

@@ -1,5 +1,5 @@
 import { encode } from 'cborg';
-import { decodeList } from '../../../base/cbor_record.ts';
+import { decodeList } from '../../../base/bytes/cbor_record.ts';
 
 /** Position in a node's log. */
 interface LogPlace {

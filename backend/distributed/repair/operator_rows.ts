@@ -1,8 +1,8 @@
 /** Rows with which operators steer background work. Earlier versions don't read them. ../FORMAT.md describes them. */
-import { decodeRecord, encodeRecord } from '../../../base/cbor_record.ts';
+import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { essential, type Operation } from '../../../s3db/database.ts';
 import type { ScrubOrder } from '../../../shards/store/scrubber.ts';
-import type { GlobalState } from '../../global_state.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 
 const version = 1;
 const rebalanceStoppedKey = Buffer.from('rebalance-stopped');

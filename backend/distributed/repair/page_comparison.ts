@@ -3,7 +3,7 @@ import type { ShardNode } from '../ports.ts';
 import { contentIdBefore } from '../shard_order.ts';
 import { shardLength } from '../stripes.ts';
 import { withDeadline } from '../waiting.ts';
-import type { RepairPorts } from './repair_ports.ts';
+import type { RepairPorts } from '../transfer/repair_ports.ts';
 
 /** Number of shards to read from a node beyond those that it should have, for shards that no metadata references. */
 const moreShards = 20;

@@ -1,8 +1,8 @@
 import { essential } from '../../../s3db/database.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { Clock } from '../../../base/clock.ts';
-import type { GlobalState } from '../../global_state.ts';
-import { WorkLoop } from '../../../base/work_loop.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { WorkLoop } from '../../../base/async/work_loop.ts';
 import {
   decodePosition,
   doubtOf,

@@ -3,19 +3,19 @@ import { randomBytes } from 'node:crypto';
 
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
-import { systemClock } from '../../../base/clock.ts';
+import { systemClock } from '../../../base/time/clock.ts';
 import { ContentDamagedError } from '../../data_store.ts';
 import { deletedKey } from '../../engine/rows/row_keys.ts';
 import { encodeContent, encodeDeleted } from '../../engine/rows/rows.ts';
 import { EngineContentIndex } from '../content_index.ts';
 import { decodeLocator, encodeLocator } from '../locator.ts';
-import { Pace } from '../../../base/pace.ts';
+import { Pace } from '../../../base/async/pace.ts';
 import { defaultTiming } from '../ports.ts';
 import { RepairCleanup } from './repair_cleanup.ts';
-import { decodeRepairRow, repairOperation, repairPrefix } from './repair_rows.ts';
+import { decodeRepairRow, repairOperation, repairPrefix } from '../transfer/repair_rows.ts';
 import { RepairScanner } from './repair_scanner.ts';
-import { RepairWorker } from './repair_worker.ts';
-import type { RepairWorkerOptions } from './repair_worker.ts';
+import { RepairWorker } from '../repair_worker.ts';
+import type { RepairWorkerOptions } from '../repair_worker.ts';
 import type { Repairer } from './repairer.ts';
 import { cursorKey, encodeCursor, notBegun, pendingComparisons, scanWanted } from './scan_cursor.ts';
 import { get, holder, openCluster, put, quickTiming, repairs, shardCount } from '../testing/cluster.ts';

@@ -1,11 +1,11 @@
-import type { Clock } from '../../../base/clock.ts';
-import type { Job } from '../../../base/job.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { Job } from '../../../base/async/job.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { GlobalState } from '../../global_state.ts';
-import { removeAllUnchanged, type Row } from '../../state_rows.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { removeAllUnchanged, type Row } from '../../state/state_rows.ts';
 import { decodeLocator } from '../locator.ts';
-import { LimitedLog } from './limited_log.ts';
-import { decodeRepairRow, levelOf, repairPrefix } from './repair_rows.ts';
+import { LimitedLog } from '../transfer/limited_log.ts';
+import { decodeRepairRow, levelOf, repairPrefix } from '../transfer/repair_rows.ts';
 import type { Repairer, RepairRequest } from './repairer.ts';
 
 export interface RepairBatchesOptions {

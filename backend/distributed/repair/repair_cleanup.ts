@@ -1,12 +1,12 @@
-import { Job } from '../../../base/job.ts';
+import { Job } from '../../../base/async/job.ts';
 import { essential } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
-import type { LeasedRun } from '../../lease.ts';
-import { LeasedLoop, leasedRound } from '../../leased_loop.ts';
-import { scanPages, type Row } from '../../state_rows.ts';
+import type { LeasedRun } from '../../jobs/lease.ts';
+import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
+import { scanPages, type Row } from '../../state/state_rows.ts';
 import { decodeLocator } from '../locator.ts';
-import type { RepairPorts } from './repair_ports.ts';
-import { decodeRepairRow, encodeRepairRow, queuePrefixes } from './repair_rows.ts';
+import type { RepairPorts } from '../transfer/repair_ports.ts';
+import { decodeRepairRow, encodeRepairRow, queuePrefixes } from '../transfer/repair_rows.ts';
 
 interface RepairCleanupOptions extends Pick<RepairPorts, 'contents' | 'state' | 'clock' | 'logger'> {
   readonly randomBytes: (count: number) => Uint8Array;

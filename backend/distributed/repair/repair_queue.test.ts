@@ -1,16 +1,16 @@
 import { hash, randomBytes } from 'node:crypto';
 import { beforeEach, expect, it, vi } from 'vitest';
-import { systemClock } from '../../../base/clock.ts';
+import { systemClock } from '../../../base/time/clock.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
-import { partitionOf } from '../../partitions.ts';
+import { partitionOf } from '../../jobs/partitions.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
 import { decodeLocator, encodeLocator } from '../locator.ts';
 import { MemoryNode } from '../testing/memory_node.ts';
 import { RepairQueue, sharedBacklog, type RepairQueueOptions } from './repair_queue.ts';
-import { hasRepairs, repairOperation } from './repair_rows.ts';
+import { hasRepairs, repairOperation } from '../transfer/repair_rows.ts';
 import { sampleRepairs } from './repair_sample.ts';
-import { RepairWorker } from './repair_worker.ts';
+import { RepairWorker } from '../repair_worker.ts';
 
 const { signal } = new AbortController();
 const run = { signal, outdated: signal, keep: () => Promise.resolve(true) };

@@ -1,9 +1,9 @@
-import { sleep } from '../../../base/clock.ts';
-import { Job } from '../../../base/job.ts';
-import type { LeasedRun } from '../../lease.ts';
-import { leasedRound } from '../../leased_loop.ts';
-import { PartitionLeases } from '../../partitions.ts';
-import { scanPages } from '../../state_rows.ts';
+import { sleep } from '../../../base/time/clock.ts';
+import { Job } from '../../../base/async/job.ts';
+import type { LeasedRun } from '../../jobs/lease.ts';
+import { leasedRound } from '../../jobs/leased_loop.ts';
+import { PartitionLeases } from '../../jobs/partitions.ts';
+import { scanPages } from '../../state/state_rows.ts';
 import type { Membership } from '../ports.ts';
 import { RepairBatches, type DueRepair, type RepairBatchesOptions, type Shift } from './repair_batches.ts';
 import {
@@ -15,7 +15,7 @@ import {
   type RepairRound,
   type RoundResult,
 } from './repair_round.ts';
-import { filledPartitions, readPartition, repairPrefix } from './repair_rows.ts';
+import { filledPartitions, readPartition, repairPrefix } from '../transfer/repair_rows.ts';
 
 export interface RepairQueueOptions extends RepairBatchesOptions {
   /** Returns the members. */

@@ -1,12 +1,12 @@
 import { makeRoom } from '../../../base/make_room.ts';
-import type { Turn } from '../../../base/pace.ts';
+import type { Turn } from '../../../base/async/pace.ts';
 import { essential, type Operation } from '../../../s3db/database.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { Clock } from '../../../base/clock.ts';
-import type { GlobalState } from '../../global_state.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 import { encodeLocator } from '../locator.ts';
 import type { ContentLayout } from '../locator.ts';
-import { repairOperation } from './repair_rows.ts';
+import { repairOperation } from '../transfer/repair_rows.ts';
 
 /** Time for which the same content is not reported again. */
 const quietMs = 60_000;

@@ -1,9 +1,9 @@
 import { encode } from 'cborg';
-import { decodeList } from '../../../base/cbor_record.ts';
+import { decodeList } from '../../../base/bytes/cbor_record.ts';
 import { essential } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
-import type { GlobalState } from '../../global_state.ts';
-import { partitionCount } from '../../partitions.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { partitionCount } from '../../jobs/partitions.ts';
 
 /** Summary of the rows that are still in the repair queue after a round. */
 export interface RoundResult {

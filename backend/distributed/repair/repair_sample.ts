@@ -1,7 +1,7 @@
 import { given } from '../../../base/given.ts';
-import type { GlobalState } from '../../global_state.ts';
-import { partitionCount } from '../../partitions.ts';
-import { scanPages, type Row } from '../../state_rows.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { partitionCount } from '../../jobs/partitions.ts';
+import { scanPages, type Row } from '../../state/state_rows.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import {
   afterPartition,
@@ -12,7 +12,7 @@ import {
   readPartition,
   repairPrefix,
   type RepairRow,
-} from './repair_rows.ts';
+} from '../transfer/repair_rows.ts';
 
 /** Content in the repair queue. */
 export interface QueuedRepair extends Pick<RepairRow, 'missing'> {

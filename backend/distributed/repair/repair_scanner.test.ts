@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { systemClock } from '../../../base/clock.ts';
+import { systemClock } from '../../../base/time/clock.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { encodeContent } from '../../engine/rows/rows.ts';
 import { MemoryState } from '../../testing/memory_state.ts';

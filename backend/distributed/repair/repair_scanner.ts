@@ -1,16 +1,16 @@
-import { CorruptRecordError } from '../../../base/cbor_record.ts';
-import { Job } from '../../../base/job.ts';
-import { PassPace } from '../../../base/pass_pace.ts';
+import { CorruptRecordError } from '../../../base/bytes/cbor_record.ts';
+import { Job } from '../../../base/async/job.ts';
+import { PassPace } from '../../../base/async/pass_pace.ts';
 import { essential, type Condition, type Operation } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
-import type { LeasedRun } from '../../lease.ts';
-import { leasedRound } from '../../leased_loop.ts';
+import type { LeasedRun } from '../../jobs/lease.ts';
+import { leasedRound } from '../../jobs/leased_loop.ts';
 import type { ContentPage } from '../content_index.ts';
 import { decodeLocator, InvalidLocatorError, type ContentLayout } from '../locator.ts';
-import { domainsName, isCrowded } from './crowding.ts';
+import { domainsName, isCrowded } from '../transfer/crowding.ts';
 import { comparePage } from './page_comparison.ts';
-import type { RepairPorts } from './repair_ports.ts';
-import { crowdedOperation, repairOperation } from './repair_rows.ts';
+import type { RepairPorts } from '../transfer/repair_ports.ts';
+import { crowdedOperation, repairOperation } from '../transfer/repair_rows.ts';
 import { nodesInQueue } from './repair_sample.ts';
 import {
   advanced,

@@ -1,16 +1,16 @@
-import { inSlices } from '../../../base/in_slices.ts';
+import { inSlices } from '../../../base/async/in_slices.ts';
 import type { ContentId } from '../../data_store.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
-import { domainsFor } from '../members/failure_domains.ts';
+import { domainsFor } from '../placement/failure_domains.ts';
 import type { NodeState, ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
-import { fulfilled, inGroups, onlyOutcome, placeShards } from './placing.ts';
-import type { Plan, RepairerOptions, Task } from './placing.ts';
-import type { ShardTarget } from './repair_content.ts';
-import type { RepairRow } from './repair_rows.ts';
-import type { IsRetired } from './retired_rows.ts';
-import { Room } from './room.ts';
-import { findMovedShards, surveyMany, type ShardSurvey } from './shard_survey.ts';
+import { fulfilled, inGroups, onlyOutcome, placeShards } from '../transfer/placing.ts';
+import type { Plan, RepairerOptions, Task } from '../transfer/placing.ts';
+import type { ShardTarget } from '../transfer/repair_content.ts';
+import type { RepairRow } from '../transfer/repair_rows.ts';
+import type { IsRetired } from '../transfer/retired_rows.ts';
+import { Room } from '../transfer/full_nodes.ts';
+import { findMovedShards, surveyMany, type ShardSurvey } from '../transfer/shard_survey.ts';
 
 /**
  * Result of a repair: `whole` (all shards are present), `gone` (the content was deleted) or `waiting` (some shards are

@@ -1,11 +1,11 @@
 import { decode, encode } from 'cborg';
-import { decodeList } from '../../../base/cbor_record.ts';
+import { decodeList } from '../../../base/bytes/cbor_record.ts';
 
 import type { Operation } from '../../../s3db/database.ts';
-import type { GlobalState } from '../../global_state.ts';
-import type { Row } from '../../state_rows.ts';
-import type { DomainNode } from '../members/failure_domains.ts';
-import { domainsName } from './crowding.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import type { Row } from '../../state/state_rows.ts';
+import type { DomainNode } from '../placement/failure_domains.ts';
+import { domainsName } from '../transfer/crowding.ts';
 
 /** Request of a node for a scan, because the node may have less data than it acknowledged. */
 interface ScanRequest {

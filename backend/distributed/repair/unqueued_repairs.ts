@@ -1,6 +1,6 @@
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { comparePage } from './page_comparison.ts';
-import type { RepairPorts } from './repair_ports.ts';
+import type { RepairPorts } from '../transfer/repair_ports.ts';
 import { positionOf, type QueuedRepair } from './repair_sample.ts';
 import { readRequests } from './scan_cursor.ts';
 

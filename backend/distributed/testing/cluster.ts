@@ -6,7 +6,7 @@ import { DistributedDataStore } from '../data_store.ts';
 import type { DistributedDataStoreOptions } from '../data_store.ts';
 import { decodeLocator } from '../locator.ts';
 import type { Timing } from '../ports.ts';
-import { decodeRepairRow, repairPrefix } from '../repair/repair_rows.ts';
+import { decodeRepairRow, repairPrefix } from '../transfer/repair_rows.ts';
 import { MemoryNode } from './memory_node.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
 

@@ -2,9 +2,9 @@ import type { Logger } from '../../../base/logger.ts';
 import assert from 'node:assert/strict';
 
 import { UnavailableError } from '../../../s3db/errors.ts';
-import { hasCode } from '../../../base/files/system_errors.ts';
-import type { BufferPool } from '../../../base/buffer_pool.ts';
-import type { Clock } from '../../../base/clock.ts';
+import { hasCode } from '../../../base/system_errors.ts';
+import type { BufferPool } from '../../../base/bytes/buffer_pool.ts';
+import type { Clock } from '../../../base/time/clock.ts';
 import { writeQuorum, type Codec, type Pieces } from '../erasure/codec.ts';
 import type { ShardNode, Timing } from '../ports.ts';
 import { ShardPut } from './shard_put.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 
-import type { Clock } from '../../../base/clock.ts';
+import type { Clock } from '../../../base/time/clock.ts';
 import type { Pieces } from '../erasure/codec.ts';
 import { piecesLength } from '../erasure/pieces.ts';
 import type { ShardNode } from '../ports.ts';

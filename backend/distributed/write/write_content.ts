@@ -1,7 +1,7 @@
 import type { Logger } from '../../../base/logger.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import type { Condition } from '../../../s3db/database.ts';
-import { sleep, type Clock } from '../../../base/clock.ts';
+import { sleep, type Clock } from '../../../base/time/clock.ts';
 import type { ContentId } from '../../data_store.ts';
 import type { Epochs, EpochUse } from '../epochs.ts';
 import type { Codec } from '../erasure/codec.ts';
@@ -11,7 +11,7 @@ import type { SlowNodes } from '../slow_nodes.ts';
 import { chooseBlockSize, StripeCutter } from '../stripes.ts';
 import type { Stripe } from '../stripes.ts';
 import { abortReason, Interruptible, withDeadline } from '../waiting.ts';
-import type { BufferPool } from '../../../base/buffer_pool.ts';
+import type { BufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { ContentWriter } from './content_writer.ts';
 import type { WriteMemory } from './write_memory.ts';
 import type { WriteCandidates } from './write_targets.ts';

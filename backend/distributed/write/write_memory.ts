@@ -1,5 +1,5 @@
 import { UnavailableError } from '../../../s3db/errors.ts';
-import { Waiters } from '../../../base/waiting.ts';
+import { Waiters } from '../../../base/async/waiting.ts';
 
 const defaultLimitBytes = 512 * 1024 * 1024;
 /** Time that a new write waits for memory before it is refused. */

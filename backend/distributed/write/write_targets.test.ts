@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 
 import type { WrittenContent } from '../../data_store.ts';
 import { decodeLocator } from '../locator.ts';
-import { crowdedOperation } from '../repair/repair_rows.ts';
+import { crowdedOperation } from '../transfer/repair_rows.ts';
 import { nodesOnHosts, openCluster, put, quickTiming } from '../testing/cluster.ts';
 import type { MemoryNode } from '../testing/memory_node.ts';
 

@@ -1,5 +1,5 @@
-import type { FailureDomains } from '../members/failure_domains.ts';
-import { keepIndexes } from '../members/placement.ts';
+import type { FailureDomains } from '../placement/failure_domains.ts';
+import { keepIndexes } from '../placement/placement.ts';
 import type { ShardNode } from '../ports.ts';
 
 /** Nodes that a write can choose from. */

@@ -1,4 +1,4 @@
-import { bucketNameMistake } from '../../../base/bucket_name.ts';
+import { bucketNameMistake } from '../../../base/text/bucket_name.ts';
 import { refuse } from '../context.ts';
 
 /** @throws BackendError InvalidBucketName */

@@ -22,7 +22,7 @@ import { endStrandedUploads, finishEndedBucket, noteEndedBucket } from './ended_
 import { bucketKey, currentKey, orderedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
 import { decodeBucket, encodeBucket, type BucketRow } from '../rows/rows.ts';
 import { bucketUnchanged, findBucket, readBucket, rowUnchanged } from '../read_bucket.ts';
-import { scanPages } from '../../state_rows.ts';
+import { scanPages } from '../../state/state_rows.ts';
 
 /** Region in which, as in S3, creating a bucket again succeeds if the caller already owns it. */
 const forgivingRegion = 'us-east-1';

@@ -4,7 +4,7 @@ import type { EngineContext } from '../context.ts';
 import { bucketKey, orderedPrefix, STATE_KEYS, uploadIdOfKey } from '../rows/row_keys.ts';
 import { encodeCleanup } from '../rows/rows.ts';
 import { tagIndexKey } from '../rows/tag_rows.ts';
-import { scanPages } from '../../state_rows.ts';
+import { scanPages } from '../../state/state_rows.ts';
 
 const uploadsPerBatch = 500;
 const tagRowsPerBatch = 1000;

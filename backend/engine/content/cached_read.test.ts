@@ -10,7 +10,7 @@ import {
   startUpload,
   uploadParts,
 } from '../../../tests/contract/requests.ts';
-import { Keyring } from '../../encryption/keyring.ts';
+import { Keyring } from '../../content/encryption/keyring.ts';
 import type { EngineOptions } from '../engine.ts';
 import { openFixture } from '../testing/fixture.ts';
 

@@ -1,7 +1,7 @@
-import type { CachedRead } from '../../cache/object_cache.ts';
+import type { CachedRead } from '../../content/cache/object_cache.ts';
 import { ContentDamagedError } from '../../data_store.ts';
-import { KeyNotFoundError } from '../../encryption/errors.ts';
-import type { StoredContent } from '../../frames/vault.ts';
+import { KeyNotFoundError } from '../../content/encryption/errors.ts';
+import type { StoredContent } from '../../content/frames/vault.ts';
 import type { EngineContext } from '../context.ts';
 
 /**

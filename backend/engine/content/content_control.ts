@@ -1,7 +1,11 @@
 import { given } from '../../../base/given.ts';
-import type { CacheStats } from '../../cache/object_cache.ts';
-import { cacheRanges } from '../../cache/options.ts';
-import { compressionAlgorithms, expectedLevel, type CompressionOptions } from '../../compression/rules.ts';
+import type { CacheStats } from '../../content/cache/object_cache.ts';
+import { cacheRanges } from '../../content/cache/options.ts';
+import {
+  compressionAlgorithms,
+  expectedLevel,
+  type CompressionOptions,
+} from '../../content/compression/rules.ts';
 import type { EngineContext } from '../context.ts';
 
 export interface ContentStats extends CacheStats {

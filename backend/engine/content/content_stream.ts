@@ -6,11 +6,11 @@ import {
   ContentMissingError,
   type ContentRange,
 } from '../../data_store.ts';
-import { KeyNotFoundError } from '../../encryption/errors.ts';
-import type { StoredContent } from '../../frames/vault.ts';
+import { KeyNotFoundError } from '../../content/encryption/errors.ts';
+import type { StoredContent } from '../../content/frames/vault.ts';
 import { contentOf, type OpenedContent } from './find_content.ts';
 import type { EngineContext } from '../context.ts';
-import { endStream, OwnedStream } from '../../../base/owned_stream.ts';
+import { endStream, OwnedStream } from '../../../base/async/owned_stream.ts';
 import type { ByteRange } from './ranges.ts';
 import type { ContentRow, PartOfContent, RemotePlace } from '../rows/rows.ts';
 import { RemoteError } from '../../remotes/remote.ts';

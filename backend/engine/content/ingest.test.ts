@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { expect, it, vi } from 'vitest';
-import { Checksums } from '../../checksums/checksums.ts';
-import type { Md5 } from '../../checksums/md5_pool.ts';
+import { Checksums } from '../../content/checksums/checksums.ts';
+import type { Md5 } from '../../content/checksums/md5_pool.ts';
 import type { DataStore } from '../../data_store.ts';
 import { storeVerified } from './ingest.ts';
 

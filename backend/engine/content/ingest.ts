@@ -1,12 +1,12 @@
-import { bufferPool } from '../../../base/buffer_pool.ts';
+import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { given } from '../../../base/given.ts';
 import { createHmac } from 'node:crypto';
 import type { ChecksumAlgorithm, IncomingBody } from '../../backend.ts';
-import { CHECKSUM_BYTES, type Checksummer } from '../../checksums/checksums.ts';
-import type { Md5 } from '../../checksums/md5_pool.ts';
+import { CHECKSUM_BYTES, type Checksummer } from '../../content/checksums/checksums.ts';
+import type { Md5 } from '../../content/checksums/md5_pool.ts';
 import type { DataStore, WrittenContent } from '../../data_store.ts';
-import type { VaultWritten, WrapUnder } from '../../frames/vault.ts';
-import type { SseRow } from '../../encryption/sse_row.ts';
+import type { VaultWritten, WrapUnder } from '../../content/frames/vault.ts';
+import type { SseRow } from '../../content/encryption/sse_row.ts';
 import type { Protection } from './protection.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';

@@ -1,8 +1,8 @@
 import type { ReadStored } from '../../data_store.ts';
-import { FrameCipher } from '../../encryption/frame_cipher.ts';
-import { readFrames } from '../../frames/frame_reader.ts';
-import { FrameWriter } from '../../frames/frame_writer.ts';
-import { sealedBytes } from '../../frames/geometry.ts';
+import { FrameCipher } from '../../content/encryption/frame_cipher.ts';
+import { readFrames } from '../../content/frames/frame_reader.ts';
+import { FrameWriter } from '../../content/frames/frame_writer.ts';
+import { sealedBytes } from '../../content/frames/geometry.ts';
 import type { EngineContext } from '../context.ts';
 import type { Envelope, RemotePlace } from '../rows/rows.ts';
 

@@ -1,10 +1,10 @@
 import { encode } from 'cborg';
 import { isDeepStrictEqual } from 'node:util';
-import { decodeList } from '../../../base/cbor_record.ts';
-import { WorkLoop } from '../../../base/work_loop.ts';
+import { decodeList } from '../../../base/bytes/cbor_record.ts';
+import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
-import type { GlobalState } from '../../global_state.ts';
-import { removeUnchanged, scanPages } from '../../state_rows.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { removeUnchanged, scanPages } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { STATE_KEYS } from '../rows/row_keys.ts';
 import { tagOf } from './running_reads.ts';

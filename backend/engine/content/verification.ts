@@ -1,7 +1,7 @@
 import type { Checksum } from '../../backend.ts';
-import type { Checksums } from '../../checksums/checksums.ts';
+import type { Checksums } from '../../content/checksums/checksums.ts';
 import { ContentMismatchError, type ReadStored } from '../../data_store.ts';
-import type { StoredContent } from '../../frames/vault.ts';
+import type { StoredContent } from '../../content/frames/vault.ts';
 import type { EngineContext } from '../context.ts';
 
 /** Checksum of all bytes of an object or part, computed when they were uploaded. */

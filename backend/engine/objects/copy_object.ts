@@ -12,7 +12,7 @@ import { refuse } from '../context.ts';
 import { findObject, openObject, type FoundObject } from './get_object.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { ingest, maxSinglePutBytes } from '../content/ingest.ts';
-import { endStream } from '../../../base/owned_stream.ts';
+import { endStream } from '../../../base/async/owned_stream.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkLockAsked } from '../versions/object_lock.ts';
 import { checkSourcePreconditions, checkWritePreconditions } from './preconditions.ts';

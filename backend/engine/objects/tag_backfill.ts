@@ -3,7 +3,7 @@ import { given } from '../../../base/given.ts';
 import type { Batch } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { BucketRequest } from '../../backend.ts';
-import type { GlobalState } from '../../global_state.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { bucketUnchanged, readBucket, type ReadRow } from '../read_bucket.ts';

@@ -1,5 +1,5 @@
 import { BoundedCache } from '../../../base/bounded_cache.ts';
-import { byteString } from '../../../base/byte_string.ts';
+import { byteString } from '../../../base/bytes/byte_string.ts';
 import type { ContentRow } from './rows.ts';
 
 const bytesPerRow = 512;

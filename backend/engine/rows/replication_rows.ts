@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { decodeRecord, encodeRecord } from '../../../base/cbor_record.ts';
+import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
 import type { VersionIdentity } from '../../backend.ts';
 import type { Route } from '../../replication_configuration.ts';

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import type { BucketSetting } from '../../backend.ts';
 import { describe, expect, it } from 'vitest';
-import { CorruptRecordError, encodeRecord } from '../../../base/cbor_record.ts';
+import { CorruptRecordError, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import {
   decodeBucket,
   decodeCleanup,

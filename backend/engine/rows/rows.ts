@@ -13,10 +13,15 @@ import type {
   Tags,
 } from '../../backend.ts';
 import type { ChangeTimes } from '../../requests/foreign.ts';
-import { checksumAlgorithms } from '../../checksums/checksums.ts';
-import { sseOf, type SseRow } from '../../encryption/sse_row.ts';
-import { sealedOf, sealedRecord, type SealedRow } from '../../frames/sealed_row.ts';
-import { CorruptRecordError, decodeRecord, encodeRecord, RecordFields } from '../../../base/cbor_record.ts';
+import { checksumAlgorithms } from '../../content/checksums/checksums.ts';
+import { sseOf, type SseRow } from '../../content/encryption/sse_row.ts';
+import { sealedOf, sealedRecord, type SealedRow } from '../../content/frames/sealed_row.ts';
+import {
+  CorruptRecordError,
+  decodeRecord,
+  encodeRecord,
+  RecordFields,
+} from '../../../base/bytes/cbor_record.ts';
 
 const VERSION = 1;
 /** Record version of the rows that a program without format version 3 would misread. It refuses them instead. */

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { decodeRecord, encodeRecord } from '../../../base/cbor_record.ts';
+import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { Tags } from '../../backend.ts';

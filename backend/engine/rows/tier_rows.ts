@@ -1,10 +1,10 @@
 /** Rows of tiers in table `state`. ../transitions/FORMAT.md describes them. */
-import { decodeRecord, encodeRecord } from '../../../base/cbor_record.ts';
+import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
-import type { GlobalState } from '../../global_state.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 import type { BucketPlace } from '../../remotes/remote.ts';
-import { scanPages } from '../../state_rows.ts';
+import { scanPages } from '../../state/state_rows.ts';
 
 const VERSION = 1;
 

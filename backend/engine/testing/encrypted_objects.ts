@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { EncryptionRequest } from '../../backend.ts';
-import { Keyring } from '../../encryption/keyring.ts';
+import { Keyring } from '../../content/encryption/keyring.ts';
 import type { Engine } from '../engine.ts';
 
 export const bucket = 'bbb';

@@ -13,7 +13,7 @@ import type {
   WrittenContent,
 } from '../../data_store.ts';
 import { FileDataStore } from '../../filesystem/file_data_store.ts';
-import type { GlobalState, Table } from '../../global_state.ts';
+import type { GlobalState, Table } from '../../state/global_state.ts';
 import { LocalState } from '../../filesystem/local_state.ts';
 import { STATE_KEYS } from '../rows/row_keys.ts';
 import { openEngine, type Engine, type EngineOptions } from '../engine.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Checksums } from '../../checksums/checksums.ts';
+import { Checksums } from '../../content/checksums/checksums.ts';
 import { assemble } from './complete_upload.ts';
 
 it('an object can have 10,000 parts of 5 GiB', async () => {

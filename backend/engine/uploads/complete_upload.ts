@@ -1,7 +1,7 @@
 import { given } from '../../../base/given.ts';
 import { createHash } from 'node:crypto';
 import type { Checksum, CompleteUploadRequest, ObjectWritten } from '../../backend.ts';
-import type { SseRow } from '../../encryption/sse_row.ts';
+import type { SseRow } from '../../content/encryption/sse_row.ts';
 import { commit, type Proposal } from '../commit.ts';
 import { checkSize } from '../content/ingest.ts';
 import { checksumOfParts, type ChosenPart } from './composite_checksum.ts';

@@ -1,5 +1,5 @@
 import type { Checksum, ChecksumAlgorithm, ChecksumType } from '../../backend.ts';
-import type { Checksums } from '../../checksums/checksums.ts';
+import type { Checksums } from '../../content/checksums/checksums.ts';
 import type { NumberedPart } from './read_parts.ts';
 
 /** Stored part that the client has listed for the final object. */

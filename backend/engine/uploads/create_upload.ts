@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ChecksumAlgorithm, ChecksumType, CreateUploadRequest, UploadCreated } from '../../backend.ts';
-import { defaultChecksumType, isChecksumTypeAllowed } from '../../checksums/checksums.ts';
+import { defaultChecksumType, isChecksumTypeAllowed } from '../../content/checksums/checksums.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
@@ -8,7 +8,7 @@ import { mintId, uploadIdText } from '../ids.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkLockAsked } from '../versions/object_lock.ts';
 import { ownershipOf } from '../objects/commit_content.ts';
-import { encryptionOf, type SseRow } from '../../encryption/sse_row.ts';
+import { encryptionOf, type SseRow } from '../../content/encryption/sse_row.ts';
 import { defaultEncryption, protectUpload } from '../content/protection.ts';
 import { uploadKey } from '../rows/row_keys.ts';
 import { encodeUpload } from '../rows/rows.ts';

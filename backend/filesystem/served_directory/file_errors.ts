@@ -1,5 +1,5 @@
 import { BackendError } from '../../errors.ts';
-import { hasCode } from '../../../base/files/system_errors.ts';
+import { hasCode } from '../../../base/system_errors.ts';
 
 /** Translates errors of the file system into errors that a client may see. They contain no paths. */
 export async function translateFileErrors<Answer>(operation: () => Promise<Answer>): Promise<Answer> {

@@ -3,9 +3,9 @@ import { chmod, link, mkdtemp, open, rm, utimes, writeFile } from 'node:fs/promi
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { encodeRecord } from '../../../base/cbor_record.ts';
+import { encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { md5 } from '../../../tests/contract/requests.ts';
-import { Checksums } from '../../checksums/checksums.ts';
+import { Checksums } from '../../content/checksums/checksums.ts';
 import { LocalState } from '../local_state.ts';
 import { FactsCache, stampOf, type FileFacts } from './file_facts.ts';
 

@@ -2,10 +2,10 @@ import { given } from '../../../base/given.ts';
 import { createHash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
 import type { Checksum, ObjectMetadata } from '../../backend.ts';
-import type { Checksums } from '../../checksums/checksums.ts';
-import type { GlobalState } from '../../global_state.ts';
+import type { Checksums } from '../../content/checksums/checksums.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 import type { Operation } from '../../../s3db/database.ts';
-import { decodeRecord, encodeRecord } from '../../../base/cbor_record.ts';
+import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { decodeContent, encodeContent, type ContentRow } from '../../engine/rows/rows.ts';
 import { orderedPrefix } from '../../engine/rows/row_keys.ts';
 

@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import type { GlobalState } from '../../global_state.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { HeldDirectory } from './held_directory.ts';
 import { keyOfHidden } from './key_paths.ts';

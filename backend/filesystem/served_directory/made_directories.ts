@@ -1,6 +1,6 @@
 import type { Operation } from '../../../s3db/database.ts';
-import type { GlobalState } from '../../global_state.ts';
-import { decodeRecord, encodeRecord } from '../../../base/cbor_record.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 
 const VERSION = 1;
 

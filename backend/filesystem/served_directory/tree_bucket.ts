@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import { typeOfName } from '../../../base/file_type.ts';
+import { typeOfName } from '../../../base/bytes/file_type.ts';
 import type { FileHandle } from 'node:fs/promises';
 import type * as api from '../../backend.ts';
 import type { Operation } from '../../../s3db/database.ts';
@@ -21,7 +21,7 @@ import { refuse } from '../../engine/context.ts';
 import { contentIdOf, mintId } from '../../engine/ids.ts';
 import { storeVerified, type IngestedContent } from '../../engine/content/ingest.ts';
 import { checkKey } from '../../engine/object_keys.ts';
-import { OwnedStream } from '../../../base/owned_stream.ts';
+import { OwnedStream } from '../../../base/async/owned_stream.ts';
 import {
   checkDeletePreconditions,
   checkReadPreconditions,

@@ -13,7 +13,7 @@ import {
   writeCourse,
   type StagedFile,
 } from './staged_file.ts';
-import { hasCode } from '../../../base/files/system_errors.ts';
+import { hasCode } from '../../../base/system_errors.ts';
 
 const maxPlaceAttempts = 8;
 /** Permissions of `.s3d/tmp`. Only its owner has access, because its files may replace private ones. */

@@ -23,7 +23,7 @@ import {
   type Packed,
   type Request,
 } from './messages.ts';
-import { InFlight } from '../../in_flight.ts';
+import { InFlight } from '../../async/in_flight.ts';
 
 const program = import.meta.url.endsWith('.ts') ? './program.ts' : './program.js';
 

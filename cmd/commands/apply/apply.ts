@@ -1,8 +1,8 @@
 import type { Applied, Change, ChangedField } from '../../../admin/apply/api.ts';
 import { readDeclaration } from '../../../admin/apply/file.ts';
 import { DeclarationError, inFile } from '../../../admin/apply/problems.ts';
-import { hasCode } from '../../../base/files/system_errors.ts';
-import { counted } from '../../../base/counted.ts';
+import { hasCode } from '../../../base/system_errors.ts';
+import { counted } from '../../../base/text/counted.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';

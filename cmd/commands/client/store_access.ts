@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BucketAccess } from '../../../s3/client/bucket_client.ts';
-import { formatAddress, loopbackOf, portOfUrl } from '../../../base/address.ts';
+import { formatAddress, loopbackOf, portOfUrl } from '../../../base/http/address.ts';
 import { given } from '../../../base/given.ts';
 import { readIfPresent } from '../../../server/certificates/files.ts';
 import type { Call } from '../../cli/call.ts';

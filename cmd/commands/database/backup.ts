@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { link, open, rename, rm, stat, type FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { essential } from '../../../s3db/database.ts';
-import { backupPrefix, recordBackup } from '../../../backend/backup_rows.ts';
+import { backupPrefix, recordBackup } from '../../../backend/state/backup_rows.ts';
 import {
   decodeBackup,
   type BackupEnd,
@@ -14,13 +14,13 @@ import { encodeBatch } from '../../../s3db/wire/command.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import { syncDirectory } from '../../../base/files/durable_files.ts';
 import { restoreIdOf } from '../../../s3db/backup/restore.ts';
-import type { UsedKey } from '../../../backend/encryption/key_register.ts';
+import type { UsedKey } from '../../../backend/content/encryption/key_register.ts';
 import type { Output } from '../../cli/output.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { keysInUse } from './backup_keys.ts';
 import { DatabaseRefusedError, post, type DatabaseAdmin } from './client.ts';
 import { isThere } from '../../../base/files/is_there.ts';
-import { hasCode } from '../../../base/files/system_errors.ts';
+import { hasCode } from '../../../base/system_errors.ts';
 
 /**
  * Maximum numbers of rows and bytes in one part of a restore. They are the same for every attempt, so that an

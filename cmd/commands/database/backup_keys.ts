@@ -1,4 +1,4 @@
-import { neededKeyOf, type UsedKey } from '../../../backend/encryption/key_register.ts';
+import { neededKeyOf, type UsedKey } from '../../../backend/content/encryption/key_register.ts';
 import type { BackupRow } from '../../../s3db/state/backup_file.ts';
 
 const tablePrefix = Buffer.from('state\0');

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { jsonFields } from '../../../base/json_fields.ts';
+import { jsonFields } from '../../../base/text/json_fields.ts';
 import { ClientEndpoint, type Answer, type Call } from '../../../s3db/client/client_endpoint.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
-import { formatAddress } from '../../../base/address.ts';
+import { formatAddress } from '../../../base/http/address.ts';
 import { readPemFile, TextEncodingError } from '../../../base/files/text_file.ts';
 import type { ReplicaDiscovery } from '../../../s3db/client/replica_discovery.ts';
 import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../../server/database/discovery.ts';

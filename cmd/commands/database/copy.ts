@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Registry } from 'prom-client';
-import { formatAddress, loopbackOf } from '../../../base/address.ts';
+import { formatAddress, loopbackOf } from '../../../base/http/address.ts';
 import { openIdentity } from '../../../server/certificates/cluster_identity.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { startDatabases } from '../../../server/database/databases.ts';

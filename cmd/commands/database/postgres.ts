@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { essential } from '../../../s3db/database.ts';
-import { backupPrefix, recordBackup } from '../../../backend/backup_rows.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { backupPrefix, recordBackup } from '../../../backend/state/backup_rows.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../../s3db/errors.ts';
 import { dumpRows, loadRows } from '../../../s3db/postgres/backup.ts';
 import {

@@ -1,4 +1,4 @@
-import { formatAddress, parseAddress } from '../../../base/address.ts';
+import { formatAddress, parseAddress } from '../../../base/http/address.ts';
 import type { Call } from '../../cli/call.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { UsageError } from '../../../server/errors.ts';

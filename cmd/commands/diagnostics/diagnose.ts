@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Header, Pax } from 'tar';
 import type { DiagnosticReport } from '../../../admin/diagnostics/api.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { createFile } from '../../../base/files/durable_files.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';

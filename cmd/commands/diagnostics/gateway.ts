@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { AnswerTooLongError, maxAnswerBytes, readAnswer, sendSigned } from '../../../auth/signed_call.ts';
 import { adminService } from '../../../admin/http/authenticate.ts';
-import { formatAddress, portOfUrl } from '../../../base/address.ts';
+import { formatAddress, portOfUrl } from '../../../base/http/address.ts';
 import type { Call } from '../../cli/call.ts';
 import { kindOfStatus, UsageError } from '../../../server/errors.ts';
 import { unreachable } from '../client/https_call.ts';

@@ -1,7 +1,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import { RequestError } from '../../../s3/client/errors.ts';
-import { readableMs } from '../../../base/durations.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableMs } from '../../../base/text/durations.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { element, parent, root } from '../../../s3/xml/write.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';

@@ -1,9 +1,9 @@
-import { readableMs } from '../../../base/durations.ts';
+import { readableMs } from '../../../base/text/durations.ts';
 import { RequestGroups, type RequestGroup } from '../../../admin/diagnostics/request_groups.ts';
 import type { RequestTotals } from '../../../admin/diagnostics/api.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { percentileMs } from '../../../base/latency_histogram.ts';
-import { visibleText } from '../../../base/visible_text.ts';
+import { visibleText } from '../../../base/text/visible_text.ts';
 import type { RequestRecord } from '../../../s3/watch/request_record.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';

@@ -1,5 +1,5 @@
-import { readableMs } from '../../../base/durations.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableMs } from '../../../base/text/durations.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { RequestRecord } from '../../../s3/watch/request_record.ts';
 import type { Call } from '../../cli/call.ts';
 import { dayMs, milliseconds, requestFilter, wholeNumber } from './arguments.ts';

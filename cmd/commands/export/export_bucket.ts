@@ -1,5 +1,5 @@
 import { RequestError } from '../../../s3/client/errors.ts';
-import { hasCode } from '../../../base/files/system_errors.ts';
+import { hasCode } from '../../../base/system_errors.ts';
 import { given } from '../../../base/given.ts';
 import { ArchiveWriter } from './archive_writer.ts';
 import type { BucketClient } from '../../../s3/client/bucket_client.ts';

@@ -1,4 +1,4 @@
-import { hasCode } from '../../../base/files/system_errors.ts';
+import { hasCode } from '../../../base/system_errors.ts';
 import { element, root } from '../../../s3/xml/write.ts';
 import type { ArchiveReader } from './archive_reader.ts';
 import { contentMd5, type BucketClient } from '../../../s3/client/bucket_client.ts';

@@ -1,8 +1,8 @@
 import type { Answer } from '../../../admin/api.ts';
 import { lateText } from '../../../admin/jobs/late_text.ts';
 import type { JobOrder } from '../../../admin/jobs/ports.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
-import { readableSeconds } from '../../../base/durations.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
+import { readableSeconds } from '../../../base/text/durations.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
-import { visibleLine } from '../../../base/visible_text.ts';
+import { visibleLine } from '../../../base/text/visible_text.ts';
 import { holdLock, type HeldLock, type HoldOptions } from '../../../s3db/locks/held_lock.ts';
 import type { LockApi } from '../../../s3db/locks/lock_api.ts';
 

@@ -1,6 +1,6 @@
 import type { Bucket, BucketDetails, FolderCounts } from '../../../admin/buckets/api.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
-import { counted } from '../../../base/counted.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
+import { counted } from '../../../base/text/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { AdminClient } from '../client/admin_client.ts';

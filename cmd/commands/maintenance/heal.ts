@@ -1,6 +1,6 @@
 import type { NodeList, Repair } from '../../../admin/cluster/api.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
-import { counted } from '../../../base/counted.ts';
+import { counted } from '../../../base/text/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import type { WorkState } from '../../cli/follow.ts';
 import { AdminClient } from '../client/admin_client.ts';

@@ -1,8 +1,8 @@
 import type { StoreInfo } from '../../../admin/maintenance/api.ts';
-import { readableSeconds } from '../../../base/durations.ts';
+import { readableSeconds } from '../../../base/text/durations.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
-import { counted } from '../../../base/counted.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
+import { counted } from '../../../base/text/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { AdminClient } from '../client/admin_client.ts';

@@ -1,7 +1,7 @@
 import type { MayFailAnswer } from '../../../admin/cluster/api.ts';
 import type { ObjectLayout, PartLayout } from '../../../admin/maintenance/api.ts';
 import { mayFailText } from '../../../admin/cluster/protection.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';

@@ -1,7 +1,7 @@
-import { readableSeconds } from '../../../base/durations.ts';
-import { counted } from '../../../base/counted.ts';
+import { readableSeconds } from '../../../base/text/durations.ts';
+import { counted } from '../../../base/text/counted.ts';
 import type { Scrub } from '../../../admin/maintenance/api.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import type { WorkState } from '../../cli/follow.ts';

@@ -1,7 +1,7 @@
 import type { UploadPage } from '../../../admin/buckets/api.ts';
-import { readableSeconds } from '../../../base/durations.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
-import { counted } from '../../../base/counted.ts';
+import { readableSeconds } from '../../../base/text/durations.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
+import { counted } from '../../../base/text/counted.ts';
 import type { Call } from '../../cli/call.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';

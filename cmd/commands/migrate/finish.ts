@@ -1,5 +1,5 @@
 import type { Migration } from '../../../admin/migration/api.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import type { AdminClient } from '../client/admin_client.ts';

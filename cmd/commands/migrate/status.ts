@@ -1,6 +1,6 @@
 import type { Migration } from '../../../admin/migration/api.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
-import { counted } from '../../../base/counted.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
+import { counted } from '../../../base/text/counted.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';

@@ -4,10 +4,10 @@ import type { NodeList, Rebalance, Repair } from '../../../admin/cluster/api.ts'
 import { failedDiskLines } from '../../../admin/cluster/failed_disks.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
 import { setWarnings } from '../../../admin/cluster/ring_view.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
-import { counted } from '../../../base/counted.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
+import { counted } from '../../../base/text/counted.ts';
 import { columns } from '../../cli/columns.ts';
-import { formatAddress } from '../../../base/address.ts';
+import { formatAddress } from '../../../base/http/address.ts';
 
 /** Returns a table of the nodes, and lines about missing or misplaced data with reasons and the estimated time. */
 export function nodeStatus(answer: NodeList): string[] {

@@ -1,5 +1,5 @@
 import type { NodeList } from '../../../admin/cluster/api.ts';
-import { parseAddress } from '../../../base/address.ts';
+import { parseAddress } from '../../../base/http/address.ts';
 import { given } from '../../../base/given.ts';
 import type { Call } from '../../cli/call.ts';
 import { follow, type WorkState } from '../../cli/follow.ts';

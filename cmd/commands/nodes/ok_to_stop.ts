@@ -1,7 +1,7 @@
 /** Commands that tell a rolling update whether it may stop the next shard node or database. */
 import type { NodeList, ShardNode } from '../../../admin/cluster/api.ts';
 import { holdsShards } from '../../../admin/cluster/failed_disks.ts';
-import { counted } from '../../../base/counted.ts';
+import { counted } from '../../../base/text/counted.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';

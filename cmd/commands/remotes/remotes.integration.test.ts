@@ -2,7 +2,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { startAdminStore, type AdminStore } from '../../../tests/api/store.ts';
+import { startAdminStore, type AdminStore } from '../../../tests/integration/api/store.ts';
 import { otherKeys, testRegion } from '../../../tests/harness/test_config.ts';
 import { runInProcess } from '../testing/run_in_process.ts';
 

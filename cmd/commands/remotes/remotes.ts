@@ -1,11 +1,11 @@
 import { createReadStream } from 'node:fs';
 import type { RemoteFields, RemoteTest } from '../../../admin/remotes/api.ts';
-import { parseBytes, readableBytes } from '../../../base/byte_sizes.ts';
-import { counted } from '../../../base/counted.ts';
+import { parseBytes, readableBytes } from '../../../base/text/byte_sizes.ts';
+import { counted } from '../../../base/text/counted.ts';
 import { readPemFile } from '../../../base/files/text_file.ts';
 import { given } from '../../../base/given.ts';
-import { pastedCharacter } from '../../../base/pasted_characters.ts';
-import { readWhole } from '../../../base/read_whole.ts';
+import { pastedCharacter } from '../../../base/text/pasted_characters.ts';
+import { readWhole } from '../../../base/bytes/read_whole.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';

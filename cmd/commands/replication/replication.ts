@@ -1,7 +1,7 @@
 import type { ReplicationRoute } from '../../../admin/replication/api.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
-import { counted } from '../../../base/counted.ts';
-import { readableDuration } from '../../../base/durations.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
+import { counted } from '../../../base/text/counted.ts';
+import { readableDuration } from '../../../base/text/durations.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, relative } from 'node:path';
-import { urlHost } from '../../../base/address.ts';
+import { urlHost } from '../../../base/http/address.ts';
 import { makeDirectory } from '../../../base/files/durable_directories.ts';
 import { createFile } from '../../../base/files/durable_files.ts';
 import { certificateDirectory, makeIdentity } from '../../../server/certificates/cluster_identity.ts';

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { formatAddress, loopbackOf } from '../../../base/address.ts';
+import { formatAddress, loopbackOf } from '../../../base/http/address.ts';
 import { authorityFileFor } from '../../../server/certificates/client_trust.ts';
 import { exportLine } from '../../../server/config/command_line.ts';
 import type { Config } from '../../../server/config/config.ts';

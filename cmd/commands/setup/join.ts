@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
-import { parseAddress } from '../../../base/address.ts';
+import { parseAddress } from '../../../base/http/address.ts';
 import { createFile } from '../../../base/files/durable_files.ts';
 import { readPemFile } from '../../../base/files/text_file.ts';
 import { given } from '../../../base/given.ts';

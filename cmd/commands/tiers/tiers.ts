@@ -1,5 +1,5 @@
-import { readableBytes } from '../../../base/byte_sizes.ts';
-import { counted } from '../../../base/counted.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
+import { counted } from '../../../base/text/counted.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';

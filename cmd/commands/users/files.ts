@@ -1,5 +1,5 @@
 import { readFile, stat } from 'node:fs/promises';
-import { hasCode } from '../../../base/files/system_errors.ts';
+import { hasCode } from '../../../base/system_errors.ts';
 import { decodeText, TextEncodingError } from '../../../base/files/text_file.ts';
 import { UsageError } from '../../../server/errors.ts';
 

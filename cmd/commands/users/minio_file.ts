@@ -1,4 +1,4 @@
-import { visibleLine } from '../../../base/visible_text.ts';
+import { visibleLine } from '../../../base/text/visible_text.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';

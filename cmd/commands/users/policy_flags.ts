@@ -1,8 +1,8 @@
 import type { Policy } from '../../../admin/users/api.ts';
 import { PolicyError } from '../../../auth/errors.ts';
 import { prefixPolicy } from '../../../auth/policy/prefix_policy.ts';
-import { pastedInLine } from '../../../base/pasted_characters.ts';
-import { repeatedName } from '../../../base/repeated_name.ts';
+import { pastedInLine } from '../../../base/text/pasted_characters.ts';
+import { repeatedName } from '../../../base/text/repeated_name.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';

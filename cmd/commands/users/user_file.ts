@@ -1,8 +1,8 @@
 import type { Answer } from '../../../admin/api.ts';
-import { counted } from '../../../base/counted.ts';
+import { counted } from '../../../base/text/counted.ts';
 import { createFile } from '../../../base/files/durable_files.ts';
-import { pastedInLine } from '../../../base/pasted_characters.ts';
-import { repeatedName } from '../../../base/repeated_name.ts';
+import { pastedInLine } from '../../../base/text/pasted_characters.ts';
+import { repeatedName } from '../../../base/text/repeated_name.ts';
 import type { Call } from '../../cli/call.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';

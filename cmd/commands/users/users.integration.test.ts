@@ -12,13 +12,13 @@ import { evaluateAccess } from '../../../auth/policy/access.ts';
 import { testActor } from '../../../iam/testing/memory_directory.ts';
 import { BackendError } from '../../../backend/errors.ts';
 import { LocalState } from '../../../backend/filesystem/local_state.ts';
-import { nearest } from '../../../base/nearest.ts';
+import { nearest } from '../../../base/text/nearest.ts';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
 import { runInProcess } from '../testing/run_in_process.ts';
 import { openUsers } from '../../../server/gateway/runtime_users.ts';
 import type { ProcessContext } from '../../../server/process/context.ts';
 
-vi.mock('../../../base/nearest.ts', { spy: true });
+vi.mock('../../../base/text/nearest.ts', { spy: true });
 
 const userKey = (name: string) => Buffer.from(`user:${name}`);
 const account = '123456789012';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { NewKeyAnswer, User, UserKey } from '../../../admin/users/api.ts';
 import { given } from '../../../base/given.ts';
-import { visibleLine } from '../../../base/visible_text.ts';
+import { visibleLine } from '../../../base/text/visible_text.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { duration } from '../../../server/config/units.ts';

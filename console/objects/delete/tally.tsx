@@ -1,7 +1,7 @@
 /** The count of what a deletion destroys. */
 import type { VNode } from 'preact';
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { counted } from '../../ui/format.ts';
 import { useLoaded } from '../../ui/hooks.ts';
 import { Alert } from '../../ui/parts.tsx';

@@ -1,6 +1,6 @@
 import { Fragment, type VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { ApiError } from '../../api/http.ts';
 import { headersOf, type Head } from '../../api/object.ts';
 import type { Entry, ObjectName } from '../../api/s3.ts';

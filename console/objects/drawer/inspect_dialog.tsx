@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ObjectLayout, PartLayout } from '../../../admin/maintenance/api.ts';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { ObjectName } from '../../api/s3.ts';
 import type { Session } from '../../api/session.ts';
 import { Dialog } from '../../ui/dialog.tsx';

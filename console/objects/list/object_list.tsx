@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { Entry } from '../../api/s3.ts';
 import { isBelowAny } from '../../buckets/summary.ts';
 import { isFocusIdle } from '../../ui/focus.ts';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { readableBytes } from '../../../base/byte_sizes.ts';
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { ObjectName } from '../../api/s3.ts';
 import type { Session } from '../../api/session.ts';
 import { useLoaded } from '../../ui/hooks.ts';

@@ -3,7 +3,7 @@ import {
   encodeBucketEncryption,
   parseBucketEncryption,
   type BucketEncryption,
-} from '../../../backend/encryption/bucket_encryption.ts';
+} from '../../../backend/content/encryption/bucket_encryption.ts';
 import { S3Error } from '../../errors.ts';
 import { invalidArgument } from '../../request/parameters.ts';
 import { readDocument } from '../../xml/documents.ts';

@@ -1,4 +1,4 @@
-import { encodeBucketEncryption } from '../../../backend/encryption/bucket_encryption.ts';
+import { encodeBucketEncryption } from '../../../backend/content/encryption/bucket_encryption.ts';
 import { corsConfigurationXml, readCorsConfiguration } from '../../cors/configuration.ts';
 import { loggingXml } from '../../access_log/configuration.ts';
 import { S3Error } from '../../errors.ts';

@@ -1,6 +1,6 @@
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
-import { escapeXml } from '../../../base/escape_xml.ts';
+import { escapeXml } from '../../../base/text/escape_xml.ts';
 import { root } from '../../xml/write.ts';
 import { bucketRequest } from '../../request/bucket_request.ts';
 

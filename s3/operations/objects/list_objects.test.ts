@@ -233,7 +233,7 @@ describe('DeleteObjects', () => {
     const { createHash } = await import('node:crypto');
     const sha256 = createHash('sha256').update(body).digest('base64');
     expect((await deleteAll(body, { 'x-amz-checksum-sha256': sha256 })).status).toBe(200);
-    const { Checksums } = await import('../../../backend/checksums/checksums.ts');
+    const { Checksums } = await import('../../../backend/content/checksums/checksums.ts');
     const checksums = await Checksums.load();
     for (const algorithm of ['CRC32', 'CRC32C', 'CRC64NVME', 'SHA1'] as const) {
       const summer = checksums.create(algorithm);

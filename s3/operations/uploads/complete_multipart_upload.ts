@@ -1,4 +1,4 @@
-import { checksumAlgorithms } from '../../../backend/checksums/checksums.ts';
+import { checksumAlgorithms } from '../../../backend/content/checksums/checksums.ts';
 import { given } from '../../../base/given.ts';
 import type { CompleteUploadRequest } from '../../../backend/backend.ts';
 import { decodeAcl } from '../../access/acl.ts';

@@ -7,7 +7,7 @@ import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { replicaRequest } from '../../replication/replica_request.ts';
-import { isChecksumTypeAllowed } from '../../../backend/checksums/checksums.ts';
+import { isChecksumTypeAllowed } from '../../../backend/content/checksums/checksums.ts';
 import { parseAlgorithm, parseChecksumType } from '../../request/checksums.ts';
 import { fallbackType } from '../../request/content_type.ts';
 import {

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { ByteReader, ByteWriter } from '../../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes/byte_codec.ts';
 import { bytesEqual } from '../../key_bytes.ts';
 import { ArchiveDamagedError, ArchiveRefusedError, type ArchiveStore } from './archive_store.ts';
 import { readJson, writeJson } from './feed_messages.ts';

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes/byte_codec.ts';
 import { readFrames, type Frame } from '../../state/frames.ts';
 import { decodeSnapshot } from '../../state/state_snapshot.ts';
 import type { ArchiveFiles } from './archive_files.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { syncDirectory, writeSynced } from '../../../base/files/durable_files.ts';
 import { freeSpaceOf } from '../../../base/files/free_space.ts';
 import { makeDirectory } from '../../../base/files/durable_directories.ts';
-import { hasCode } from '../../../base/files/system_errors.ts';
+import { hasCode } from '../../../base/system_errors.ts';
 import { ArchiveUnavailableError, type ArchiveStore } from './archive_store.ts';
 
 /** Four times the free space at which a replica on the same disk would begin to refuse writes. */

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { ByteReader, ByteWriter } from '../../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes/byte_codec.ts';
 import { readEntryHead, writeEntryHead } from '../../driver/log_record_codec.ts';
 import { asBuffer } from '../../key_bytes.ts';
 import type { Entry } from '../../raft/types.ts';

@@ -1,5 +1,5 @@
-import { backoffMs } from '../../../base/backoff.ts';
-import { sleep } from '../../../base/clock.ts';
+import { backoffMs } from '../../../base/async/backoff.ts';
+import { sleep } from '../../../base/time/clock.ts';
 import { ArchiveRefusedError } from './archive_store.ts';
 import type { Archiver } from './archiver.ts';
 import { timeText } from './catalog.ts';

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../../base/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes/byte_codec.ts';
 import type { Entry } from '../../raft/types.ts';
 import { clockOffsetIn } from '../../time/clock_marks.ts';
 import { commandForms } from '../../wire/command.ts';

@@ -1,8 +1,8 @@
 import type { HttpBindings } from '@hono/node-server';
 import { Hono } from 'hono';
 import { AuthError } from '../../../auth/errors.ts';
-import { MalformedBytesError } from '../../../base/byte_codec.ts';
-import { unmappedAddress } from '../../../base/client_network.ts';
+import { MalformedBytesError } from '../../../base/bytes/byte_codec.ts';
+import { unmappedAddress } from '../../../base/http/client_network.ts';
 import { badDeprecatedParameter, selectMetrics, wantsDeprecated } from '../../../base/deprecated_metrics.ts';
 import { decodeBatch, UnknownCommandError } from '../../wire/command.ts';
 import type { Batch, ScanRequest } from '../../database.ts';
@@ -23,7 +23,7 @@ import { binaryBatchType, binaryPageType, encodePage } from '../../wire/binary_p
 import { batchFromJson, fromHex, pageToJson } from '../../wire/json_batch.ts';
 import type { DatabaseService, ReadRequest } from '../database_service.ts';
 import { authenticatedBody, type Authenticator } from './signed_body.ts';
-import { UnverifiedBodies } from '../../../base/unverified_bodies.ts';
+import { UnverifiedBodies } from '../../../base/http/unverified_bodies.ts';
 
 export interface AppOptions {
   readonly service: DatabaseService;

@@ -1,9 +1,9 @@
 import { getRequestListener } from '@hono/node-server';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { limitCalls, limitConnections, type OpenConnections } from '../../../base/connection_limits.ts';
-import { answerHalfClosed } from '../../../base/half_closed.ts';
-import { explainPlainHttp } from '../../../base/plain_http.ts';
+import { limitCalls, limitConnections, type OpenConnections } from '../../../base/http/connection_limits.ts';
+import { answerHalfClosed } from '../../../base/http/half_closed.ts';
+import { explainPlainHttp } from '../../../base/http/plain_http.ts';
 import { listenAny } from '../../../transport/listen_any.ts';
 import { databaseApp, type AppOptions } from './app.ts';
 

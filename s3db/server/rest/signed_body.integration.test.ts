@@ -8,7 +8,7 @@ import { AuthError } from '../../../auth/errors.ts';
 import { staticCredentials } from '../../../auth/static_credentials.ts';
 import { ApiError } from './api_error.ts';
 import { authenticatedBody } from './signed_body.ts';
-import { UnverifiedBodies } from '../../../base/unverified_bodies.ts';
+import { UnverifiedBodies } from '../../../base/http/unverified_bodies.ts';
 
 const key = { accessKeyId: 'known', secretAccessKey: 'secret' };
 const region = 'eu-central-1';

@@ -5,7 +5,7 @@ import type { Authenticated, SignedRequest } from '../../../auth/request.ts';
 import { emptySha256 } from '../../../auth/signature.ts';
 import { ApiError } from './api_error.ts';
 import { hasBody, readBody } from './request_body.ts';
-import type { UnverifiedBodies } from '../../../base/unverified_bodies.ts';
+import type { UnverifiedBodies } from '../../../base/http/unverified_bodies.ts';
 
 /**
  * Checks the signature of a request: the function `authenticate` of auth/ with fixed credentials, region and service.

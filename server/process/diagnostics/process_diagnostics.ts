@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import type { Collected, DiagnosticsSource, Feed, Topic } from '../../../admin/diagnostics/source.ts';
 import type { Tracer } from '../../../base/tracing.ts';
-import { Waiters } from '../../../base/waiting.ts';
+import { Waiters } from '../../../base/async/waiting.ts';
 import { LiveRequests } from '../../../s3/watch/live_requests.ts';
 import { requestSpans } from '../../../s3/watch/request_spans.ts';
 import type { Config } from '../../config/config.ts';

@@ -1,6 +1,6 @@
 import { readFile, statfs } from 'node:fs/promises';
 import * as os from 'node:os';
-import { withTimeout } from '../../../base/waiting.ts';
+import { withTimeout } from '../../../base/async/waiting.ts';
 import type { Config } from '../../config/config.ts';
 import { thisMachine } from '../../config/machine.ts';
 import { readVersion } from '../../version.ts';

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
-import { backoffMs } from '../../../base/backoff.ts';
-import { sleep, systemClock } from '../../../base/clock.ts';
+import { backoffMs } from '../../../base/async/backoff.ts';
+import { sleep, systemClock } from '../../../base/time/clock.ts';
 import type { Calls } from '../../../base/threads/calls.ts';
 import {
   canPass,

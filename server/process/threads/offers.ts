@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { OwnServers } from '../../../transport/drivers/in_process.ts';
 import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
-import type { JobStatus } from '../../../base/job.ts';
+import type { JobStatus } from '../../../base/async/job.ts';
 import type { Providers } from '../../../iam/providers/providers.ts';
 import type { SharedFiles } from '../../../backend/filesystem/filesystem_backend.ts';
 import type { HealthCheck } from '../../../s3/middleware/minio_api.ts';

@@ -1,5 +1,5 @@
 import { workerData } from 'node:worker_threads';
-import { Admission } from '../../../base/admission.ts';
+import { Admission } from '../../../base/async/admission.ts';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
 import type { ErrorKinds } from '../../../base/threads/errors.ts';
 import { identityWith } from '../../certificates/cluster_identity.ts';

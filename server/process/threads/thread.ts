@@ -1,15 +1,15 @@
 import { MessageChannel, Worker } from 'node:worker_threads';
 import { sharedEnvironment } from '../../../base/files/temp_folder.ts';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
-import { withTimeout } from '../../../base/waiting.ts';
+import { withTimeout } from '../../../base/async/waiting.ts';
 import type { Settings } from '../../config/settings.ts';
 import { UsageError } from '../../errors.ts';
 import { sharedReading } from '../../metrics/reading.ts';
 import type { Family } from '../../metrics/registry.ts';
 import type { ThreadContext } from '../thread_context.ts';
 import type { MainOffer, ThreadOffer, ThreadStart } from './offers.ts';
-import { systemClock } from '../../../base/clock.ts';
-import { patientClock } from '../../../base/patient_clock.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import { patientClock } from '../../../base/time/patient_clock.ts';
 
 /** A checkout has the sources, and a package has them compiled. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';

@@ -10,7 +10,7 @@ import {
 } from '@opentelemetry/sdk-trace';
 import type { Logger } from '../../../base/logger.ts';
 import type { Span, SpanEnd, SpanStart, Tracer } from '../../../base/tracing.ts';
-import { withTimeout } from '../../../base/waiting.ts';
+import { withTimeout } from '../../../base/async/waiting.ts';
 import { readVersion } from '../../version.ts';
 
 interface OtlpOptions {

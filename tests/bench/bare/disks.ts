@@ -3,7 +3,7 @@ import { closeSync, constants, openSync, read, readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { bufferPool } from '../../../base/buffer_pool.ts';
+import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { AlignedMemory, directAlignBytes, minDirectBytes } from '../../../base/files/direct_io.ts';
 import { CallBatcher } from '../../../s3db/client/call_batcher.ts';
 

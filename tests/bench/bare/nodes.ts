@@ -1,4 +1,4 @@
-import { bufferPool } from '../../../base/buffer_pool.ts';
+import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { streamOf } from '../../../shards/single_calls.ts';
 import type { ServerTls } from '../../../transport/driver.ts';
 import { dialPeer } from '../../../transport/peer.ts';

@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { bufferPool } from '../../../base/buffer_pool.ts';
+import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { copyPieces, type Disk, openFiles, openLog, type Pieces, sizeOf } from './disks.ts';
 import { joinNodes, type NodeOptions } from './nodes.ts';
 

@@ -5,9 +5,9 @@
 import { createReadStream, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { compressFrame, decompressFrame } from '../../../backend/compression/codecs.ts';
-import type { Compression } from '../../../backend/compression/rules.ts';
-import { defaultFrameBytes, frameCount } from '../../../backend/frames/geometry.ts';
+import { compressFrame, decompressFrame } from '../../../backend/content/compression/codecs.ts';
+import type { Compression } from '../../../backend/content/compression/rules.ts';
+import { defaultFrameBytes, frameCount } from '../../../backend/content/frames/geometry.ts';
 import { cpuMsOf } from '../../../base/testing/cpu_time.ts';
 
 const sampleBytes = 4 << 20;

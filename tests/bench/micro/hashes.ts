@@ -4,7 +4,7 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 
-import { Checksums } from '../../../backend/checksums/checksums.ts';
+import { Checksums } from '../../../backend/content/checksums/checksums.ts';
 
 const budgetMs = Number(process.argv[2] ?? 500);
 const uploadBytes = 4 << 20;

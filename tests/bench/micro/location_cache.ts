@@ -1,7 +1,7 @@
 /** Measures what it costs to find the location of content: `node tests/bench/micro/location_cache.ts` */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { cacheDefaults } from '../../../backend/cache/options.ts';
+import { cacheDefaults } from '../../../backend/content/cache/options.ts';
 import { DistributedState } from '../../../backend/distributed/distributed_state.ts';
 import { encodeLocator } from '../../../backend/distributed/locator.ts';
 import { contentOf } from '../../../backend/engine/content/find_content.ts';

@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import type { Driver, ServerTls } from '../../../transport/driver.ts';
-import { PipeNetwork } from '../../../transport/drivers/pipe.ts';
+import { PipeNetwork } from '../../../transport/testing/pipe.ts';
 import { type DriverName, selectDriver } from '../../../transport/drivers/select.ts';
 import { type DialedPeer, dialPeer } from '../../../transport/peer.ts';
 import { listenTransport } from '../../../transport/server.ts';

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { bufferPool } from '../../../base/buffer_pool.ts';
+import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import type { Handlers } from '../../../transport/transport.ts';
 
 const piece = Buffer.alloc(1024 * 1024, 7);

@@ -1,6 +1,6 @@
 import { randomFillSync } from 'node:crypto';
 import { encodeLocator, type ContentLayout } from '../../../backend/distributed/locator.ts';
-import { NodeRings } from '../../../backend/distributed/members/node_rings.ts';
+import { NodeRings } from '../../../backend/distributed/placement/node_rings.ts';
 import type { ShardNode } from '../../../backend/distributed/ports.ts';
 import { currentKey, deletedKey, versionKey } from '../../../backend/engine/rows/row_keys.ts';
 import {
@@ -9,7 +9,7 @@ import {
   encodeVersion,
   type BucketRow,
 } from '../../../backend/engine/rows/rows.ts';
-import type { GlobalState } from '../../../backend/global_state.ts';
+import type { GlobalState } from '../../../backend/state/global_state.ts';
 import type { Operation } from '../../../s3db/database.ts';
 
 const idBytes = 32;

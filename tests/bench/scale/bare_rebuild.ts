@@ -12,7 +12,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { crc32 } from '@node-rs/crc32';
 import { CodecFactory } from '../../../backend/distributed/erasure/codec_factory.ts';
-import { bufferPool } from '../../../base/buffer_pool.ts';
+import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
 import { http2ConnectionWindowBytes, http2StreamWindowBytes } from '../../../transport/drivers/http.ts';
 import { TestAuthority } from '../../../transport/testing/certificates.ts';

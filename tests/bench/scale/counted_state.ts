@@ -1,4 +1,4 @@
-import type { GlobalState } from '../../../backend/global_state.ts';
+import type { GlobalState } from '../../../backend/state/global_state.ts';
 
 export interface StateCounts {
   rowsRead: number;

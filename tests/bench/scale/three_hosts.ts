@@ -4,7 +4,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { cp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { inSlices } from '../../../base/in_slices.ts';
+import { inSlices } from '../../../base/async/in_slices.ts';
 import { BaseCluster } from '../../harness/base_cluster.ts';
 import { clusterStatus } from '../../harness/cluster_status.ts';
 import { rawRequest } from '../../harness/raw_request.ts';

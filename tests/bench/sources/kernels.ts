@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { Checksums } from '../../../backend/checksums/checksums.ts';
+import { Checksums } from '../../../backend/content/checksums/checksums.ts';
 import { CodecFactory } from '../../../backend/distributed/erasure/codec_factory.ts';
-import { BufferPool } from '../../../base/buffer_pool.ts';
+import { BufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { measure } from '../measured.ts';
 import type { Figure } from './figure.ts';
 

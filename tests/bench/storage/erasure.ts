@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { BufferPool } from '../../../base/buffer_pool.ts';
+import { BufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { CodecFactory } from '../../../backend/distributed/erasure/codec_factory.ts';
 import type { Codec } from '../../../backend/distributed/erasure/codec.ts';
 import { CrateCodec } from '../../../backend/distributed/erasure/crate_codec.ts';

@@ -4,7 +4,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { chown, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import pg from 'pg';
-import { hasCode } from '../../../base/files/system_errors.ts';
+import { hasCode } from '../../../base/system_errors.ts';
 import { postgresPassword, postgresPrograms } from '../../harness/postgres_server.ts';
 import type { TestNetwork } from '../network/test_network.ts';
 

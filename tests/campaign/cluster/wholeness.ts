@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import { mapInLanes } from '../../../base/lanes.ts';
+import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { EngineContentIndex } from '../../../backend/distributed/content_index.ts';
 import { DistributedState } from '../../../backend/distributed/distributed_state.ts';
 import { decodeLocator } from '../../../backend/distributed/locator.ts';
@@ -87,7 +87,7 @@ export class Wholeness {
     let startAfter: Uint8Array | undefined;
     do {
       const page = await index.list({ startAfter, limit: 500 });
-      await mapInLanes(
+      await mapConcurrently(
         page.contents,
         options.readAll ? 4 : contentsAtOnce,
         async ({ contentId, locator }) => {

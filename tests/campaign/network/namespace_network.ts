@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { readdir } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
-import { hasCode } from '../../../base/files/system_errors.ts';
+import { hasCode } from '../../../base/system_errors.ts';
 import { within, type Range } from '../range.ts';
 import { ip, run } from './ip.ts';
 import { SlowPath } from './slow_path.ts';

@@ -224,11 +224,11 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'shard nodes forget which metadata they served',
     bug: 'Metadata that is new or an older copy deletes what it does not name.',
-    file: 'backend/lineage.ts',
+    file: 'backend/state/lineage.ts',
     find: `const strangers = looks.filter((look) => relationOf(found.row, look) === 'stranger');`,
     replace: `for (const look of looks) await look.store.mark({ from: look.mark, to: { lineage: found.row.lineage, point: 0 } });
       const strangers: Look[] = [];`,
-    only: 'backend/distributed/repair/orphan_audit.test.ts',
+    only: 'backend/distributed/audit/orphan_audit.test.ts',
   },
   {
     name: 'metadata without a sync',
@@ -281,26 +281,26 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a moved shard is deleted where it came back',
     bug: 'The deletion of an old copy hits the shard that was stored in its place since.',
-    file: 'backend/distributed/repair/retired_sweep.ts',
+    file: 'backend/distributed/audit/retired_sweep.ts',
     find: `node.storage.delete(key, { epoch })`,
     replace: `node.storage.delete(key)`,
-    only: 'backend/distributed/repair/retired_sweep.test.ts',
+    only: 'backend/distributed/audit/retired_sweep.test.ts',
   },
   {
     name: 'a shard in use counts as an old copy',
     bug: 'A shard is deleted although the metadata places it on the node.',
-    file: 'backend/distributed/repair/retired_sweep.ts',
+    file: 'backend/distributed/audit/retired_sweep.ts',
     find: `if (isNamed)`,
     replace: `if (isNamed && !node)`,
-    only: 'backend/distributed/repair/retired_sweep.test.ts',
+    only: 'backend/distributed/audit/retired_sweep.test.ts',
   },
   {
     name: 'removals on a node that served other metadata',
     bug: 'A node deletes shards that the metadata which it served before may need.',
-    file: 'backend/distributed/repair/removal_queue.ts',
+    file: 'backend/distributed/audit/removal_queue.ts',
     find: ` || !(await lineage.confirms(node))`,
     replace: ``,
-    only: 'backend/distributed/repair/removal_queue.test.ts',
+    only: 'backend/distributed/audit/removal_queue.test.ts',
   },
   {
     name: 'the first members overwrite a change',
@@ -321,10 +321,10 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'lifecycle rules act on what has changed',
     bug: 'An object that was written after the rules were evaluated is deleted.',
-    file: 'backend/engine/background/lifecycle_actions.ts',
+    file: 'backend/engine/lifecycle/lifecycle_actions.ts',
     find: `...change.conditions,`,
     replace: ``,
-    only: 'backend/engine/background/lifecycle_actions.test.ts',
+    only: 'backend/engine/lifecycle/lifecycle_actions.test.ts',
   },
   {
     name: 'a completed upload is aborted',
@@ -332,15 +332,15 @@ export const mutants: readonly Mutant[] = [
     file: 'backend/engine/uploads/find_upload.ts',
     find: `{ table: 'multipart', key: target.upload.key, equals: target.upload.bytes },`,
     replace: ``,
-    only: 'backend/engine/background/lifecycle_actions.test.ts',
+    only: 'backend/engine/lifecycle/lifecycle_actions.test.ts',
   },
   {
     name: 'parts in use are freed',
     bug: 'The cleanup after an upload frees the parts of its object.',
-    file: 'backend/engine/background/garbage_uploads.ts',
+    file: 'backend/engine/garbage/garbage_uploads.ts',
     find: `taken.has(nameOf(part.row.contentId)) ? [] : [`,
     replace: `taken.has('') ? [] : [`,
-    only: 'backend/engine/background/garbage_uploads.test.ts',
+    only: 'backend/engine/garbage/garbage_uploads.test.ts',
   },
   {
     name: 'a quarantine without a sync',

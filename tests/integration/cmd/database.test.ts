@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { backupPrefix } from '../../../backend/backup_rows.ts';
+import { backupPrefix } from '../../../backend/state/backup_rows.ts';
 import { DatabaseClient } from '../../../s3db/client/client.ts';
 import type { Database } from '../../../s3db/database.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';

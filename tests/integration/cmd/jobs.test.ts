@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { ReportedJob } from '../../../cmd/commands/jobs/jobs.ts';
 import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
-import { startAdminStore } from '../../api/store.ts';
+import { startAdminStore } from '../api/store.ts';
 
 async function start(backend: 'filesystem' | 'distributed') {
   const store = await startAdminStore(backend);

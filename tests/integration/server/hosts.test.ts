@@ -8,7 +8,7 @@ import { runS3d } from '../../harness/run_s3d.ts';
 import { Cluster } from '../../harness/cluster.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
-import { urlHost } from '../../../base/address.ts';
+import { urlHost } from '../../../base/http/address.ts';
 import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 
 const s3d = (...args: readonly string[]) => runInProcess(args);

@@ -6,7 +6,7 @@ import { commandLine } from '../../harness/server_process.ts';
 
 /** Works without a pause once its input has ended, and prints whose timer ends first. */
 const program = `
-  const { patientClock } = await import('${new URL('../../../base/patient_clock.ts', import.meta.url).href}');
+  const { patientClock } = await import('${new URL('../../../base/time/patient_clock.ts', import.meta.url).href}');
   const end = (name) => () => (console.log(name), process.exit());
   const work = () => setImmediate(work);
   process.stdin.resume().on('end', () => {

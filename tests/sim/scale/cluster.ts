@@ -1,11 +1,11 @@
 import type { CodeShape } from '../../../backend/distributed/erasure/codec.ts';
 import type { ContentLayout } from '../../../backend/distributed/locator.ts';
-import { Placer } from '../../../backend/distributed/members/placer.ts';
-import { assignSets } from '../../../backend/distributed/members/set_assignment.ts';
+import { Placer } from '../../../backend/distributed/placement/placer.ts';
+import { assignSets } from '../../../backend/distributed/placement/set_assignment.ts';
 import type { ShardNode } from '../../../backend/distributed/ports.ts';
-import { goalOf, type Goal } from '../../../backend/distributed/repair/rebalance_goal.ts';
-import { wantedPlacement } from '../../../backend/distributed/repair/shard_mover.ts';
-import { systemClock } from '../../../base/clock.ts';
+import { goalOf, type Goal } from '../../../backend/distributed/rebalance/rebalance_goal.ts';
+import { wantedPlacement } from '../../../backend/distributed/transfer/shard_mover.ts';
+import { systemClock } from '../../../base/time/clock.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import type { ShardStorage } from '../../../shards/shard_storage.ts';
 

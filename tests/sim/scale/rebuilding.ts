@@ -1,6 +1,6 @@
 import type { ContentLayout } from '../../../backend/distributed/locator.ts';
-import { urgencyOf } from '../../../backend/distributed/repair/urgency.ts';
-import { partitionOf } from '../../../backend/partitions.ts';
+import { urgencyOf } from '../../../backend/distributed/rebalance/urgency.ts';
+import { partitionOf } from '../../../backend/jobs/partitions.ts';
 import type { PlannedCluster } from './cluster.ts';
 
 /** What the machines can do. All times are in seconds. */

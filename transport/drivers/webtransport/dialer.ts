@@ -1,7 +1,7 @@
 import type { Buffer } from 'node:buffer';
-import { formatAddress } from '../../../base/address.ts';
-import { systemClock } from '../../../base/clock.ts';
-import { abortable } from '../../../base/waiting.ts';
+import { formatAddress } from '../../../base/http/address.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import { abortable } from '../../../base/async/waiting.ts';
 import type { ByteStream, Connection, DriverConnectOptions } from '../../driver.ts';
 import { TransportError, messageOf } from '../../errors.ts';
 import { requireClientTls } from '../http.ts';

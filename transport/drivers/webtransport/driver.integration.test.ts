@@ -4,7 +4,7 @@ import type { ServerHttp2Stream } from 'node:http2';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Clock } from '../../../base/clock.ts';
+import type { Clock } from '../../../base/time/clock.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import type { ByteStream, Driver } from '../../driver.ts';
 import { kib, mib } from '../../limits.ts';

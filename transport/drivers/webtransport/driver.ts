@@ -1,4 +1,4 @@
-import { type Clock, systemClock } from '../../../base/clock.ts';
+import { type Clock, systemClock } from '../../../base/time/clock.ts';
 import { connectAny } from '../../connect_any.ts';
 import type { Driver } from '../../driver.ts';
 import { connect } from './dialer.ts';

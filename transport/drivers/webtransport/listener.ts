@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders, SecureServerOptions, ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { type SecureContext, type TLSSocket, createSecureContext } from 'node:tls';
-import { type Clock, sleep } from '../../../base/clock.ts';
+import { type Clock, sleep } from '../../../base/time/clock.ts';
 import type { AcceptStream, DriverListenOptions, Listener, ServerTls } from '../../driver.ts';
 import { messageOf } from '../../errors.ts';
 import { checkServerTls, requireServerTls } from '../http.ts';

@@ -1,7 +1,7 @@
 /** The request by which a client learns the hash to pin, on a connection that it has verified by the cluster's CA. */
 import { Buffer } from 'node:buffer';
 import type { ClientHttp2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
-import { abortable } from '../../../base/waiting.ts';
+import { abortable } from '../../../base/async/waiting.ts';
 import type { DriverConnectOptions } from '../../driver.ts';
 import { TransportError } from '../../errors.ts';
 import { openHttp2Session } from '../http2.ts';

@@ -1,7 +1,7 @@
 /** WebTransport sessions over HTTP/3, which need the library's native package. */
 import type { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
-import { withTimeout } from '../../../base/waiting.ts';
+import { withTimeout } from '../../../base/async/waiting.ts';
 import { maxConnections } from '../http.ts';
 import { type Library, type LibraryServer, type LibrarySession, windows } from './library.ts';
 import { webTransportPath } from './offer.ts';

@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { durationText } from '../../../../base/durations.ts';
-import { parseDate } from '../../../../base/parse_date.ts';
+import { durationText } from '../../../../base/text/durations.ts';
+import { parseDate } from '../../../../base/time/parse_date.ts';
 import type { ArchiveFiles } from '../../../../s3db/backup/archive/archive_files.ts';
 import { baseName, restoreName, timeText } from '../../../../s3db/backup/archive/catalog.ts';
 import { replayToBackup } from '../../../../s3db/backup/archive/replay.ts';
@@ -10,7 +10,7 @@ import { planRestore, type RestoreRequest } from '../../../../s3db/backup/archiv
 import type { Call } from '../../../cli/call.ts';
 import type { Config } from '../../../../server/config/config.ts';
 import { readGcDelayMs } from '../../../../server/config/stored_values.ts';
-import type { GlobalState } from '../../../../backend/global_state.ts';
+import type { GlobalState } from '../../../../backend/state/global_state.ts';
 import { backupJson, readBackup, restore, type CheckedBackup } from '../backup.ts';
 import { describeKeys } from '../backup_keys.ts';
 import { databaseConfig, s3dbConfig, withReplicas } from '../open.ts';

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { hasCode } from '../../../../base/files/system_errors.ts';
+import { hasCode } from '../../../../base/system_errors.ts';
 import { readPemFile, TextEncodingError } from '../../../../base/files/text_file.ts';
 import { ArchiveFiles } from '../../../../s3db/backup/archive/archive_files.ts';
 import type { ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';

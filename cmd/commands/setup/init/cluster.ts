@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { join, relative, resolve } from 'node:path';
-import type { DomainLevel } from '../../../../backend/distributed/members/failure_domains.ts';
-import { counted } from '../../../../base/counted.ts';
+import type { DomainLevel } from '../../../../backend/distributed/placement/failure_domains.ts';
+import { counted } from '../../../../base/text/counted.ts';
 import { certificateDirectory, makeIdentity } from '../../../../server/certificates/cluster_identity.ts';
 import type { Call } from '../../../cli/call.ts';
 import { s3dCommand, shellQuote } from '../../../../server/config/command_line.ts';

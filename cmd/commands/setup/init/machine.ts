@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { counted } from '../../../../base/counted.ts';
+import { counted } from '../../../../base/text/counted.ts';
 import { certificateDirectory, makeIdentity } from '../../../../server/certificates/cluster_identity.ts';
 import type { Call } from '../../../cli/call.ts';
 import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../../server/config/command_line.ts';

@@ -1,4 +1,4 @@
-import { counted } from '../../../../base/counted.ts';
+import { counted } from '../../../../base/text/counted.ts';
 import { checkDistinct, refusal } from './lists.ts';
 import { parseLocalDisks, type LocalDisk } from './local_disks.ts';
 import { codeText, parseShards, type Code } from './plan.ts';

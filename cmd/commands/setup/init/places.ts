@@ -1,4 +1,4 @@
-import { domainOf, type NodePlace } from '../../../../backend/distributed/members/failure_domains.ts';
+import { domainOf, type NodePlace } from '../../../../backend/distributed/placement/failure_domains.ts';
 import { domainNameProblem } from '../../../../server/config/domain_rules.ts';
 import { parseList, refusal } from './lists.ts';
 import { parseHost, type Hardware } from './plan.ts';

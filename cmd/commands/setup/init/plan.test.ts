@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { FailureDomains, type NodePlace } from '../../../../backend/distributed/members/failure_domains.ts';
-import { Ring } from '../../../../backend/distributed/members/placement.ts';
+import { FailureDomains, type NodePlace } from '../../../../backend/distributed/placement/failure_domains.ts';
+import { Ring } from '../../../../backend/distributed/placement/placement.ts';
 import { databasePlaces, placesOf } from './places.ts';
 import { codeText, parseHosts, type Hardware } from './plan.ts';
 import { defaultCode, defaultVoters, parseCode, toleranceOf } from './protection.ts';

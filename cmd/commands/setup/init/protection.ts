@@ -5,8 +5,8 @@ import {
   FailureDomains,
   type DomainLevel,
   type NodePlace,
-} from '../../../../backend/distributed/members/failure_domains.ts';
-import { counted } from '../../../../base/counted.ts';
+} from '../../../../backend/distributed/placement/failure_domains.ts';
+import { counted } from '../../../../base/text/counted.ts';
 import { refusal } from './lists.ts';
 import { databasePlaces, placesOf } from './places.ts';
 import {

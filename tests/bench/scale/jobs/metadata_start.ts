@@ -3,7 +3,7 @@ import { access, mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { currentKey } from '../../../../backend/engine/rows/row_keys.ts';
 import { openAuditedBackend } from '../../../../backend/filesystem/filesystem_backend.ts';
-import type { GlobalState } from '../../../../backend/global_state.ts';
+import type { GlobalState } from '../../../../backend/state/global_state.ts';
 import { checkLevel } from '../../../../base/level/level_check.ts';
 import { quietLogger } from '../../../../base/testing/quiet_logger.ts';
 import { DistributedState } from '../../../../backend/distributed/distributed_state.ts';

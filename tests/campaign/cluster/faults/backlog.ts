@@ -1,7 +1,7 @@
 /** Gives the background jobs so much work that the gateways share it, and kills gateways in the middle of their parts. */
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { mapInLanes } from '../../../../base/lanes.ts';
+import { mapConcurrently } from '../../../../base/async/concurrently.ts';
 import type { S3Answer, S3Caller } from '../../../harness/s3_caller.ts';
 import { FaultNotPossibleError } from '../../fault.ts';
 import type { NodeFleet } from '../node_fleet.ts';
@@ -98,7 +98,7 @@ async function callSurely(scene: Scene<NodeFleet>, call: Parameters<S3Caller['ca
 }
 
 async function forEachKey(action: (key: string) => Promise<unknown>): Promise<void> {
-  await mapInLanes(keys, callsAtOnce, action);
+  await mapConcurrently(keys, callsAtOnce, action);
 }
 
 function bodyOf(key: string): Buffer {

@@ -1,0 +1,312 @@
+import type { Condition } from '../../../s3db/database.ts';
+import { ConditionFailedError, UnavailableError } from '../../../s3db/errors.ts';
+import { CorruptRecordError, decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { scanPages } from '../../state/state_rows.ts';
+import { KeyRetiredError } from './errors.ts';
+import type { KeyName } from './keyring.ts';
+
+/** Format version of the rows of master keys that may be used to encrypt. */
+const usableVersion = 1;
+/**
+ * Format version of the rows of retired master keys. Older versions of s3d don't know it, so they refuse to encrypt
+ * with the key, to rotate keys and to start.
+ */
+const retiredVersion = 2;
+const historyVersion = 1;
+const tokenBytes = 16;
+const fingerprintBytes = 8;
+const maxAttempts = 16;
+const rowsPerPage = 500;
+const keyPrefix = Buffer.from('encryption/key/');
+/**
+ * Row key of the history: the list of master keys in the order in which they came into use. It must not start with
+ * `keyPrefix`, because older versions of s3d read all rows with this prefix as master keys.
+ */
+const historyKey = Buffer.from('encryption/history');
+
+/** Use of a key: `rest` for encryption at rest and SSE-S3, `kms` for SSE-KMS. */
+export type KeyUse = 'rest' | 'kms';
+
+export interface UsedKey extends KeyName {
+  readonly use: KeyUse;
+}
+
+/** Master key together with its row in table `state`, so that a batch can require the row to be unchanged. */
+export interface KeyRow extends UsedKey {
+  readonly key: Uint8Array;
+  /** Value of the row. Undefined if there is no row, because nothing was ever encrypted with the master key. */
+  readonly value: Uint8Array | undefined;
+}
+
+interface DecodedRow extends KeyRow {
+  readonly value: Uint8Array;
+  readonly standing: 'usable' | 'retiring' | 'retired';
+}
+
+/** Snapshot of the register of master keys (see `KeyRegister`). */
+export class KeyRecords {
+  readonly #rows: ReadonlyMap<string, DecodedRow>;
+  readonly #history: readonly UsedKey[];
+
+  constructor(rows: readonly DecodedRow[], history: readonly UsedKey[]) {
+    this.#rows = new Map(rows.map((row) => [nameOf(row), row]));
+    this.#history = history;
+  }
+
+  /** Keys that may be needed to decrypt something. */
+  get needed(): readonly DecodedRow[] {
+    return [...this.#rows.values()].filter(({ standing }) => standing !== 'retired');
+  }
+
+  get history(): readonly UsedKey[] {
+    return this.#history;
+  }
+
+  isRetired(key: UsedKey): boolean {
+    return this.#rows.get(nameOf(key))?.standing === 'retired';
+  }
+
+  /** Returns whether a master key with this ID was ever used for encryption at rest or SSE-S3. */
+  wasActive(id: string): boolean {
+    return [...this.#history, ...this.#rows.values()].some((key) => key.use === 'rest' && key.id === id);
+  }
+
+  /**
+   * Returns the current master key for the use of `key`. For `rest`, this is the newest one; for `kms`, the newest one
+   * with the same ID.
+   */
+  newest(key: Pick<UsedKey, 'use' | 'id'>): UsedKey | undefined {
+    return this.#history.findLast(({ use, id }) => use === key.use && (use === 'rest' || id === key.id));
+  }
+
+  /**
+   * Returns the master keys that newer ones have replaced and that aren't retired yet. A key that is missing in the
+   * history was registered by an older version of s3d. It may be the current key, so it isn't returned until another
+   * key comes into use.
+   */
+  replaced(): readonly KeyRow[] {
+    return this.#history
+      .filter((key) => {
+        const newest = this.newest(key);
+        return newest !== undefined && nameOf(newest) !== nameOf(key) && !this.isRetired(key);
+      })
+      .map((key) => ({ ...key, key: rowKey(key), value: this.#rows.get(nameOf(key))?.value }));
+  }
+
+  /** Returns the history with the `current` keys added, or undefined if it already contains them. */
+  extended(current: readonly UsedKey[]): readonly UsedKey[] | undefined {
+    const known = new Set(this.#history.map(nameOf));
+    const added = current.filter((key) => !known.has(nameOf(key)));
+    if (added.length === 0) return undefined;
+    const names = new Set([...known, ...added.map(nameOf)]);
+    const others = this.needed.filter((row) => !names.has(nameOf(row)));
+    // Keys outside the history have no order. The only sign that one is older is that it is being retired.
+    const isRetiring = (key: UsedKey): boolean => this.#rows.get(nameOf(key))?.standing === 'retiring';
+    const unordered = [...others.map(({ use, id, fingerprint }) => ({ use, id, fingerprint })), ...added];
+    return [
+      ...this.#history,
+      ...unordered.filter(isRetiring),
+      ...unordered.filter((key) => !isRetiring(key)),
+    ];
+  }
+}
+
+/**
+ * Register of master keys in table `state` of the metadata. It has a row for each key that content may be encrypted
+ * with, and the order in which keys came into use. Every batch that references content newly encrypted with a key
+ * requires the row of that key to be unchanged. So once a row was changed to `retired`, nothing needs the key and
+ * nothing can be encrypted with it any more: neither by a gateway with an old keyring nor by an upload that began
+ * earlier. Rows of retired keys are kept.
+ */
+export class KeyRegister {
+  readonly #state: GlobalState;
+  readonly #randomBytes: (length: number) => Uint8Array;
+
+  constructor(options: {
+    readonly state: GlobalState;
+    readonly randomBytes: (length: number) => Uint8Array;
+  }) {
+    this.#state = options.state;
+    this.#randomBytes = options.randomBytes;
+  }
+
+  async read(): Promise<KeyRecords> {
+    return (await this.#readAll()).records;
+  }
+
+  /**
+   * Adds the keys that are now in use to the end of the history, unless it already contains them.
+   * @returns the updated register
+   */
+  async activate(current: readonly UsedKey[]): Promise<KeyRecords> {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
+      const { records, history } = await this.#readAll();
+      const extended = records.extended(current);
+      if (extended === undefined) return records;
+      await this.#swap({ key: historyKey, value: history }, encodeHistory(extended));
+    }
+    throw new UnavailableError(
+      'could not record the keys in use, because other processes keep changing them; try again',
+    );
+  }
+
+  /**
+   * Registers a key before something is encrypted with it.
+   * @returns the row's value, so that a batch can require it to be unchanged
+   * @throws KeyRetiredError
+   */
+  async use(name: UsedKey): Promise<Uint8Array> {
+    const key = rowKey(name);
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
+      const found = await this.#state.get('state', key);
+      const standing = found === undefined ? undefined : decodeKeyRow(key, found).standing;
+      if (standing === 'retired') throw new KeyRetiredError(name.id);
+      if (found !== undefined && standing === 'usable') return found;
+      const value = this.#encode(name, 'usable');
+      if (await this.#swap({ key, value: found }, value)) return value;
+    }
+    throw new UnavailableError(
+      `could not register the key '${name.id}', because other processes keep changing it; try again`,
+    );
+  }
+
+  /**
+   * Starts to retire a key. Batches that require the old row fail from now on. A gateway that still encrypts with the
+   * key registers it again, which makes `retire` fail.
+   * @returns the row to pass to `retire`, or undefined if another process changed the row first
+   */
+  async mark(row: KeyRow): Promise<KeyRow | undefined> {
+    const value = this.#encode(row, 'retiring');
+    return (await this.#swap(row, value)) ? { ...row, value } : undefined;
+  }
+
+  /**
+   * Retires a key if its row is unchanged since `mark`.
+   * @returns whether the key is retired; false if it was registered again since `mark`
+   */
+  retire(row: KeyRow): Promise<boolean> {
+    return this.#swap(row, this.#encode(row, 'retired'));
+  }
+
+  async #readAll(): Promise<{ readonly records: KeyRecords; readonly history: Uint8Array | undefined }> {
+    const rows: DecodedRow[] = [];
+    // Read the history first. If a key is added between the two reads, it is only missing in the history, so `replaced`
+    // doesn't return it.
+    const history = await this.#state.get('state', historyKey);
+    for await (const page of scanPages(this.#state, {
+      table: 'state',
+      prefix: keyPrefix,
+      limit: rowsPerPage,
+    })) {
+      rows.push(...page.items.map(({ key, value }) => decodeKeyRow(key, value)));
+    }
+    return { records: new KeyRecords(rows, history === undefined ? [] : decodeHistory(history)), history };
+  }
+
+  /**
+   * Replaces the row's value if it is still `row.value`, or creates the row if `row.value` is undefined and the row is
+   * still absent.
+   */
+  async #swap(row: Pick<KeyRow, 'key' | 'value'>, value: Uint8Array): Promise<boolean> {
+    const at = { table: 'state', key: row.key };
+    const condition: Condition =
+      row.value === undefined ? { ...at, exists: false } : { ...at, equals: row.value };
+    try {
+      await this.#state.batch({ conditions: [condition], operations: [{ ...at, type: 'put', value }] });
+      return true;
+    } catch (error) {
+      if (error instanceof ConditionFailedError) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Encodes a key row. The random token makes each value unique, so a condition on an earlier value never holds again.
+   */
+  #encode(name: UsedKey, standing: DecodedRow['standing']): Uint8Array {
+    return encodeRecord(standing === 'retired' ? retiredVersion : usableVersion, {
+      id: name.id,
+      use: name.use,
+      fingerprint: name.fingerprint,
+      token: this.#randomBytes(tokenBytes),
+      retiring: standing === 'retiring',
+    });
+  }
+}
+
+/**
+ * Returns the master key that a row of table `state` registers, if stored content may need this key. Undefined for all
+ * other rows. Use, ID and fingerprint are read from the row's key, so a master key counts as needed even if the row's
+ * value is damaged or has a newer version.
+ */
+export function neededKeyOf(key: Uint8Array, value: Uint8Array): UsedKey | undefined {
+  if (Buffer.compare(key.subarray(0, keyPrefix.length), keyPrefix) !== 0) return undefined;
+  if (isOfRetiredKey(key, value)) return undefined;
+  const name = Buffer.from(key.subarray(keyPrefix.length));
+  const fingerprintAt = name.indexOf('/') + 1;
+  const idAt = fingerprintAt + fingerprintBytes;
+  return {
+    use: name.toString('latin1', 0, fingerprintAt) === 'kms/' ? 'kms' : 'rest',
+    id: name.toString('utf8', idAt),
+    fingerprint: new Uint8Array(name.subarray(fingerprintAt, idAt)),
+  };
+}
+
+function isOfRetiredKey(key: Uint8Array, value: Uint8Array): boolean {
+  try {
+    return decodeKeyRow(key, value).standing === 'retired';
+  } catch (error) {
+    if (error instanceof CorruptRecordError) return false;
+    throw error;
+  }
+}
+
+export function isSameKey(a: KeyName, b: KeyName): boolean {
+  return a.id === b.id && Buffer.compare(a.fingerprint, b.fingerprint) === 0;
+}
+
+export function rowKey({ use, id, fingerprint }: UsedKey): Uint8Array {
+  return Buffer.concat([keyPrefix, Buffer.from(`${use}/`), fingerprint, Buffer.from(id, 'utf8')]);
+}
+
+/** @throws CorruptRecordError */
+function decodeKeyRow(key: Uint8Array, value: Uint8Array): DecodedRow {
+  const fields = decodeRecord(value, { kind: 'encryption key', newest: retiredVersion });
+  const retiring = fields.boolean('retiring');
+  return {
+    key,
+    value,
+    id: fields.text('id'),
+    fingerprint: fields.bytes('fingerprint'),
+    use: useOf(fields.text('use')),
+    standing: fields.version === retiredVersion ? 'retired' : retiring ? 'retiring' : 'usable',
+  };
+}
+
+function encodeHistory(keys: readonly UsedKey[]): Uint8Array {
+  return encodeRecord(historyVersion, {
+    keys: keys.map(({ use, id, fingerprint }) => [use, id, fingerprint]),
+  });
+}
+
+/** @throws CorruptRecordError */
+function decodeHistory(bytes: Uint8Array): UsedKey[] {
+  const fields = decodeRecord(bytes, { kind: 'history of encryption keys', newest: historyVersion });
+  return (fields.optionalArray('keys') ?? []).map((entry) => {
+    const [use, id, fingerprint] = Array.isArray(entry) ? (entry as readonly unknown[]) : [];
+    if (typeof use !== 'string' || typeof id !== 'string' || !(fingerprint instanceof Uint8Array)) {
+      throw new CorruptRecordError('history of encryption keys has a wrong entry');
+    }
+    return { use: useOf(use), id, fingerprint };
+  });
+}
+
+function useOf(text: string): KeyUse {
+  if (text === 'rest' || text === 'kms') return text;
+  throw new CorruptRecordError(`no use of an encryption key is called ${text}`);
+}
+
+function nameOf(key: UsedKey): string {
+  return `${key.use} ${Buffer.from(key.fingerprint).toString('hex')} ${key.id}`;
+}

@@ -1,0 +1,55 @@
+import type { GlobalState } from '../../state/global_state.ts';
+import { contentIdOfDeleted, deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
+import { decodeDeleted } from '../rows/rows.ts';
+import { decodeProgress } from '../lifecycle/lifecycle_progress.ts';
+
+const dayMs = 24 * 60 * 60 * 1000;
+const garbageSample = 1000;
+const maxBuckets = 10_000;
+
+/** Returns the share of all content IDs that come before this one. It is above 0. */
+export function shareBefore(contentId: Uint8Array): number {
+  return (Buffer.from(contentId).readUInt32BE(0) + 1) / 2 ** 32;
+}
+
+/**
+ * Counts the content that waits for garbage collection, with one read. Of more than 1000, it reads a sample: content IDs
+ * are evenly distributed, so the last ID of the sample tells which share of all it is.
+ * @param dueMs content that was deleted before this time is also counted as `due`
+ */
+export async function countGarbage(
+  state: Pick<GlobalState, 'scan'>,
+  dueMs: number,
+): Promise<{ readonly pending: number; readonly due: number }> {
+  const page = await state.scan({ table: 'objects', prefix: deletedPrefix(), limit: garbageSample });
+  const rows = page.items.flatMap(({ key, value }) => {
+    const id = contentIdOfDeleted(key);
+    return id === undefined ? [] : { id, isDue: decodeDeleted(value).deletedMs < dueMs };
+  });
+  const last = page.next === undefined ? undefined : rows.at(-1);
+  const share = last === undefined ? 1 : shareBefore(last.id);
+  return {
+    pending: Math.round(rows.length / share),
+    due: Math.round(rows.filter(({ isDue }) => isDue).length / share),
+  };
+}
+
+/**
+ * Counts the buckets for which lifecycle rules have ever run, at most 10,000, and those of them whose pass for this day
+ * isn't complete.
+ */
+export async function countLifecyclePasses(
+  state: Pick<GlobalState, 'scan'>,
+  nowMs: number,
+): Promise<{ readonly buckets: number; readonly pending: number }> {
+  const { items } = await state.scan({
+    table: 'state',
+    prefix: STATE_KEYS.lifecyclePrefix(),
+    limit: maxBuckets,
+  });
+  const midnightMs = Math.floor(nowMs / dayMs) * dayMs;
+  const pending = items
+    .map(({ value }) => decodeProgress(value))
+    .filter(({ place, roundMs }) => place !== undefined || roundMs < midnightMs);
+  return { buckets: items.length, pending: pending.length };
+}

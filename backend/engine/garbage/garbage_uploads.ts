@@ -1,0 +1,143 @@
+import { ConditionFailedError } from '../../../s3db/errors.ts';
+import { essential, type Operation } from '../../../s3db/database.ts';
+import type { LeasedRun } from '../../jobs/lease.ts';
+import { isAbsenceCertain, scanPages } from '../../state/state_rows.ts';
+import type { EngineContext } from '../context.ts';
+import { finishEndedBucket } from '../buckets/ended_buckets.ts';
+import { makeGarbage } from '../versions/version_change.ts';
+import { scanParts } from '../uploads/read_parts.ts';
+import { STATE_KEYS, uploadIdOfState } from '../rows/row_keys.ts';
+import { decodeCleanup, decodeCompleted, decodeContent } from '../rows/rows.ts';
+
+const rowsPerPage = 100;
+const partsPerBatch = 500;
+/** Time for which a repeated Complete request gets the same response as the first one. */
+const completedMemoryMs = 60 * 60 * 1000;
+/** Minimum time between two searches for old responses, because each one reads all responses of the last hour. */
+const completedPauseMs = 5 * 60 * 1000;
+const responsesPerPage = 1000;
+
+/**
+ * Cleans up after ended uploads: ends the uploads of deleted buckets and deletes part rows.
+ */
+export class CleanupPass {
+  readonly #context: EngineContext;
+  readonly #run: LeasedRun;
+
+  constructor(context: EngineContext, run: LeasedRun) {
+    this.#context = context;
+    this.#run = run;
+  }
+
+  async run(): Promise<void> {
+    await this.#eachRow(STATE_KEYS.endedBucketPrefix(), async (key) => {
+      if (await this.#isAbsenceCertain()) await finishEndedBucket(this.#context, key);
+    });
+    await this.#eachRow(STATE_KEYS.cleanupPrefix(), (key, value) => this.#cleanUp(key, value));
+  }
+
+  async #eachRow(
+    prefix: Uint8Array,
+    visit: (key: Uint8Array, value: Uint8Array) => Promise<void>,
+  ): Promise<void> {
+    for await (const page of scanPages(this.#context.state, { table: 'state', prefix, limit: rowsPerPage })) {
+      for (const { key, value } of page.items) {
+        if (this.#run.signal.aborted || !(await this.#run.keep())) return;
+        await visit(key, value);
+      }
+    }
+  }
+
+  /**
+   * Deletes the part rows of an ended upload. The content of parts that no object uses becomes garbage in the same
+   * batch. The used parts are listed in the object's content row, which was written together with this cleanup row and
+   * is deleted only after its parts. So if the content row is missing, all remaining parts are garbage or already
+   * removed.
+   */
+  async #cleanUp(key: Uint8Array, value: Uint8Array): Promise<void> {
+    const uploadId = uploadIdOfState(key);
+    const taken = await this.#takenOver(decodeCleanup(value).contentId);
+    if (taken === undefined) return;
+    for (let more = true; more;) {
+      if (this.#run.signal.aborted) return;
+      const page = await scanParts(this.#context, uploadId, { after: 0, limit: partsPerBatch });
+      more = page.more;
+      const operations = page.parts.flatMap((part): Operation[] => [
+        { type: 'delete', table: 'parts', key: part.key },
+        ...(taken.has(nameOf(part.row.contentId)) ? [] : [makeGarbage(this.#context, part.row.contentId)]),
+      ]);
+      if (!(await this.#apply(key, value, operations))) return;
+    }
+    await this.#apply(key, value, [{ type: 'delete', table: 'state', key }]);
+  }
+
+  /**
+   * Applies the operations if the cleanup row still exists. Returns false if another gateway has completed the cleanup.
+   */
+  async #apply(key: Uint8Array, value: Uint8Array, operations: readonly Operation[]): Promise<boolean> {
+    if (operations.length === 0) return true;
+    try {
+      const conditions = [essential, { table: 'state', key, equals: value }];
+      await this.#context.state.batch({ conditions, operations });
+      return true;
+    } catch (error) {
+      if (error instanceof ConditionFailedError) return false;
+      throw error;
+    }
+  }
+
+  #isAbsenceCertain(): Promise<boolean> {
+    return isAbsenceCertain(this.#context.state, this.#run.signal);
+  }
+
+  /** Returns the parts that the object uses, or undefined if its row may be damaged. */
+  async #takenOver(contentId: Uint8Array | undefined): Promise<ReadonlySet<string> | undefined> {
+    if (contentId === undefined) return new Set();
+    const bytes = await this.#context.state.get('objects', contentId);
+    if (bytes === undefined) return (await this.#isAbsenceCertain()) ? new Set() : undefined;
+    return new Set((decodeContent(bytes).parts ?? []).map((part) => nameOf(part.contentId)));
+  }
+}
+
+/** Deletes the stored responses of CompleteMultipartUpload after an hour. */
+export class CompletedUploads {
+  readonly #context: EngineContext;
+  /** Time when the next response can be old enough. */
+  #nextMs = -Infinity;
+
+  constructor(context: EngineContext) {
+    this.#context = context;
+  }
+
+  async forgetOld(run: LeasedRun): Promise<void> {
+    const { state } = this.#context;
+    const nowMs = this.#context.clock();
+    // A time further ahead comes from a clock that was wrong.
+    if (nowMs < this.#nextMs && this.#nextMs <= nowMs + completedMemoryMs) return;
+    let oldestMs = nowMs;
+    let forgotten = 0;
+    const request = {
+      table: 'state',
+      prefix: STATE_KEYS.completedPrefix(),
+      limit: responsesPerPage,
+    } as const;
+    for await (const page of scanPages(state, request)) {
+      if (run.signal.aborted || !(await run.keep())) return;
+      const operations: Operation[] = [];
+      for (const { key, value } of page.items) {
+        const { lastModifiedMs } = decodeCompleted(value);
+        // A time in the future was recorded by a clock that was wrong then.
+        if (Math.abs(nowMs - lastModifiedMs) >= completedMemoryMs)
+          operations.push({ type: 'delete', table: 'state', key });
+        else oldestMs = Math.min(oldestMs, lastModifiedMs);
+      }
+      if (operations.length > 0) await state.batch({ conditions: [], operations });
+      forgotten += operations.length;
+    }
+    this.#nextMs = Math.max(oldestMs + completedMemoryMs, forgotten > 0 ? nowMs + completedPauseMs : 0);
+  }
+}
+
+function nameOf(contentId: Uint8Array): string {
+  return Buffer.from(contentId).toString('hex');
+}

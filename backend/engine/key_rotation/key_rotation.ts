@@ -1,0 +1,402 @@
+import { Job } from '../../../base/async/job.ts';
+import { given } from '../../../base/given.ts';
+import { createHash } from 'node:crypto';
+import type { Condition, Operation } from '../../../s3db/database.ts';
+import { ConditionFailedError } from '../../../s3db/errors.ts';
+import { systemClock, type Clock } from '../../../base/time/clock.ts';
+import { isSameKey, type KeyRow } from '../../content/encryption/key_register.ts';
+import type { MasterKeys } from '../../content/encryption/master_keys.ts';
+import type { LeasedRun } from '../../jobs/lease.ts';
+import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
+import { isAbsenceCertain } from '../../state/state_rows.ts';
+import type { EngineContext } from '../context.ts';
+import { engineLease } from '../engine_lease.ts';
+import { useOf } from '../content/protection.ts';
+import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
+import { ARN_PREFIX, STATE_KEYS } from '../rows/row_keys.ts';
+import { decodeContent, encodeContent } from '../rows/rows.ts';
+
+const rowVersion = 1;
+const contentIdBytes = 32;
+const rowsPerPage = 500;
+const rowsPerBatch = 50;
+const rowsPerSecond = 5000;
+const attemptsPerRow = 8;
+const leaseMs = 30_000;
+/**
+ * Interval between two checks for replaced keys. A gateway also detects within this time that its own keyring is
+ * outdated.
+ */
+const intervalMs = 60_000;
+
+/** Progress of a key rotation. It is stored in the database, so any gateway can continue the work. */
+export interface RotationProgress {
+  readonly startedMs: number;
+  /** Time at which the rotation finished. Absent while it is running. */
+  readonly finishedMs?: number;
+  /** Number of content rows that were read. */
+  readonly scanned: number;
+  /** Number of content rows whose data key was re-encrypted. */
+  readonly rewrapped: number;
+  /** Number of content rows whose data key could not be re-encrypted. */
+  readonly failed: number;
+}
+
+interface Cursor extends RotationProgress {
+  /**
+   * Digest over the rows of the master keys that are being retired. If one of these rows changes, the rotation starts
+   * again.
+   */
+  readonly marks: Uint8Array;
+  /** Key of the last content row that was processed. */
+  readonly after?: Uint8Array;
+}
+
+interface KeyRotationOptions {
+  /**
+   * Time that other gateways have to reload their keyrings before a rotation starts in the background. `runNow` doesn't
+   * wait.
+   */
+  readonly delayMs: number;
+  /** Default: the system clock. */
+  readonly clock?: Clock;
+}
+
+/**
+ * Re-encrypts data keys that are still wrapped by an old master key, while the store stays in service. An old key is
+ * retired when nothing is encrypted with it any more; only then may it be removed from the keyring. The work runs under
+ * a lease, changes each row by compare-and-set and continues after an interruption. A gateway with an outdated keyring
+ * doesn't take part, because it would take the new key for the old one.
+ */
+export class KeyRotation {
+  readonly job = new Job({ name: 'key-rotation', scope: 'store', unit: 'objects' });
+  readonly #context: EngineContext;
+  readonly #keys: MasterKeys;
+  readonly #loop: LeasedLoop;
+  readonly #options: KeyRotationOptions;
+  /** Replaced keys, and since when this process has known of them. */
+  #found: { readonly names: string; readonly sinceMs: number } | undefined;
+
+  constructor(context: EngineContext, keys: MasterKeys, options: KeyRotationOptions) {
+    this.#options = options;
+    this.#context = context;
+    this.#keys = keys;
+    this.#loop = new LeasedLoop({
+      ...engineLease(context, { key: STATE_KEYS.rotationLease(), leaseMs }),
+      name: 'the rotation of keys',
+      jobs: [this.job],
+      turn: (leased) => leasedRound(this.job, leased, (run) => this.#rotate(run)),
+      // Without a key to replace, no gateway needs the lease.
+      takesLeaseItself: true,
+      dueInMs: () => this.#dueInMs(),
+      pauseMs: intervalMs,
+      failure: 'key rotation failed; will retry',
+      clock: options.clock ?? systemClock,
+      logger: context.logger,
+    });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  /** Starts a run, because the keyring has changed. */
+  wake(): void {
+    this.#loop.wake();
+  }
+
+  close(): Promise<void> {
+    return this.#loop.close();
+  }
+
+  /** Returns the progress of the current or the last rotation. Undefined before the first one. */
+  async progress(): Promise<RotationProgress | undefined> {
+    const cursor = await this.#readCursor();
+    if (cursor === undefined) return undefined;
+    const { startedMs, finishedMs, scanned, rewrapped, failed } = cursor;
+    return { startedMs, scanned, rewrapped, failed, ...given({ finishedMs }) };
+  }
+
+  /**
+   * Re-encrypts every data key that needs it.
+   * @returns whether all replaced master keys are retired. False if another gateway is rotating keys or still uses a
+   *   replaced one, if this keyring is outdated, or if a wrapped key is damaged.
+   */
+  runNow(): Promise<boolean> {
+    return this.#loop.runNow();
+  }
+
+  async #dueInMs(): Promise<number> {
+    await this.#context.protection.start.passed();
+    const replaced = await this.#keys.replaced();
+    return replaced === undefined ? 0 : Math.min(await this.#waitMs(replaced), intervalMs);
+  }
+
+  /**
+   * Returns the time that other gateways still have to reload their keyrings before the keys are rotated. 0 once the
+   * rotation has begun.
+   */
+  async #waitMs(replaced: readonly KeyRow[]): Promise<number> {
+    const { clock = systemClock, delayMs } = this.#options;
+    const names = replaced.map(({ key }) => Buffer.from(key).toString('hex')).join();
+    if (this.#found?.names !== names) this.#found = { names, sinceMs: clock.monotonicMs() };
+    const { sinceMs } = this.#found;
+    const waitMs = replaced.length === 0 ? 0 : sinceMs + delayMs - clock.monotonicMs();
+    if (waitMs <= 0) return 0;
+    return isUnderWay(await this.#readCursor(), replaced.filter(wasUsed)) ? 0 : waitMs;
+  }
+
+  async #rotate(run: LeasedRun): Promise<boolean> {
+    await this.#context.protection.start.passed();
+    const replaced = await this.#keys.replaced();
+    if (replaced === undefined) return false;
+    let left = 0;
+    // A key that was never used has no content to search for.
+    for (const key of replaced) if (!wasUsed(key) && !(await this.#retire(key))) left++;
+    const used = replaced.filter(wasUsed);
+    if (used.length === 0) return left === 0;
+    if (!(await run.keep())) return false;
+    const begun = await this.#begin(used);
+    if (begun === undefined) return false;
+    const cursor = await this.#scan(begun.cursor, run);
+    if (cursor === undefined || cursor.failed > 0) return false;
+    // Content that a damaged file hides may still need the key.
+    if (!(await isAbsenceCertain(this.#context.state, run.signal))) return false;
+    for (const key of begun.marked) if (!(await this.#retire(key))) left++;
+    this.#context.logger.info({ scanned: cursor.scanned, rewrapped: cursor.rewrapped }, 'keys were rotated');
+    return left === 0;
+  }
+
+  async #retire(key: KeyRow): Promise<boolean> {
+    const retired = await this.#keys.retire(key);
+    const fields = { key: key.id, use: key.use };
+    if (!retired) {
+      this.#context.logger.warn(
+        fields,
+        'another gateway still encrypts with this old key: reload its keyring',
+      );
+      return false;
+    }
+    const needed = (await this.#keys.needed()).some((other) => isSameKey(other, key));
+    if (needed)
+      this.#context.logger.info(
+        fields,
+        'this key is no longer needed for this use, but still for its other one',
+      );
+    else this.#context.logger.info(fields, 'nothing is under this key any more');
+    return true;
+  }
+
+  /**
+   * Continues the unfinished rotation if it is for exactly these master keys. Otherwise marks them as being retired and
+   * starts a new rotation. Resolves with undefined if another gateway changed one of their rows first.
+   */
+  async #begin(
+    replaced: readonly KeyRow[],
+  ): Promise<{ readonly cursor: Cursor; readonly marked: readonly KeyRow[] } | undefined> {
+    const before = await this.#readCursor();
+    if (isUnderWay(before, replaced)) return { cursor: before, marked: replaced };
+    const marked: KeyRow[] = [];
+    for (const key of replaced) {
+      const mark = await this.#keys.mark(key);
+      if (mark === undefined) return undefined;
+      marked.push(mark);
+    }
+    const startedMs = Math.floor(this.#context.clock());
+    const cursor = { startedMs, scanned: 0, rewrapped: 0, failed: 0, marks: digestOf(marked) };
+    await this.#writeCursor(cursor);
+    this.#context.logger.info({ keys: marked.map(({ id, use }) => `${id} (${use})`) }, 'rotating keys');
+    return { cursor, marked };
+  }
+
+  /**
+   * Re-encrypts the data keys of all content. Resolves with undefined if it was stopped or another gateway took over.
+   */
+  async #scan(begun: Cursor, { signal, keep }: LeasedRun): Promise<Cursor | undefined> {
+    const { state } = this.#context;
+    let cursor = begun;
+    let { after } = begun;
+    do {
+      if (signal.aborted || !(await keep())) return undefined;
+      const page = await state.scan({
+        table: 'objects',
+        prefix: new Uint8Array(0),
+        limit: rowsPerPage,
+        ...given({ startAfter: after }),
+      });
+      const contents = page.items.filter(({ key }) => isContentRow(key));
+      const { rewrapped, failed } = await this.#rewrapAll(contents);
+      after = page.next === undefined ? undefined : pastVersions(page.next);
+      cursor = {
+        ...cursor,
+        scanned: cursor.scanned + contents.length,
+        rewrapped: cursor.rewrapped + rewrapped,
+        failed: cursor.failed + failed,
+      };
+      await this.#writeCursor({
+        ...cursor,
+        ...(after === undefined ? { finishedMs: Math.floor(this.#context.clock()) } : { after }),
+      });
+      this.job.did(contents.length);
+      // Content IDs are evenly distributed, so the first bytes of the key tell the position.
+      this.job.reached(after && Buffer.concat([after], 4).readUInt32BE(0) / 2 ** 32);
+      if (after !== undefined && contents.length > 0) {
+        await this.#context.sleep((contents.length / rowsPerSecond) * 1000, signal);
+      }
+    } while (after !== undefined);
+    return cursor;
+  }
+
+  async #rewrapAll(
+    rows: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[],
+  ): Promise<{ readonly rewrapped: number; readonly failed: number }> {
+    let rewrapped = 0;
+    let failed = 0;
+    for (let at = 0; at < rows.length; at += rowsPerBatch) {
+      const changes: RowChange[] = [];
+      for (const row of rows.slice(at, at + rowsPerBatch)) {
+        const change = this.#tryRewrap(row.key, row.value);
+        if (change === 'failed') failed++;
+        else if (change !== undefined) changes.push(change);
+      }
+      if (changes.length === 0) continue;
+      if (await this.#commit(changes)) {
+        rewrapped += changes.length;
+        continue;
+      }
+      // One of the rows was moved, deleted or re-encrypted in the meantime, so try them one by one.
+      for (const { contentId } of changes) {
+        const outcome = await this.#rewrapOne(contentId);
+        if (outcome === 'failed') failed++;
+        else if (outcome === 'rewrapped') rewrapped++;
+      }
+    }
+    return { rewrapped, failed };
+  }
+
+  async #rewrapOne(contentId: Uint8Array): Promise<'rewrapped' | 'needless' | 'failed'> {
+    for (let attempt = 0; attempt < attemptsPerRow; attempt++) {
+      const value = await this.#context.state.get('objects', contentId);
+      const change = value === undefined ? undefined : this.#tryRewrap(contentId, value);
+      if (change === undefined) return 'needless';
+      if (change === 'failed') return change;
+      if (await this.#commit([change])) return 'rewrapped';
+    }
+    return 'failed';
+  }
+
+  /** Returns the content row with its data key re-encrypted, or undefined if this isn't needed. */
+  #tryRewrap(contentId: Uint8Array, value: Uint8Array): RowChange | 'failed' | undefined {
+    try {
+      const row = decodeContent(value);
+      const { sealed } = row;
+      const key = sealed?.key === undefined ? undefined : this.#context.vault.rewrap(contentId, sealed.key);
+      if (sealed === undefined || key?.under === undefined) return undefined;
+      return {
+        contentId,
+        before: value,
+        under: key.under,
+        after: encodeContent({ ...row, sealed: { ...sealed, key } }),
+      };
+    } catch (error) {
+      const id = Buffer.from(contentId).toString('hex');
+      this.job.failed(error);
+      this.#context.logger.error(
+        { err: error, contentId: id },
+        'could not re-encrypt the data key of content',
+      );
+      return 'failed';
+    }
+  }
+
+  async #commit(changes: readonly RowChange[]): Promise<boolean> {
+    const conditions: Condition[] = changes.map(({ contentId, before }) => ({
+      table: 'objects',
+      key: contentId,
+      equals: before,
+    }));
+    const uses = new Map(changes.map(({ under }) => [`${useOf(under)} ${under.id}`, under]));
+    for (const under of uses.values()) {
+      conditions.push(await this.#keys.inUse(under, { use: useOf(under), fresh: changes.length === 1 }));
+    }
+    const operations: Operation[] = changes.map(({ contentId, after }) => ({
+      type: 'put',
+      table: 'objects',
+      key: contentId,
+      value: after,
+    }));
+    try {
+      await this.#context.state.batch({ conditions, operations });
+    } catch (error) {
+      if (error instanceof ConditionFailedError) return false;
+      throw error;
+    }
+    for (const { contentId } of changes) this.#context.contents.forget(contentId);
+    return true;
+  }
+
+  async #readCursor(): Promise<Cursor | undefined> {
+    const bytes = await this.#context.state.get('state', STATE_KEYS.rotation());
+    if (bytes === undefined) return undefined;
+    const fields = decodeRecord(bytes, { kind: 'key rotation', newest: rowVersion });
+    const finishedMs = fields.optionalInteger('finishedMs');
+    const after = fields.optionalBytes('after');
+    return {
+      startedMs: fields.integer('startedMs'),
+      scanned: fields.integer('scanned'),
+      rewrapped: fields.integer('rewrapped'),
+      failed: fields.integer('failed'),
+      marks: fields.bytes('marks'),
+      ...given({ finishedMs, after }),
+    };
+  }
+
+  async #writeCursor(cursor: Cursor): Promise<void> {
+    await this.#context.state.set('state', STATE_KEYS.rotation(), encodeRecord(rowVersion, { ...cursor }));
+  }
+}
+
+interface RowChange {
+  readonly contentId: Uint8Array;
+  readonly before: Uint8Array;
+  readonly after: Uint8Array;
+  readonly under: NonNullable<NonNullable<ReturnType<EngineContext['vault']['rewrap']>>['under']>;
+}
+
+function isContentRow(key: Uint8Array): boolean {
+  return key.length === contentIdBytes && !isOfVersion(key);
+}
+
+/**
+ * Returns the key after which the scan continues. Skips the rows of current versions, which form one range among the
+ * content rows.
+ */
+function pastVersions(next: Uint8Array): Uint8Array {
+  return isOfVersion(next) ? Buffer.concat([Buffer.from(ARN_PREFIX), Buffer.of(0xff)]) : next;
+}
+
+function isOfVersion(key: Uint8Array): boolean {
+  return Buffer.from(key.subarray(0, ARN_PREFIX.length)).toString('latin1') === ARN_PREFIX;
+}
+
+function wasUsed(key: KeyRow): boolean {
+  return key.value !== undefined;
+}
+
+/**
+ * Returns whether the cursor belongs to an unfinished rotation of exactly these keys, whose register rows haven't
+ * changed since.
+ */
+function isUnderWay(cursor: Cursor | undefined, replaced: readonly KeyRow[]): cursor is Cursor {
+  return (
+    cursor !== undefined &&
+    cursor.finishedMs === undefined &&
+    Buffer.compare(cursor.marks, digestOf(replaced)) === 0
+  );
+}
+
+function digestOf(keys: readonly KeyRow[]): Uint8Array {
+  const hash = createHash('sha256');
+  for (const { value } of keys) if (value !== undefined) hash.update(value);
+  return new Uint8Array(hash.digest());
+}

@@ -1,0 +1,178 @@
+import { Job } from '../../../base/async/job.ts';
+import { bytesEqual } from '../../../s3db/key_bytes.ts';
+import type { LeasedRun } from '../../jobs/lease.ts';
+import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
+import { readUsage } from '../../state/read_usage.ts';
+import { scanPages } from '../../state/state_rows.ts';
+import type { EngineContext } from '../context.ts';
+import { engineLease, mayWork } from '../engine_lease.ts';
+import { decodeProgress, digestOfRules } from './lifecycle_progress.ts';
+import {
+  dayMs,
+  doLifecycleTask,
+  LifecycleRound,
+  type DueBucket,
+  type RoundOptions,
+} from './lifecycle_round.ts';
+import { SharedTasks } from '../shared_tasks.ts';
+import { previewLifecycle } from './lifecycle_preview.ts';
+import type { LifecyclePreview, LifecyclePreviewRequest } from '../../backend.ts';
+import { STATE_KEYS } from '../rows/row_keys.ts';
+import { decodeBucket } from '../rows/rows.ts';
+import type { LoadedBucket } from '../bucket_settings.ts';
+import { findBucket } from '../read_bucket.ts';
+import type { Mover, MoverOptions } from '../tiers/mover.ts';
+
+const defaultTickMs = 60_000;
+const bucketsPerScan = 1000;
+const defaultRowsPerPage = 500;
+
+export interface LifecycleOptions extends MoverOptions {
+  /** Interval between two checks for due actions. Default: a minute, or an eighth of the debug day. */
+  readonly tickMs?: number | undefined;
+  /** Number of rows per page. After each page, the progress is stored and the worker pauses. */
+  readonly rowsPerPage?: number | undefined;
+}
+
+/**
+ * Executes lifecycle rules in the background. It makes a pass over each bucket with rules after midnight (UTC) and when
+ * its rules change. One gateway at a time leads, and it stores its progress, so that another one can continue. Two
+ * gateways on the same keys would do no harm, because each deletion requires the version to be exactly as it was evaluated.
+ */
+export class LifecycleWorker {
+  readonly job = new Job({
+    name: 'lifecycle',
+    scope: 'store',
+    unit: 'rows',
+    interval: { ms: () => dayMs, remedy: 'add gateways, or give the rules of large buckets a prefix' },
+  });
+  readonly #context: EngineContext;
+  readonly #debugDayMs: number | undefined;
+  readonly #round: RoundOptions;
+  readonly #loop: LeasedLoop;
+  readonly #shared: SharedTasks;
+
+  constructor(
+    context: EngineContext,
+    options: LifecycleOptions & { readonly leaseMs: number; readonly mover: Mover },
+  ) {
+    const { debugDayMs, tickMs, leaseMs, mover } = options;
+    this.#context = context;
+    this.#round = {
+      debugDayMs,
+      mover,
+      rowsPerPage: options.rowsPerPage ?? defaultRowsPerPage,
+      job: this.job,
+    };
+    this.#debugDayMs = debugDayMs;
+    this.#shared = new SharedTasks(context, {
+      job: 'lifecycle',
+      leaseMs: leaseMs / 2,
+      askForHelp: (wantsHelp) => this.#loop.askForHelp(wantsHelp),
+      // Before the round's midnight it would find nothing due, and the range would count as done for that day.
+      canHelp: (order) => (this.#roundMs() ?? -Infinity) >= order.integer('roundMs'),
+      work: (order, run) => doLifecycleTask(context, { ...this.#round, order, run }),
+    });
+    const pauseMs =
+      tickMs ?? (debugDayMs === undefined ? defaultTickMs : Math.max(10, Math.floor(debugDayMs / 8)));
+    this.#loop = new LeasedLoop({
+      ...engineLease(context, { key: STATE_KEYS.lifecycleLease(), leaseMs }),
+      name: 'the lifecycle worker',
+      jobs: [this.job],
+      turn: (leased) => leasedRound(this.job, leased, (run) => this.#checkAll(run)),
+      help: (leased) => leasedRound(this.job, leased, (run) => this.#shared.help(run)),
+      pauseMs,
+      failure: 'could not execute lifecycle rules; will retry',
+      logger: context.logger,
+    });
+  }
+
+  start(): void {
+    if (this.#debugDayMs !== undefined) {
+      this.#context.logger.warn(
+        { dayMs: this.#debugDayMs },
+        'days in lifecycle rules have a different length; use this setting only for tests',
+      );
+    }
+    this.#loop.start();
+  }
+
+  /**
+   * Checks every bucket once. Resolves with false if another gateway is doing it or the work was interrupted.
+   */
+  runNow(): Promise<boolean> {
+    return this.#loop.runNow();
+  }
+
+  /** Evaluates other rules as this worker would, and changes nothing. */
+  preview(request: LifecyclePreviewRequest): Promise<LifecyclePreview> {
+    return previewLifecycle(this.#context, request, this.#round);
+  }
+
+  close(): Promise<void> {
+    return this.#loop.close();
+  }
+
+  async #checkAll(run: LeasedRun): Promise<boolean> {
+    const present = new Set<string>();
+    const due: DueBucket[] = [];
+    for await (const page of scanPages(this.#context.state, {
+      table: 'buckets',
+      prefix: new Uint8Array(0),
+      limit: bucketsPerScan,
+    })) {
+      if (!(await mayWork(run))) return false;
+      for (const { value } of page.items) {
+        const { name, settingPlaces } = decodeBucket(value);
+        // Until a migration has finished, versions are missing, so rules would misjudge the others.
+        if (!settingPlaces.has('lifecycle') || settingPlaces.has('migration')) continue;
+        const bucket = (await findBucket(this.#context, name))?.row;
+        if (bucket?.settings.has('lifecycle') !== true) continue;
+        present.add(Buffer.from(bucket.id).toString('hex'));
+        const progress = await this.#dueFrom(bucket);
+        if (progress !== undefined) due.push({ name, id: bucket.id, progress });
+        if (!(await mayWork(run))) return false;
+      }
+    }
+    await this.#deleteOldProgress(present);
+    return new LifecycleRound(this.#context, { ...this.#round, due }).run(run, this.#shared);
+  }
+
+  /** Returns where the bucket's pass begins or continues. Undefined if none is due. */
+  async #dueFrom(bucket: LoadedBucket): Promise<DueBucket['progress'] | undefined> {
+    const { state } = this.#context;
+    const rules = digestOfRules(bucket);
+    const roundMs = this.#roundMs();
+    if (roundMs === undefined) return undefined;
+    const bytes = await state.get('state', STATE_KEYS.lifecycle(bucket.id));
+    const stored = bytes === undefined ? undefined : decodeProgress(bytes);
+    const before = stored !== undefined && bytesEqual(stored.rules, rules) ? stored : undefined;
+    // Ignore a time far in the future: it was stored by a gateway with a wrong clock.
+    const isDone = before !== undefined && before.place === undefined && before.roundMs >= roundMs;
+    if (isDone && before.roundMs < roundMs + 2 * dayMs) return undefined;
+    const expectedRows = before?.expectedRows ?? (await readUsage(state, bucket)).versions;
+    // A pass that began before midnight continues from its position. The next pass finds what became due since.
+    if (before?.place !== undefined) return { ...before, place: before.place, expectedRows };
+    return { rules, roundMs, place: { table: 'versions' }, rows: 0, expectedRows };
+  }
+
+  /**
+   * Returns the last midnight (UTC) that both the wall clock and the store's time have passed, because actions become
+   * due only at midnight. Undefined if the store's time isn't known.
+   */
+  #roundMs(): number | undefined {
+    const storeMs = this.#context.state.timeMs();
+    if (storeMs === undefined) return undefined;
+    const nowMs = Math.min(storeMs, this.#context.clock());
+    return this.#debugDayMs === undefined ? Math.floor(nowMs / dayMs) * dayMs : Math.floor(nowMs);
+  }
+
+  /** Deletes the progress of buckets that no longer exist or have no rules. */
+  async #deleteOldProgress(present: ReadonlySet<string>): Promise<void> {
+    const prefix = STATE_KEYS.lifecyclePrefix();
+    for await (const key of this.#context.state.listKeys('state', prefix)) {
+      if (present.has(Buffer.from(key.subarray(prefix.length)).toString('hex'))) continue;
+      await this.#context.state.delete('state', key);
+    }
+  }
+}

@@ -1,0 +1,170 @@
+import { given } from '../../../base/given.ts';
+import { Job } from '../../../base/async/job.ts';
+import { mapConcurrently } from '../../../base/async/concurrently.ts';
+import type { LeasedRun } from '../../jobs/lease.ts';
+import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
+import { auditHaltedKey } from '../../state/lineage.ts';
+import type { Row } from '../../state/state_rows.ts';
+import { commit, send } from '../commit.ts';
+import type { EngineContext } from '../context.ts';
+import { deletedKey } from '../rows/row_keys.ts';
+import {
+  decodeTieredVersion,
+  decodeTierObject,
+  readTiers,
+  TIER_KEYS,
+  type TierRow,
+} from '../rows/tier_rows.ts';
+import { movesAtOnce, type Mover } from './mover.ts';
+import { countUsage, leaveTier, settleUsage } from './tier_ledger.ts';
+import { deleteTierObject } from './tier_objects.ts';
+import { updateTier } from './tiers.ts';
+import { RemoteError } from '../../remotes/remote.ts';
+import { engineLease, mayWork } from '../engine_lease.ts';
+
+const rowsPerPage = 256;
+const defaultIntervalMs = 10_000;
+
+interface TierWorkerOptions {
+  readonly mover: Mover;
+  readonly leaseMs: number;
+  readonly intervalMs?: number | undefined;
+}
+
+/**
+ * Deletes at the remotes what the garbage collector has released, and brings back the content of recalled tiers. Each turn
+ * takes one page of each list, so that no tier and no failing row holds up the others.
+ */
+export class TierWorker {
+  readonly job = new Job({ name: 'tiers', scope: 'store', unit: 'objects' });
+  readonly #context: EngineContext;
+  readonly #mover: Mover;
+  readonly #loop: LeasedLoop;
+  /** Where the next page of each list begins. Finished rows are deleted, so a restart repeats only the failed ones. */
+  readonly #positions = new Map<string, Uint8Array>();
+
+  constructor(context: EngineContext, { mover, leaseMs, intervalMs = defaultIntervalMs }: TierWorkerOptions) {
+    this.#context = context;
+    this.#mover = mover;
+    this.#loop = new LeasedLoop({
+      ...engineLease(context, { key: TIER_KEYS.lease(), leaseMs }),
+      name: 'the tier worker',
+      jobs: [this.job],
+      turn: (leased) => leasedRound(this.job, leased, (run) => this.#turn(run)),
+      // Without a tier, no gateway needs the lease.
+      takesLeaseItself: true,
+      pauseMs: intervalMs,
+      failure: 'could not look after the tiers; will retry',
+      logger: context.logger,
+    });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  wake(): void {
+    this.#loop.wake();
+  }
+
+  runNow(): Promise<boolean> {
+    return this.#loop.runNow();
+  }
+
+  close(): Promise<void> {
+    return this.#loop.close();
+  }
+
+  async #turn(run: LeasedRun): Promise<boolean> {
+    const tiers = await readTiers(this.#context.state);
+    if (tiers.length > 0 && !(await mayWork(run))) return false;
+    for (const tier of tiers) {
+      if (tier.isRecalled) await this.#recallPage(tier, run);
+      await this.#deletePage(tier, run);
+      await settleUsage(this.#context, tier.name);
+    }
+    return true;
+  }
+
+  async #deletePage(tier: TierRow, run: LeasedRun): Promise<void> {
+    const context = this.#context;
+    let isAway = false;
+    await this.#nextPage(TIER_KEYS.removal(tier.name), async ({ key, value }) => {
+      if (isAway || !(await mayWork(run)) || (await context.state.exists('state', auditHaltedKey)))
+        return false;
+      const object = decodeTierObject(value);
+      try {
+        // Urgent calls have the shorter deadline, and these carry no content.
+        const bucket = await context.remotes.bucket(tier, { isUrgent: true });
+        await deleteTierObject(bucket, { ...object, signal: run.signal });
+      } catch (error) {
+        isAway ||= error instanceof RemoteError && error.isTransient;
+        throw error;
+      }
+      const freed = countUsage(context, tier.name, { remoteObjects: -1, remoteBytes: 0 - object.sizeBytes });
+      const outcome = await send(context, {
+        conditions: [{ table: 'state', key, exists: true }],
+        operations: [{ type: 'delete', table: 'state', key }, freed],
+        freesSpace: true,
+      });
+      return outcome === 'applied';
+    });
+  }
+
+  async #recallPage({ name, lastError }: TierRow, run: LeasedRun): Promise<void> {
+    const context = this.#context;
+    const prefix = TIER_KEYS.version(name);
+    const error = await this.#nextPage(prefix, async ({ key, value }) => {
+      const contentId = key.subarray(prefix.length);
+      if (await context.state.exists('objects', deletedKey(contentId))) {
+        const leave = { tier: name, contentId };
+        return commit(context, async () => ({ ...(await leaveTier(context, leave)), result: true }));
+      }
+      const { localClass: storageClass, ...version } = decodeTieredVersion(value);
+      const request = { ...version, contentId, from: name, storageClass, authorize: () => undefined };
+      try {
+        return (await this.#mover.move(request, { ...run, job: this.job })) === 'moved';
+      } catch (cause) {
+        const object = JSON.stringify(`${version.bucket}/${version.key}`);
+        const reason = cause instanceof Error ? cause.message : String(cause);
+        throw new Error(`could not recall version ${version.versionId} of ${object}: ${reason}`, { cause });
+      }
+    });
+    if (error instanceof Error && error.message !== lastError)
+      await updateTier(context, name, { lastError: error.message });
+  }
+
+  /**
+   * Works on the next page of a list, and returns the last error, which it has reported.
+   * @param work resolves with whether the row is done
+   */
+  async #nextPage(prefix: Uint8Array, work: (row: Row) => Promise<boolean>): Promise<unknown> {
+    const { state, logger } = this.#context;
+    const list = Buffer.from(prefix).toString();
+    const startAfter = this.#positions.get(list);
+    const page = await state.scan({ table: 'state', prefix, limit: rowsPerPage, ...given({ startAfter }) });
+    if (page.next === undefined) this.#positions.delete(list);
+    else this.#positions.set(list, page.next);
+    const errors: unknown[] = [];
+    await mapConcurrently(
+      page.items,
+      () => this.job.atOnce(movesAtOnce),
+      async (row) => {
+        try {
+          if (!(await work(row))) return;
+          this.job.did(1);
+          if (page.truncated) this.wake();
+        } catch (error) {
+          errors.push(error);
+          this.job.failed(error);
+        }
+      },
+    );
+    if (errors.length > 0)
+      logger.warn(
+        { err: errors.at(-1), count: errors.length },
+        'could not recall or delete content of a tier; will retry',
+      );
+    return errors.at(-1);
+  }
+}

@@ -1,0 +1,194 @@
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import type { Condition, Operation } from '../../../s3db/database.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import type { LeasedLoop } from '../../jobs/leased_loop.ts';
+import { classesOf } from '../../lifecycle/due.ts';
+import { scanPages } from '../../state/state_rows.ts';
+import { localClasses } from '../buckets/check_transitions.ts';
+import { commit } from '../commit.ts';
+import { refuse, type EngineContext } from '../context.ts';
+import { findBucket } from '../read_bucket.ts';
+import { decodeBucket } from '../rows/rows.ts';
+import {
+  decodeTier,
+  putTierRow,
+  readTiers,
+  sumOfUsage,
+  TIER_KEYS,
+  type TierRow,
+  type TierUsage,
+} from '../rows/tier_rows.ts';
+import { settleUsage } from './tier_ledger.ts';
+import { deleteTierObject, putTierObject } from './tier_objects.ts';
+
+const maxTiers = 64;
+const maxPrefixBytes = 512;
+
+export class TierRefusedError extends Error {
+  override readonly name = 'TierRefusedError';
+  readonly code: 'NoSuchTier' | 'TierExists' | 'TierInUse';
+
+  constructor(code: TierRefusedError['code'], message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+type Worker = Pick<LeasedLoop, 'wake' | 'runNow'>;
+
+export type TierStatus = TierRow & TierUsage;
+
+/** What administrators do with tiers. Methods throw TierRefusedError, BackendError and RemoteError. */
+export class Tiers {
+  readonly #context: EngineContext;
+  readonly #worker: Worker;
+
+  constructor(context: EngineContext, worker: Worker) {
+    this.#context = context;
+    this.#worker = worker;
+  }
+
+  /** Returns the classes that a transition can name. */
+  async classes(): Promise<{ readonly name: string; readonly tier: boolean }[]> {
+    const tiers = (await readTiers(this.#context.state)).map(({ name }) => name);
+    const names = new Set([...localClasses(this.#context), ...tiers]);
+    return [...names].map((name) => ({ name, tier: tiers.includes(name) }));
+  }
+
+  async list(): Promise<TierStatus[]> {
+    const tiers = await readTiers(this.#context.state);
+    return Promise.all(
+      tiers.map(async (tier) => ({ ...tier, ...(await settleUsage(this.#context, tier.name)).usage })),
+    );
+  }
+
+  async add(asked: Pick<TierRow, 'name' | 'remote' | 'bucket' | 'prefix'>): Promise<TierStatus> {
+    const context = this.#context;
+    const { name, remote, bucket } = asked;
+    if (!/^[A-Z][A-Z0-9_-]{0,62}$/.test(name))
+      refuse(
+        'InvalidArgument',
+        "a tier's name is a capital letter and up to 62 more capitals, digits, _ and -",
+      );
+    if (!/^[A-Za-z0-9][\w.-]{0,254}$/.test(bucket))
+      refuse('InvalidArgument', "the bucket's name is not valid");
+    const createdMs = Math.floor(context.clock());
+    const tier = { name, remote, bucket, prefix: folderOf(asked.prefix), createdMs, isRecalled: false };
+    const usage = sumOfUsage([]);
+    await context.requireFormat();
+    return commit(context, async () => {
+      const classes = await this.classes();
+      if (classes.some((known) => known.name === name))
+        throw new TierRefusedError('TierExists', `there is a storage class ${name} already`);
+      if (classes.filter((known) => known.tier).length >= maxTiers)
+        refuse('InvalidArgument', `a store can have at most ${maxTiers} tiers`);
+      await this.#probe(tier);
+      return {
+        conditions: [{ table: 'state', key: TIER_KEYS.tier(name), exists: false }],
+        operations: [putTierRow(TIER_KEYS.tier(name), tier), putTierRow(TIER_KEYS.usage(name), usage)],
+        freesSpace: true,
+        result: { ...tier, ...usage },
+      };
+    });
+  }
+
+  async remove(name: string): Promise<void> {
+    await commit(this.#context, async () => {
+      const { unchanged } = await readTier(this.#context, name);
+      const { usage, conditions } = await settleUsage(this.#context, name);
+      const use = await this.#useOf(name, usage);
+      if (use !== undefined) throw new TierRefusedError('TierInUse', `tier ${name} ${use}`);
+      const keys = [TIER_KEYS.tier(name), TIER_KEYS.usage(name)];
+      const operations = keys.map((key): Operation => ({ type: 'delete', table: 'state', key }));
+      return { conditions: [unchanged, ...conditions], operations, freesSpace: true, result: undefined };
+    });
+  }
+
+  /** Begins or ends a recall. No transition to the tier completes after it has begun. */
+  async setRecalled(name: string, isRecalled: boolean): Promise<void> {
+    await updateTier(this.#context, name, { isRecalled, lastError: undefined });
+    this.#worker.wake();
+  }
+
+  /** Takes one step of the recalls and of the deletions at remotes. Resolves with false if another gateway does them. */
+  runNow(): Promise<boolean> {
+    return this.#worker.runNow();
+  }
+
+  async #useOf(name: string, { versions, remoteObjects }: TierUsage): Promise<string | undefined> {
+    const context = this.#context;
+    if (versions > 0) return `still holds content; bring it back with 's3d admin tier recall ${name}'`;
+    const request = { table: 'buckets', prefix: new Uint8Array(0), limit: 1000 } as const;
+    for await (const page of scanPages(context.state, request)) {
+      for (const row of page.items.map(({ value }) => decodeBucket(value))) {
+        const bucket = row.settingPlaces.has('lifecycle') ? await findBucket(context, row.name) : undefined;
+        if (bucket !== undefined && classesOf(context.lifecycleRules.of(bucket.row)).has(name))
+          return `is named by a lifecycle rule of bucket '${row.name}'`;
+      }
+    }
+    if (remoteObjects === 0) return undefined;
+    return 'still has old copies at its remote; they are deleted after [gc] delay (an hour by default) and, if you make backups of the metadata, after the next one';
+  }
+
+  /** Finds missing rights before any content depends on them. */
+  async #probe(tier: TierRow): Promise<void> {
+    const bucket = await this.#context.remotes.bucket(tier, { isUrgent: true });
+    const bytes = this.#context.randomBytes(16);
+    const object = {
+      key: `${tier.prefix}s3d-probe-${Buffer.from(bytes).toString('hex')}`,
+      sizeBytes: bytes.length,
+    };
+    const { versionId } = await putTierObject(bucket, { ...object, body: Readable.from([bytes]) });
+    try {
+      const { body } = await bucket.get({ key: object.key, versionId, range: { offset: 1, lengthBytes: 8 } });
+      if (!(await buffer(body)).equals(bytes.subarray(1, 9)))
+        refuse('InvalidArgument', `remote '${tier.remote}' returned other bytes than it was given`);
+    } finally {
+      await deleteTierObject(bucket, object);
+    }
+  }
+}
+
+/** Returns the tiers that keep a remote from being removed. */
+export async function tiersOfRemote(state: GlobalState, remote: string): Promise<string[]> {
+  return (await readTiers(state))
+    .filter((tier) => tier.remote === remote)
+    .map(({ name }) => `the tier ${name}`);
+}
+
+export async function updateTier(
+  context: EngineContext,
+  name: string,
+  change: Partial<Pick<TierRow, 'isRecalled' | 'lastError'>>,
+): Promise<void> {
+  await commit(context, async () => {
+    const { tier, unchanged } = await readTier(context, name);
+    const operations = [putTierRow(TIER_KEYS.tier(name), { ...tier, ...change })];
+    return { conditions: [unchanged], operations, freesSpace: true, result: undefined };
+  });
+}
+
+async function readTier(
+  context: EngineContext,
+  name: string,
+): Promise<{ readonly tier: TierRow; readonly unchanged: Condition }> {
+  const key = TIER_KEYS.tier(name);
+  const equals = name.length > 63 ? undefined : await context.state.get('state', key);
+  if (equals === undefined) throw new TierRefusedError('NoSuchTier', `there is no tier '${name}'`);
+  return { tier: decodeTier(equals), unchanged: { table: 'state', key, equals } };
+}
+
+/** Returns the prefix with a slash at its end. Refuses what proxies and stores on file systems would rewrite. */
+function folderOf(prefix: string): string {
+  if (prefix === '') return prefix;
+  const path = prefix.replace(/\/$/, '');
+  const isOdd =
+    /[\p{Cc}\p{Cs}]/u.test(path) || path.split('/').some((name) => ['', '.', '..'].includes(name));
+  if (isOdd || Buffer.byteLength(path) > maxPrefixBytes)
+    refuse(
+      'InvalidArgument',
+      `the prefix must be a path such as site-a/cold, of at most ${maxPrefixBytes} bytes`,
+    );
+  return `${path}/`;
+}

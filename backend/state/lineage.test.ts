@@ -1,0 +1,121 @@
+import { randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
+import { MemoryState } from '../testing/memory_state.ts';
+import { auditHaltedKey, Lineage, type MarkedStore } from './lineage.ts';
+
+const quiet = { info: () => undefined, error: () => undefined };
+
+/** Store that can answer slowly and apply changes late or never. */
+class TestStore implements MarkedStore {
+  readonly id: number;
+  readonly name: string;
+  readonly #disturb: () => Promise<void>;
+  current: LineageMark | undefined;
+  content = 0;
+
+  constructor(id: number, disturb: () => Promise<void> = () => Promise.resolve()) {
+    this.id = id;
+    this.name = `store ${id}`;
+    this.#disturb = disturb;
+  }
+
+  async mark(change?: MarkChange): Promise<LineageMark | undefined> {
+    await this.#disturb();
+    if (change !== undefined && isDeepStrictEqual(this.current, change.from)) this.current = change.to;
+    const answer = this.current;
+    await this.#disturb();
+    return answer;
+  }
+
+  async isEmpty(): Promise<boolean> {
+    return this.content === 0;
+  }
+}
+
+let state: MemoryState;
+let nowMs: number;
+
+beforeEach(() => {
+  state = new MemoryState();
+  nowMs = 1_700_000_000_000;
+});
+
+function open(): Lineage {
+  return new Lineage({ state, clock: { nowMs: () => nowMs }, randomBytes, logger: quiet });
+}
+
+function keepRows(): () => void {
+  const rows = new Map(state.rows);
+  return () => {
+    state.rows.clear();
+    for (const [key, value] of rows) state.rows.set(key, value);
+  };
+}
+
+describe('Lineage', () => {
+  it('raises marks only when told to, and notices each raise that the metadata lost', async () => {
+    const store = new TestStore(1);
+    const lineage = open();
+    expect(await lineage.compare([store])).toEqual(new Map([[1, 'known']]));
+    const first = store.current;
+    await lineage.compare([store]);
+    expect(store.current).toEqual(first);
+    const putBack = keepRows();
+    // Points never decrease, even if the clock is set back.
+    nowMs -= 60_000;
+    await lineage.compare([store], { raise: true });
+    expect(store.current?.point).toBeGreaterThan(first?.point ?? 0n);
+    expect(await lineage.confirms(store)).toBe(true);
+    putBack();
+    expect(await lineage.confirms(store)).toBe(false);
+    expect(await open().compare([store], { raise: true })).toBeUndefined();
+    expect(await state.exists('state', auditHaltedKey)).toBe(true);
+  });
+
+  it('takes an older copy of a store as one without a mark', async () => {
+    const store = new TestStore(1);
+    store.content = 1;
+    const lineage = open();
+    await lineage.compare([store], { admit: new Set([1]) });
+    const older = store.current;
+    for (let i = 0; i < 3; i += 1) await lineage.compare([store], { raise: true });
+    store.current = older;
+    expect(await lineage.compare([store], { raise: true })).toEqual(new Map([[1, 'unmarked']]));
+    expect(await lineage.confirms(store)).toBe(false);
+    expect(await lineage.compare([store], { admit: new Set([1]) })).toEqual(new Map([[1, 'known']]));
+  });
+
+  it('resumes only what was halted', async () => {
+    const store = new TestStore(1);
+    const lineage = open();
+    await lineage.compare([store]);
+    const before = new Map(state.rows);
+    await lineage.resume([store]);
+    expect(state.rows).toEqual(before);
+  });
+
+  it('never takes its own marks for those of others, whoever works at the same time', async () => {
+    for (let round = 0; round < 60; round += 1) {
+      state = new MemoryState();
+      const disturb = async (): Promise<void> => {
+        const [choice = 0] = randomBytes(1);
+        for (let i = 0; i < choice % 7; i += 1) await new Promise(setImmediate);
+        if (choice > 230) throw new Error('the answer is lost');
+      };
+      const stores = [1, 2].map((id) => new TestStore(id, disturb));
+      const work = async (lineage: Lineage): Promise<void> => {
+        for (let i = 0; i < 12; i += 1) {
+          // Losing every race is not a failure of the test.
+          await lineage.compare(stores, { raise: true }).catch((error: unknown) => {
+            expect(String(error)).toContain('changed by others');
+          });
+        }
+      };
+      await Promise.all([work(open()), work(open()), work(open())]);
+      const halted = await state.get('state', auditHaltedKey);
+      expect(Buffer.from(halted ?? []).toString()).toBe('');
+    }
+  });
+});

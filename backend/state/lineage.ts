@@ -1,0 +1,337 @@
+import type { Logger } from '../../base/logger.ts';
+import { decode, encode } from 'cborg';
+import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
+import { essential, type Condition, type Operation } from '../../s3db/database.ts';
+import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
+import { auditApprovedKey } from './audit_report.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { GlobalState } from './global_state.ts';
+import { isAbsenceCertain } from './state_rows.ts';
+
+/** Key of the lineage row in table `state`. LINEAGE.md explains lineages and describes the row. */
+const lineageKey: Uint8Array = Buffer.from('cluster:lineage');
+/**
+ * Key of the row in table `state` that stops all deletion of stored content, because content that the metadata doesn't
+ * reference may still be needed. Its value is a text for operators. A restore writes it too; `s3d admin audit resume`
+ * removes it.
+ */
+export const auditHaltedKey: Uint8Array = Buffer.from('cluster:audit:halted');
+/** Key of the last audit's report in table `state`. */
+export const auditReportKey: Uint8Array = Buffer.from('audit-report');
+
+/**
+ * Store of content, with a mark of the metadata that describes this content. It is a shard node, or the content
+ * directory of the filesystem backend.
+ */
+export interface MarkedStore {
+  readonly id: number;
+  /** Name for messages, such as `node 3`. */
+  readonly name: string;
+  /**
+   * Returns the lineage mark, or undefined if there is none. With `change`, first replaces the mark by `change.to` if
+   * it equals `change.from`.
+   */
+  mark(change?: MarkChange): Promise<LineageMark | undefined>;
+  isEmpty(): Promise<boolean>;
+}
+
+/**
+ * Relation of a store to the metadata. `known`: this metadata gave the store its mark. `unmarked`: the store has
+ * content but no mark, because an older version of s3d wrote it, or an outdated mark, because it was restored from an
+ * older copy. `unsure`: the mark can't be read or written now.
+ */
+export type Standing = 'known' | 'unmarked' | 'unsure';
+
+interface LineageOptions {
+  readonly state: GlobalState;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly randomBytes: (count: number) => Uint8Array;
+  readonly logger: Pick<Logger, 'info' | 'error'>;
+}
+
+interface LineageRow {
+  readonly lineage: string;
+  /** Older lineages that this one replaces by an operator's decision. */
+  readonly former: readonly string[];
+  /**
+   * By store ID: the points (increasing numbers) that the mark of the store may contain, the current one and the next
+   * one.
+   */
+  readonly points: ReadonlyMap<number, readonly bigint[]>;
+}
+
+interface FoundRow {
+  readonly row: LineageRow;
+  /** Stored value of the row; undefined if the row does not exist yet. */
+  readonly bytes: Uint8Array | undefined;
+}
+
+interface Look {
+  readonly store: MarkedStore;
+  readonly mark: LineageMark | undefined;
+  readonly isEmpty: boolean;
+}
+
+const version = 1;
+const maxAttempts = 8;
+const maxFormer = 64;
+const randomPointBits = 22n;
+
+/**
+ * Checks that the metadata is the one under which the stored content was written, before anything is deleted. The
+ * metadata has a lineage (a random ID) and gives each store a mark: the lineage and a point, an increasing number. The
+ * mark is written first to the metadata and then, durably, to the store. If the metadata doesn't know a store's mark,
+ * the metadata is new, an older copy, or belongs to another cluster. Content that it doesn't reference may still be
+ * needed, so the row `auditHaltedKey` is written, which stops all deletion.
+ */
+export class Lineage {
+  readonly #options: LineageOptions;
+  /** Stores whose mark could not be read the last time. The log reports this only once. */
+  readonly #unreadable = new Set<number>();
+
+  constructor(options: LineageOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Compares the stores' marks with the metadata. Empty stores and those whose IDs are in `admit` get a mark. With
+   * `raise`, known stores get a new one. Resolves with the standing of each store by its ID, or with undefined if
+   * deletion is halted, which this comparison may have caused.
+   */
+  async compare(
+    stores: readonly MarkedStore[],
+    options: { readonly raise?: boolean; readonly admit?: ReadonlySet<number> } = {},
+  ): Promise<ReadonlyMap<number, Standing> | undefined> {
+    const { state } = this.#options;
+    for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
+      if (await state.exists('state', auditHaltedKey)) return undefined;
+      const found = await this.#read();
+      const standings = new Map<number, Standing>(stores.map(({ id }) => [id, 'unsure']));
+      const looks = await this.#readMarks(stores);
+      const strangers = looks.filter((look) => relationOf(found.row, look) === 'stranger');
+      if (strangers.length > 0) {
+        if (await this.#halt(found, strangers)) return undefined;
+        continue;
+      }
+      const marked = looks.filter(
+        (look) =>
+          look.isEmpty ||
+          relationOf(found.row, look) === 'known' ||
+          options.admit?.has(look.store.id) === true,
+      );
+      for (const { store } of looks) standings.set(store.id, 'unmarked');
+      const next = this.#nextRow(found.row, marked, options.raise === true);
+      if (next !== found.row && !(await this.#write(found, next))) continue;
+      await Promise.all(
+        marked.map(async (look) => standings.set(look.store.id, await this.#send(next, look))),
+      );
+      return standings;
+    }
+    throw new UnavailableError('the lineage row is being changed by others; the next run tries again');
+  }
+
+  /**
+   * Returns whether the metadata is intact, still knows the store's mark, and deletion isn't halted. Call it after looking
+   * up content in the metadata and before deleting it, to detect metadata that was replaced in between.
+   */
+  async confirms(store: MarkedStore): Promise<boolean> {
+    if (!(await isAbsenceCertain(this.#options.state))) return false;
+    for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
+      if (await this.#options.state.exists('state', auditHaltedKey)) return false;
+      const { row, bytes } = await this.#read();
+      if (bytes === undefined) return false;
+      const relation = relationOf(row, { store, mark: await store.mark() });
+      // The store may have got a new mark since the row was read: read the row again.
+      if (relation !== 'stranger') return relation === 'known';
+    }
+    return false;
+  }
+
+  /**
+   * Allows deletion again, because an operator has decided to continue with this metadata. Starts a new lineage that
+   * accepts the stores of the current one and those in `stores`, whatever their marks are. Does nothing if deletion
+   * isn't halted.
+   */
+  async resume(stores: readonly MarkedStore[]): Promise<void> {
+    const { state, randomBytes } = this.#options;
+    for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
+      if (!(await state.exists('state', auditHaltedKey))) return;
+      const found = await this.#read();
+      const looks = await this.#readMarks(stores);
+      const taken = looks.flatMap(({ mark }) => (mark === undefined ? [] : [mark.lineage]));
+      const former = [...new Set([...found.row.former, found.row.lineage, ...taken])].slice(-maxFormer);
+      const next = { lineage: hexOf(randomBytes(16)), former, points: new Map() };
+      // Delete the report, so that the next audit starts at once, and the approval, which was given for the old
+      // findings.
+      const more = [auditHaltedKey, auditReportKey, auditApprovedKey].map((key): Operation => ({
+        type: 'delete',
+        table: 'state',
+        key,
+      }));
+      if (await this.#write(found, next, more)) return;
+    }
+    throw new UnavailableError('the lineage row is being changed by others; try again');
+  }
+
+  /** Returns a text that changes with each `resume`. What was found before that may be true only of other metadata. */
+  async lastDecision(): Promise<string> {
+    return (await this.#read()).row.former.at(-1) ?? '';
+  }
+
+  async #read(): Promise<FoundRow> {
+    const bytes = await this.#options.state.get('state', lineageKey);
+    if (bytes !== undefined) return { row: decodeRow(bytes), bytes };
+    const row = { lineage: hexOf(this.#options.randomBytes(16)), former: [], points: new Map() };
+    return { row, bytes };
+  }
+
+  /** Reads the marks of all stores. Leaves out stores that don't answer. */
+  async #readMarks(stores: readonly MarkedStore[]): Promise<Look[]> {
+    const looks = await Promise.all(
+      stores.map(async (store) => {
+        try {
+          const mark = await store.mark();
+          const look = { store, mark, isEmpty: mark === undefined && (await store.isEmpty()) };
+          this.#unreadable.delete(store.id);
+          return [look];
+        } catch (error) {
+          if (!this.#unreadable.has(store.id)) {
+            this.#options.logger.info(
+              { err: error, store: store.name },
+              'cannot read the lineage mark, for example because the node runs an older version; nothing is deleted there until it can be read',
+            );
+          }
+          this.#unreadable.add(store.id);
+          return [];
+        }
+      }),
+    );
+    return looks.flat();
+  }
+
+  /** Returns the lineage row with new points for the stores that need one. Returns the same row if none does. */
+  #nextRow(row: LineageRow, looks: readonly Look[], raise: boolean): LineageRow {
+    const points = new Map(row.points);
+    const fresh = this.#mintPoint(row);
+    let changed = false;
+    for (const { store, mark } of looks) {
+      const point = mark?.lineage === row.lineage ? mark.point : undefined;
+      const pending = row.points.get(store.id)?.at(-1);
+      // A point that has not reached the store is sent again, so a store never has more than two possible points.
+      if (pending !== undefined && (point === undefined || point < pending)) continue;
+      if (point !== undefined && !raise) continue;
+      points.set(store.id, point === undefined ? [fresh] : [point, fresh]);
+      changed = true;
+    }
+    return changed ? { ...row, points } : row;
+  }
+
+  async #send(row: LineageRow, { store, mark }: Look): Promise<Standing> {
+    const point = row.points.get(store.id)?.at(-1);
+    if (point === undefined) return 'unsure';
+    if (mark?.lineage === row.lineage && mark.point === point) return 'known';
+    try {
+      const now = await store.mark({ from: mark, to: { lineage: row.lineage, point } });
+      return now?.lineage === row.lineage && now.point >= point ? 'known' : 'unsure';
+    } catch (error) {
+      this.#options.logger.info(
+        { err: error, store: store.name },
+        'cannot write the lineage mark; nothing is deleted there for now',
+      );
+      return 'unsure';
+    }
+  }
+
+  /**
+   * Halts deletion, because stores have marks that the metadata doesn't know. Resolves with false, without halting, if
+   * the lineage row has changed since it was read, because it may contain these marks now.
+   */
+  async #halt(found: FoundRow, strangers: readonly Look[]): Promise<boolean> {
+    const reason = strangers.map((look) => describe(found.row, look)).join('; ');
+    const value = Buffer.from(reason);
+    const put: Operation = { type: 'put', table: 'state', key: auditHaltedKey, value };
+    if (!(await this.#write(found, found.row, [put]))) return false;
+    this.#options.logger.error(
+      { reason },
+      "the metadata does not match the stores (it is new, outdated or from another cluster): nothing is deleted until the missing metadata is restored or an operator runs 's3d admin audit resume'",
+    );
+    return true;
+  }
+
+  async #write(found: FoundRow, row: LineageRow, more: readonly Operation[] = []): Promise<boolean> {
+    const place = { table: 'state', key: lineageKey };
+    const condition: Condition =
+      found.bytes === undefined ? { ...place, exists: false } : { ...place, equals: found.bytes };
+    try {
+      await this.#options.state.batch({
+        conditions: [essential, condition],
+        operations: [{ type: 'put', ...place, value: encodeRow(row) }, ...more],
+      });
+      return true;
+    } catch (error) {
+      if (error instanceof ConditionFailedError) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Returns a new point for a mark: milliseconds since 1970, then 22 random bits, as in epoch numbers. It is higher
+   * than every point in the row.
+   */
+  #mintPoint(row: LineageRow): bigint {
+    const bits = BigInt(Buffer.from(this.#options.randomBytes(3)).readUIntBE(0, 3)) >> 2n;
+    const point = (BigInt(this.#options.clock.nowMs()) << randomPointBits) | bits;
+    let last = 0n;
+    for (const points of row.points.values()) for (const one of points) if (one > last) last = one;
+    return point > last ? point : last + 1n + bits;
+  }
+}
+
+/**
+ * Compares a store's mark with the metadata. `known`: this metadata gave the mark. `unmarked`: there is no mark, or it
+ * is older than those in the row because the store was restored from an older copy. `stranger`: other metadata gave it.
+ */
+function relationOf(
+  row: LineageRow,
+  { store, mark }: Pick<Look, 'store' | 'mark'>,
+): 'known' | 'unmarked' | 'stranger' {
+  if (mark === undefined) return 'unmarked';
+  if (mark.lineage !== row.lineage) return row.former.includes(mark.lineage) ? 'known' : 'stranger';
+  const points = row.points.get(store.id) ?? [];
+  if (points.includes(mark.point)) return 'known';
+  const [first] = points;
+  return first !== undefined && mark.point < first ? 'unmarked' : 'stranger';
+}
+
+function describe(row: LineageRow, { store, mark }: Look): string {
+  if (mark?.lineage !== row.lineage) return `${store.name} served other metadata than this`;
+  const time = new Date(Number(mark.point >> randomPointBits)).toISOString();
+  return `${store.name} served newer metadata than this, up to ${time}`;
+}
+
+function encodeRow(row: LineageRow): Uint8Array {
+  const points = [...row.points].map(([id, some]) => [id, ...some]);
+  return encode([version, row.lineage, row.former, points]);
+}
+
+/** @throws Error when the bytes are not a lineage row that this version can read */
+function decodeRow(value: Uint8Array): LineageRow {
+  const fields: unknown = decode(value);
+  if (!Array.isArray(fields) || fields[0] !== version) {
+    throw new Error('the lineage row has an unknown version');
+  }
+  const [, lineage, former, stores] = fields as readonly unknown[];
+  if (typeof lineage !== 'string' || !Array.isArray(former) || !Array.isArray(stores)) {
+    throw new Error('the lineage row is damaged');
+  }
+  const points = stores.map((entry: unknown): [number, bigint[]] => {
+    const [id, ...some] = Array.isArray(entry) ? (entry as readonly (number | bigint)[]) : [];
+    if (typeof id !== 'number') throw new Error('the lineage row is damaged');
+    return [id, some.map(BigInt)];
+  });
+  return { lineage, former: former.map(String), points: new Map(points) };
+}
+
+function hexOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('hex');
+}

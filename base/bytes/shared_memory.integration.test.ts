@@ -1,0 +1,93 @@
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
+import { describe, expect, it } from 'vitest';
+import { BufferPool, bufferPool } from './buffer_pool.ts';
+import { poisonByte, SharedMemory } from './shared_memory.ts';
+import { collectGarbage } from '../../tests/contract/backend/collect_garbage.ts';
+
+const mib = 1024 * 1024;
+
+/** Returns two pools over a new memory, as two threads have them, and all bytes of that memory. */
+function twoPools(): { one: BufferPool; other: BufferPool; all: Buffer } {
+  const { handle } = SharedMemory.create({ poisons: true })!;
+  return {
+    one: new BufferPool(handle),
+    other: new BufferPool(handle),
+    all: Buffer.from(handle.memory.buffer),
+  };
+}
+
+describe.runIf(bufferPool.sharedMemory !== undefined)('shared memory (needs node:ffi)', () => {
+  it('keeps a slab until its last user returns it, then poisons it, and later gives up its pages', async () => {
+    const { one, other, all } = twoPools();
+    const buffer = one.take(mib).fill(1).fill(2, 100, 103);
+    const neighbour = one.take(mib).fill(3);
+    const shared = one.share(buffer.subarray(100, 104))!;
+    one.give(buffer.buffer);
+    one.give(buffer.buffer);
+    expect([buffer.length, one.share(buffer)]).toEqual([0, undefined]);
+    const chunk = other.adopt(shared);
+    expect([...new Uint8Array(chunk.buffer)]).toEqual([2, 2, 2, 1]);
+    other.sent(chunk);
+    expect([chunk.length, all[0], all[mib - 1]]).toEqual([0, poisonByte, poisonByte]);
+    await expect.poll(() => all[mib - 1]).toBe(0);
+    expect(neighbour.equals(Buffer.alloc(mib, 3))).toBe(true);
+    expect(other.offsetOf(other.take(mib))).toBe(0);
+  });
+
+  it('frees what nobody returned, but not while a part of it is in use', async () => {
+    const { one, all } = twoPools();
+    const part = one.take(mib).fill(1).subarray(5, 6);
+    one.take(mib).fill(2);
+    await expect
+      .poll(() => {
+        collectGarbage();
+        return all[mib];
+      })
+      .not.toBe(2);
+    expect([part[0], one.offsetOf(part)]).toEqual([1, 5]);
+  });
+
+  it('hands out private memory beyond the limit', () => {
+    const { one, other } = twoPools();
+    one.setLimit(2 * mib);
+    const buffers = [1, 2, 3].map(() => other.take(mib));
+    expect(buffers.map((buffer) => other.offsetOf(buffer))).toEqual([0, mib, undefined]);
+  });
+
+  it('hands out private memory while readers keep too much', () => {
+    const { one, other } = twoPools();
+    const kept = one.lend(one.take(64 * mib));
+    const chunk = one.adopt(other.share(other.take(mib).fill(7))!);
+    expect([one.offsetOf(one.take(mib)), one.offsetOf(chunk), chunk.at(-1)]).toEqual([
+      undefined,
+      undefined,
+      7,
+    ]);
+    one.sent(kept);
+    expect(one.offsetOf(one.take(mib))).toBe(0);
+  });
+
+  it('is inherited by threads, and never gives two of them the same bytes', async () => {
+    const program = `
+      const { workerData: { path, greeting } } = require('node:worker_threads');
+      const { bufferPool } = require(path);
+      const [id] = bufferPool.adopt(greeting);
+      const expected = Buffer.alloc(200_000, id);
+      const held = [];
+      for (let i = 0; i < 10_000; i++) {
+        held.push(bufferPool.takeShared(1 + ((i * 7919) % expected.length)).fill(id));
+        if (held.length < 4) continue;
+        const oldest = held.shift();
+        if (!oldest.equals(expected.subarray(0, oldest.length))) throw new Error('overwritten');
+        bufferPool.give(oldest.buffer);
+      }
+      process.exitCode = id;`;
+    const path = `${import.meta.dirname}/buffer_pool.ts`;
+    const exits = [2, 3, 4].map((id) => {
+      const greeting = bufferPool.share(bufferPool.take(mib).fill(id));
+      return once(new Worker(program, { eval: true, workerData: { path, greeting } }), 'exit');
+    });
+    expect(await Promise.all(exits)).toEqual([[2], [3], [4]]);
+  });
+});

@@ -1,4 +1,0 @@
-/** Runs before every test file, so that tests use the same kind of memory as the program. */
-import { bufferPool } from '../../base/buffer_pool.ts';
-
-bufferPool.useSharedMemory();
