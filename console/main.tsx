@@ -8,10 +8,10 @@ import { keepFocus } from './ui/focus.ts';
 import { currentTheme, setTheme } from './ui/theme.ts';
 
 function showLogin(messages: { readonly error?: string; readonly notice?: string | undefined } = {}): void {
-  render(<Login {...messages} onSession={showRooms} />, document.body);
+  render(<Login {...messages} onSession={showSections} />, document.body);
 }
 
-function showRooms(session: Session): void {
+function showSections(session: Session): void {
   session.ended.addEventListener('abort', () => showLogin({ notice: session.farewell }));
   render(<Shell session={session} />, document.body);
 }
@@ -30,7 +30,7 @@ try {
     ? finishProviderLogin()
     : Session.restore());
   if (session === undefined) showLogin();
-  else showRooms(session);
+  else showSections(session);
 } catch (error) {
   showLogin({ error: messageOf(error) });
 }

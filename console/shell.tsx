@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Session } from './api/session.ts';
 import { AttentionMark } from './cluster/attention.tsx';
-import { rooms } from './rooms.tsx';
+import { sections } from './sections.tsx';
 import { focusContent } from './ui/focus.ts';
 import { useAction } from './ui/hooks.ts';
 import { Icon, IconButton } from './ui/icon.tsx';
@@ -11,16 +11,16 @@ import { hrefOf, useRoute } from './ui/route.ts';
 import { UploadPanel } from './uploads/panel.tsx';
 import { UploadQueue } from './uploads/queue.ts';
 
-/** Lays out the navigation, the current room and the uploads. */
+/** Lays out the navigation, the current section and the uploads. */
 export function Shell({ session }: { readonly session: Session }): VNode {
   const { person } = session;
   const [queue] = useState(() => new UploadQueue(session));
   const route = useRoute();
   const leaving = useAction();
-  const allowed = rooms.filter(
+  const allowed = sections.filter(
     ({ needsAdmin, isAlsoFor }) => person.admin || needsAdmin !== true || isAlsoFor?.(person),
   );
-  const room = allowed.find(({ id }) => id === route.room) ?? rooms[0];
+  const section = allowed.find(({ id }) => id === route.section) ?? sections[0];
   useLayoutEffect(() => queue.start(), []);
   return (
     <div class="shell">
@@ -31,9 +31,9 @@ export function Shell({ session }: { readonly session: Session }): VNode {
         <img src="/console/icon.svg" alt="" />
         s3d
       </div>
-      <nav class="rooms" aria-label="Main">
+      <nav class="main-sections" aria-label="Main">
         {allowed.map(({ id, title, icon }) => (
-          <a href={hrefOf(id)} aria-current={id === room.id}>
+          <a href={hrefOf(id)} aria-current={id === section.id}>
             <Icon name={icon} />
             {title}
             {id === 'cluster' && <AttentionMark session={session} />}
@@ -52,7 +52,7 @@ export function Shell({ session }: { readonly session: Session }): VNode {
       <div class="content">
         <main tabIndex={-1}>
           <Alert message={leaving.error} />
-          <room.View session={session} queue={queue} route={{ ...route, room: room.id }} />
+          <section.View session={session} queue={queue} route={{ ...route, section: section.id }} />
         </main>
         <UploadPanel queue={queue} />
       </div>

@@ -8,7 +8,7 @@ import { hrefOf, type Route } from '../ui/route.ts';
 /** Changes parameters of the address. An empty one is removed. */
 export function setParameters(route: Route, changes: Readonly<Record<string, string>>): void {
   const all = Object.entries({ ...Object.fromEntries(route.parameters), ...changes });
-  const path = route.page === '' ? route.room : `${route.room}/${route.page}`;
+  const path = route.page === '' ? route.section : `${route.section}/${route.page}`;
   location.replace(hrefOf(path, Object.fromEntries(all.filter(([, value]) => value !== ''))));
 }
 

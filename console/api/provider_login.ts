@@ -17,7 +17,7 @@ export async function beginProviderLogin(provider: string): Promise<void> {
   location.assign(url);
 }
 
-/** Begins the session with the provider's answer in the address, and returns to the room that was asked for. */
+/** Begins the session with the provider's answer in the address, and returns to the section that was asked for. */
 export async function finishProviderLogin(): Promise<Session> {
   const { flow, hash = '' } = JSON.parse(sessionStorage.getItem(storageKey) ?? '{}') as Record<
     string,

@@ -1,4 +1,4 @@
-/** Parts of the cards on the pages of this room. */
+/** Parts of the cards on the pages of this section. */
 import type { ComponentChildren, VNode } from 'preact';
 import type { Session } from '../api/session.ts';
 import { useLoaded } from '../ui/hooks.ts';

@@ -1,4 +1,4 @@
-/** The dialog through which every change in this room goes. */
+/** The dialog through which every change in this section goes. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { messageOf } from '../api/http.ts';

@@ -12,13 +12,13 @@ export interface PageProps {
 export type View = (props: PageProps) => VNode | null;
 
 export interface Page {
-  /** Part of the address after the room. The first page of a room has the empty one. */
+  /** Part of the address after the section. The first page of a section has the empty one. */
   readonly id: string;
   readonly title: string;
   readonly View: View;
 }
 
-/** Links to the pages of a room. */
+/** Links to the pages of a section. */
 export function Tabs(props: {
   readonly label: string;
   readonly tabs: readonly { readonly title: string; readonly href: string; readonly isCurrent: boolean }[];
@@ -34,16 +34,16 @@ export function Tabs(props: {
   );
 }
 
-/** Shows the tabs of a room, and below them the page that the address names. */
+/** Shows the tabs of a section, and below them the page that the address names. */
 export function Pages({
   pages,
   ...props
 }: PageProps & { readonly pages: readonly [Page, ...Page[]] }): VNode {
-  const { room, page } = props.route;
+  const { section, page } = props.route;
   const current = pages.find(({ id }) => id === page) ?? pages[0];
   const tabs = pages.map(({ id, title }) => ({
     title,
-    href: hrefOf(id === '' ? room : `${room}/${id}`),
+    href: hrefOf(id === '' ? section : `${section}/${id}`),
     isCurrent: id === current.id,
   }));
   return (

@@ -1,14 +1,14 @@
 import { useLayoutEffect } from 'preact/hooks';
 import { useEvent } from './hooks.ts';
 
-/** The address `#/ROOM/PAGE?PARAMETERS`. It is in the fragment, so that reloads and bookmarks keep it. */
+/** The address `#/SECTION/PAGE?PARAMETERS`. It is in the fragment, so that reloads and bookmarks keep it. */
 export interface Route {
-  readonly room: string;
+  readonly section: string;
   readonly page: string;
   readonly parameters: URLSearchParams;
 }
 
-/** Returns the link to `ROOM` or `ROOM/PAGE`. */
+/** Returns the link to `SECTION` or `SECTION/PAGE`. */
 export function hrefOf(path: string, parameters: Readonly<Record<string, string>> = {}): string {
   const query = new URLSearchParams(parameters).toString();
   return `#/${path}${query === '' ? '' : '?'}${query}`;
@@ -17,8 +17,8 @@ export function hrefOf(path: string, parameters: Readonly<Record<string, string>
 export function useRoute(): Route {
   useEvent(window, 'hashchange');
   const [path = '', ...query] = location.hash.slice(2).split('?');
-  const [room = '', page = ''] = path.split('/');
-  return { room, page, parameters: new URLSearchParams(query.join('?')) };
+  const [section = '', page = ''] = path.split('/');
+  return { section, page, parameters: new URLSearchParams(query.join('?')) };
 }
 
 /** While `isOn`, a link to another page of the console calls `onLeave` and isn't followed. */

@@ -19,7 +19,7 @@ const labels: Readonly<Record<Upload['state'], string>> = {
   failed: 'Failed',
 };
 
-/** Shows the progress of all uploads below every room. */
+/** Shows the progress of all uploads below every section. */
 export function UploadPanel({ queue }: { readonly queue: UploadQueue }): VNode | null {
   useEvent(queue);
   const [isOpen, setOpen] = useState(true);

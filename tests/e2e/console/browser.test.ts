@@ -227,7 +227,7 @@ test('every room fits a phone, in the dark theme', async () => {
   await page.getByLabel('Theme').selectOption('Dark');
   await page.setViewportSize({ width: 375, height: 720 });
   await page.reload();
-  const rooms = {
+  const sections = {
     buckets: 'in eu-central-1',
     'buckets?bucket=projects&prefix=launch/': '4 items',
     cluster: 'Shard nodes',
@@ -236,7 +236,7 @@ test('every room fits a phone, in the dark theme', async () => {
     'keys/rights': 'do everything with buckets and objects',
     settings: 'Expires',
   };
-  for (const [at, [route, text]] of Object.entries(rooms).entries()) {
+  for (const [at, [route, text]] of Object.entries(sections).entries()) {
     await page.goto(`${fixture.url}#/${route}`);
     await page.getByText(text).waitFor();
     await screenshot(page, `phone-${at}`);

@@ -11,6 +11,6 @@ const pages: readonly [Page, ...Page[]] = [
   },
 ];
 
-export function KeysRoom(props: PageProps): VNode {
+export function KeysSection(props: PageProps): VNode {
   return <Pages {...props} pages={pages} />;
 }

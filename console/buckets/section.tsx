@@ -9,7 +9,7 @@ const BucketSettings = lazy(() =>
 );
 
 /** Shows the list of buckets, or the bucket that the address names. */
-export function BucketsRoom(props: PageProps): VNode {
+export function BucketsSection(props: PageProps): VNode {
   const { page, parameters } = props.route;
   const bucket = parameters.get('bucket') ?? '';
   if (bucket === '') return <Buckets {...props} />;

@@ -12,6 +12,6 @@ const pages: readonly [Page, ...Page[]] = [
   { id: 'logs', title: 'Logs', View: lazy(() => import('./logs.tsx').then(({ Logs }) => Logs)) },
 ];
 
-export function ActivityRoom(props: PageProps): VNode {
+export function ActivitySection(props: PageProps): VNode {
   return <Pages {...props} pages={pages} />;
 }

@@ -3,11 +3,11 @@ import type { IconName } from './ui/icon.tsx';
 import { lazy } from './ui/lazy.tsx';
 import type { View } from './ui/pages.tsx';
 
-interface Room {
+interface Section {
   readonly id: string;
   readonly title: string;
   readonly icon: IconName;
-  /** Hides the room from other people. The gateway checks the rights in any case. */
+  /** Hides the section from other people. The gateway checks the rights in any case. */
   readonly needsAdmin?: true;
   /** Shows it to some of them nevertheless. */
   readonly isAlsoFor?: (person: Person) => boolean;
@@ -15,12 +15,12 @@ interface Room {
 }
 
 /** The entries of the navigation, in its order. The first is the default. */
-export const rooms: readonly [Room, ...Room[]] = [
+export const sections: readonly [Section, ...Section[]] = [
   {
     id: 'buckets',
     title: 'Buckets',
     icon: 'bucket',
-    View: lazy(() => import('./buckets/room.tsx').then(({ BucketsRoom }) => BucketsRoom)),
+    View: lazy(() => import('./buckets/section.tsx').then(({ BucketsSection }) => BucketsSection)),
   },
   {
     id: 'people',
@@ -28,34 +28,34 @@ export const rooms: readonly [Room, ...Room[]] = [
     icon: 'people',
     needsAdmin: true,
     isAlsoFor: (person) => person.may_list_identities === true,
-    View: lazy(() => import('./people/room.tsx').then(({ PeopleRoom }) => PeopleRoom)),
+    View: lazy(() => import('./people/section.tsx').then(({ PeopleSection }) => PeopleSection)),
   },
   {
     id: 'cluster',
     title: 'Cluster',
     icon: 'disks',
     needsAdmin: true,
-    View: lazy(() => import('./cluster/room.tsx').then(({ ClusterRoom }) => ClusterRoom)),
+    View: lazy(() => import('./cluster/section.tsx').then(({ ClusterSection }) => ClusterSection)),
   },
   {
     id: 'remotes',
     title: 'Remotes',
     icon: 'globe',
     needsAdmin: true,
-    View: lazy(() => import('./remotes/room.tsx').then(({ RemotesRoom }) => RemotesRoom)),
+    View: lazy(() => import('./remotes/section.tsx').then(({ RemotesSection }) => RemotesSection)),
   },
   {
     id: 'activity',
     title: 'Activity',
     icon: 'activity',
     needsAdmin: true,
-    View: lazy(() => import('./activity/room.tsx').then(({ ActivityRoom }) => ActivityRoom)),
+    View: lazy(() => import('./activity/section.tsx').then(({ ActivitySection }) => ActivitySection)),
   },
   {
     id: 'keys',
     title: 'My keys',
     icon: 'key',
-    View: lazy(() => import('./keys/room.tsx').then(({ KeysRoom }) => KeysRoom)),
+    View: lazy(() => import('./keys/section.tsx').then(({ KeysSection }) => KeysSection)),
   },
   {
     id: 'settings',

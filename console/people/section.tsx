@@ -24,7 +24,7 @@ const others: readonly Page[] = [
   { id: 'sign-in', title: 'Sign-in', View: lazy(() => import('./sign_in.tsx').then(({ SignIn }) => SignIn)) },
 ];
 
-export function PeopleRoom(props: PageProps): VNode {
+export function PeopleSection(props: PageProps): VNode {
   const allowed = others.filter(({ id }) => id !== 'keys' || props.session.person.admin);
   return <Pages {...props} pages={[users, ...allowed]} />;
 }

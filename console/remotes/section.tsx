@@ -17,6 +17,6 @@ const pages: readonly [Page, ...Page[]] = [
   { id: 'tiers', title: 'Tiers', View: lazy(() => import('./tiers.tsx').then(({ Tiers }) => Tiers)) },
 ];
 
-export function RemotesRoom(props: PageProps): VNode {
+export function RemotesSection(props: PageProps): VNode {
   return <Pages {...props} pages={pages} />;
 }

@@ -20,6 +20,6 @@ const pages: readonly [Page, ...Page[]] = [
   },
 ];
 
-export function ClusterRoom(props: PageProps): VNode {
+export function ClusterSection(props: PageProps): VNode {
   return <Pages {...props} pages={pages} />;
 }
