@@ -2,7 +2,8 @@ import { hash, randomBytes } from 'node:crypto';
 import { expect, it, vi } from 'vitest';
 
 import { currentKey, deletedKey } from '../engine/rows/row_keys.ts';
-import { encodeContent, encodeDeleted } from '../engine/rows/rows.ts';
+import { encodeContent } from '../engine/rows/content_row.ts';
+import { encodeDeleted } from '../engine/rows/deleted_row.ts';
 import { partitionCount, partitionOf } from '../jobs/partitions.ts';
 import { MemoryState } from '../testing/memory_state.ts';
 import { EngineContentIndex } from './content_index.ts';

@@ -4,7 +4,7 @@ import { essential, type Batch, type Condition, type Operation, type ScanPage } 
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { ContentId, Locator } from '../data_store.ts';
 import { ARN_PREFIX, deletedKey, deletedPrefix } from '../engine/rows/row_keys.ts';
-import { decodeContent, encodeContent } from '../engine/rows/rows.ts';
+import { decodeContent, encodeContent } from '../engine/rows/content_row.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { beforePartition, partitionOf } from '../jobs/partitions.ts';
 

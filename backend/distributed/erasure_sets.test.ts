@@ -5,7 +5,7 @@ import { Pace } from '../../base/async/pace.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import { encodeContent } from '../engine/rows/rows.ts';
+import { encodeContent } from '../engine/rows/content_row.ts';
 import { EngineContentIndex } from './content_index.ts';
 import { decodeLocator } from './locator.ts';
 import {

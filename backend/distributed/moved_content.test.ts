@@ -9,7 +9,8 @@ import { alice, anyone, bytesOf, patternOf, put, region } from '../../tests/cont
 import { steadyClock } from '../../base/testing/steady_clock.ts';
 import { openEngine, type Engine } from '../engine/engine.ts';
 import { currentKey } from '../engine/rows/row_keys.ts';
-import { decodeContent, decodeVersion, encodeContent } from '../engine/rows/rows.ts';
+import { decodeContent, encodeContent } from '../engine/rows/content_row.ts';
+import { decodeVersion } from '../engine/rows/version_row.ts';
 import { LocalState } from '../filesystem/local_state.ts';
 import { DistributedDataStore } from './data_store.ts';
 import { decodeLocator, encodeLocator } from './locator.ts';

@@ -3,7 +3,7 @@ import type { Bucket, BucketSetting } from '../backend.ts';
 import type { Operation } from '../../s3db/database.ts';
 import type { EngineContext } from './context.ts';
 import { settingKey } from './rows/row_keys.ts';
-import type { BucketRow, SettingPlace } from './rows/rows.ts';
+import type { BucketRow, SettingPlace } from './rows/bucket_row.ts';
 
 /**
  * Maximum length of a setting's text in the bucket's row. Longer texts get a row of their own. The bucket's row must

@@ -8,7 +8,7 @@ import { BackendError } from '../errors.ts';
 import { QuotaObserver } from '../quotas/quota_observer.ts';
 import { readUsage } from '../state/read_usage.ts';
 import { bucketKey } from './rows/row_keys.ts';
-import { decodeBucket } from './rows/rows.ts';
+import { decodeBucket } from './rows/bucket_row.ts';
 import type { EngineOptions } from './engine.ts';
 import { rowName } from './pending_rows.ts';
 import { openFixture, type Fixture } from './testing/fixture.ts';

@@ -21,7 +21,7 @@ import { backupPrefix, recordBackup } from '../state/backup_rows.ts';
 import { ContentMissingError } from '../data_store.ts';
 import type { Engine } from './engine.ts';
 import { currentKey, deletedPrefix, STATE_KEYS } from './rows/row_keys.ts';
-import { decodeContent, encodeContent } from './rows/rows.ts';
+import { decodeContent, encodeContent } from './rows/content_row.ts';
 import { openFixture, type Fixture } from './testing/fixture.ts';
 
 const mebibyte = 1024 * 1024;

@@ -1,6 +1,6 @@
 import type { ScanPage, ScanRequest } from '../../s3db/database.ts';
 import type { Authorize, Bucket } from '../backend.ts';
-import type { BucketRow } from './rows/rows.ts';
+import type { BucketRow } from './rows/bucket_row.ts';
 
 /** The store that a bucket with the setting `migration` is moving in from. `backend/migration` implements it. */
 export interface MigrationSource {

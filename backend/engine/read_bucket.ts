@@ -6,7 +6,7 @@ import { loadSettings, type LoadedBucket } from './bucket_settings.ts';
 import { refuse, type EngineContext } from './context.ts';
 import type { Listing, MigrationSource } from './migration_source.ts';
 import { bucketKey } from './rows/row_keys.ts';
-import { decodeBucket } from './rows/rows.ts';
+import { decodeBucket } from './rows/bucket_row.ts';
 
 const maxReads = 4;
 

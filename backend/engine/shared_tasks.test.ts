@@ -11,7 +11,7 @@ import { encodeLifecycle } from '../lifecycle/rules.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
 import type { Engine, EngineOptions } from './engine.ts';
 import { deletedKey, deletedPrefix, STATE_KEYS } from './rows/row_keys.ts';
-import { decodeDeleted, encodeDeleted } from './rows/rows.ts';
+import { decodeDeleted, encodeDeleted } from './rows/deleted_row.ts';
 import { openFixture, type Fixture } from './testing/fixture.ts';
 import { countLifecyclePasses } from './garbage/backlogs.ts';
 

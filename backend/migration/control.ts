@@ -10,7 +10,7 @@ import { commit } from '../engine/commit.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { bucketUnchanged, findBucket, rowUnchanged, type ReadRow } from '../engine/read_bucket.ts';
 import { bucketKey, orderedPrefix } from '../engine/rows/row_keys.ts';
-import { encodeBucket, type BucketRow } from '../engine/rows/rows.ts';
+import { encodeBucket, type BucketRow } from '../engine/rows/bucket_row.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
 import { scanPages } from '../state/state_rows.ts';

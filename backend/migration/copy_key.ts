@@ -4,7 +4,7 @@ import { refuse } from '../engine/context.ts';
 import { maxKeyBytes } from '../engine/object_keys.ts';
 import { bucketUnchanged, readBucket } from '../engine/read_bucket.ts';
 import { compareVersions } from '../engine/rows/row_keys.ts';
-import type { VersionRow } from '../engine/rows/rows.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
 import { headOf, readHead } from '../engine/versions/targets.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import { BackendError } from '../errors.ts';

@@ -7,7 +7,7 @@ import { uploadIdText } from '../engine/ids.ts';
 import { deleteObject } from '../engine/objects/delete_object.ts';
 import { putObject } from '../engine/objects/put_object.ts';
 import { keyOfOrdered, orderedPrefix, uploadIdOfKey } from '../engine/rows/row_keys.ts';
-import { decodeUpload } from '../engine/rows/rows.ts';
+import { decodeUpload } from '../engine/rows/upload_rows.ts';
 import { abortMultipartUpload } from '../engine/uploads/abort_upload.ts';
 import { completeMultipartUpload } from '../engine/uploads/complete_upload.ts';
 import { createMultipartUpload } from '../engine/uploads/create_upload.ts';

@@ -7,7 +7,7 @@ import { JointBatch } from '../engine/joint_batch.ts';
 import { linkVersion, proposeLink } from '../engine/objects/link_version.ts';
 import { PendingRows } from '../engine/pending_rows.ts';
 import type { ReadRow } from '../engine/read_bucket.ts';
-import type { VersionRow } from '../engine/rows/rows.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
 import { checkRemovable } from '../engine/versions/object_lock.ts';
 import { removeVersion } from '../engine/versions/remove_version.ts';
 import { readVersionTarget, type Target } from '../engine/versions/targets.ts';

@@ -12,7 +12,7 @@ import {
   orderedPrefix,
   versionKey,
 } from '../engine/rows/row_keys.ts';
-import { encodeVersion } from '../engine/rows/rows.ts';
+import { encodeVersion } from '../engine/rows/version_row.ts';
 import type { RemotePage } from '../remotes/remote.ts';
 import { KEYS } from './rows.ts';
 import { compareKeys, listHistories, maxPageKeys, readHistory, type History } from './source.ts';

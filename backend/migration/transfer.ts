@@ -5,7 +5,7 @@ import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { localClasses } from '../engine/buckets/check_transitions.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { rowUnchanged } from '../engine/read_bucket.ts';
-import type { VersionRow } from '../engine/rows/rows.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
 import { STANDARD } from '../engine/versions/current_version.ts';
 import { readHead, readNamed, readNull } from '../engine/versions/targets.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';

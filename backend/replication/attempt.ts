@@ -8,7 +8,8 @@ import {
   type Failure,
   type QueueEntry,
 } from '../engine/rows/replication_rows.ts';
-import type { ContentRow, VersionRow } from '../engine/rows/rows.ts';
+import type { ContentRow } from '../engine/rows/content_row.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
 import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';

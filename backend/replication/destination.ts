@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { EngineContext } from '../engine/context.ts';
-import type { VersionRow } from '../engine/rows/rows.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
 import { inForce } from '../engine/versions/object_lock.ts';
 import { RemoteError, type RemoteBucket, type RemoteHead, type RemoteName } from '../remotes/remote.ts';
 import type { Route } from '../replication_configuration.ts';

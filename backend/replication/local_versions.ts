@@ -4,7 +4,7 @@ import type { Proposal } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { bucketUnchanged, rowUnchanged, type ReadRow } from '../engine/read_bucket.ts';
 import { keyOfOrdered, versionKey } from '../engine/rows/row_keys.ts';
-import { decodeVersion, type VersionRow } from '../engine/rows/rows.ts';
+import { decodeVersion, type VersionRow } from '../engine/rows/version_row.ts';
 import { rewriteVersion } from '../engine/versions/heads.ts';
 import { copyOn, enqueue, type Queued } from '../engine/versions/replication_queue.ts';
 import { headOf, readVersionTarget, unchanged, type Target } from '../engine/versions/targets.ts';

@@ -10,7 +10,7 @@ import {
   entryKey,
   type Failure,
 } from '../engine/rows/replication_rows.ts';
-import type { Copy, VersionRow } from '../engine/rows/rows.ts';
+import type { Copy, VersionRow } from '../engine/rows/version_row.ts';
 import { copyOn, isWaiting, withCopy } from '../engine/versions/replication_queue.ts';
 import type { ObjectChange } from '../object_changes.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';

@@ -1,6 +1,6 @@
 import { routeOfKey } from '../engine/rows/replication_rows.ts';
 import { settingKey } from '../engine/rows/row_keys.ts';
-import { decodeBucket } from '../engine/rows/rows.ts';
+import { decodeBucket } from '../engine/rows/bucket_row.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { replicationOf, type Route } from '../replication_configuration.ts';
 import { scanPages } from '../state/state_rows.ts';

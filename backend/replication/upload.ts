@@ -4,7 +4,7 @@ import { given } from '../../base/given.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { getObject } from '../engine/objects/get_object.ts';
 import type { QueueEntry } from '../engine/rows/replication_rows.ts';
-import type { ContentRow, PartOfContent } from '../engine/rows/rows.ts';
+import type { ContentRow, PartOfContent } from '../engine/rows/content_row.ts';
 import {
   RemoteError,
   type RemoteBody,

@@ -4,7 +4,7 @@ import { afterAll } from 'vitest';
 import type { Backend, ExistingObject, Owner } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
-import { encodeBucket } from '../../backend/engine/rows/rows.ts';
+import { encodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { openFixture, type Fixture } from '../../backend/engine/testing/fixture.ts';
 
 const opened = new Set<Fixture>();

@@ -7,7 +7,7 @@ import { encodeRebalanceRow, rebalanceKey } from '../../backend/distributed/reba
 import { repairOperation } from '../../backend/distributed/transfer/repair_rows.ts';
 import { scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
-import { encodeContent } from '../../backend/engine/rows/rows.ts';
+import { encodeContent } from '../../backend/engine/rows/content_row.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
 import { createRegistry } from '../metrics/registry.ts';

@@ -5,7 +5,7 @@ import { encodeLocator } from '../../backend/distributed/locator.ts';
 import { crowdedOperation, repairOperation } from '../../backend/distributed/transfer/repair_rows.ts';
 import { scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
-import { encodeContent } from '../../backend/engine/rows/rows.ts';
+import { encodeContent } from '../../backend/engine/rows/content_row.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { given } from '../../base/given.ts';
 import type { Operation } from '../../s3db/database.ts';

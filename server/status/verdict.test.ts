@@ -8,7 +8,7 @@ import { encodeLocator } from '../../backend/distributed/locator.ts';
 import { repairOperation } from '../../backend/distributed/transfer/repair_rows.ts';
 import { scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
-import { encodeContent } from '../../backend/engine/rows/rows.ts';
+import { encodeContent } from '../../backend/engine/rows/content_row.ts';
 import { deletedKey } from '../../backend/engine/rows/row_keys.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';

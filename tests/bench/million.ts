@@ -17,7 +17,7 @@ import {
 } from '../../backend/distributed/repair/scan_cursor.ts';
 import { openEngine } from '../../backend/engine/engine.ts';
 import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
-import { decodeBucket } from '../../backend/engine/rows/rows.ts';
+import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import { encodeLifecycle } from '../../backend/lifecycle/rules.ts';
 import { auditReportKey } from '../../backend/state/lineage.ts';

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { auditApprovedKey, decodeReport, type AuditReport } from '../../state/audit_report.ts';
 import { systemClock } from '../../../base/time/clock.ts';
-import { encodeContent } from '../../engine/rows/rows.ts';
+import { encodeContent } from '../../engine/rows/content_row.ts';
 import { auditHaltedKey, auditReportKey, Lineage } from '../../state/lineage.ts';
 import { EngineContentIndex } from '../content_index.ts';
 import { epochKey, epochPrefix, Epochs } from '../epochs.ts';

@@ -6,7 +6,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { sleep, systemClock } from '../../../base/time/clock.ts';
 import { deletedKey } from '../../engine/rows/row_keys.ts';
-import { encodeContent, encodeDeleted } from '../../engine/rows/rows.ts';
+import { encodeContent } from '../../engine/rows/content_row.ts';
+import { encodeDeleted } from '../../engine/rows/deleted_row.ts';
 import { EngineContentIndex } from '../content_index.ts';
 import { epochPrefix } from '../epochs.ts';
 import { decodeLocator, encodeLocator } from '../locator.ts';

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { systemClock } from '../../../base/time/clock.ts';
 import { Pace } from '../../../base/async/pace.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
-import { encodeContent } from '../../engine/rows/rows.ts';
+import { encodeContent } from '../../engine/rows/content_row.ts';
 import { defaultLeaseMs, partitionOf } from '../../jobs/partitions.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../locator.ts';
 import { NodeRings } from '../placement/node_rings.ts';

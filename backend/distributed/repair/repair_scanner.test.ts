@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { systemClock } from '../../../base/time/clock.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
-import { encodeContent } from '../../engine/rows/rows.ts';
+import { encodeContent } from '../../engine/rows/content_row.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
 import { EngineContentIndex } from '../content_index.ts';
 import { encodeLocator } from '../locator.ts';

@@ -4,7 +4,7 @@ import { hash, randomBytes } from 'node:crypto';
 import type { Logger } from '../../../base/logger.ts';
 import { Pace } from '../../../base/async/pace.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
-import { encodeContent } from '../../engine/rows/rows.ts';
+import { encodeContent } from '../../engine/rows/content_row.ts';
 import { EngineContentIndex } from '../content_index.ts';
 import type { CodeShape } from '../erasure/codec.ts';
 import { decodeLocator } from '../locator.ts';

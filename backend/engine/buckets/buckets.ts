@@ -20,7 +20,7 @@ import { refuse } from '../context.ts';
 import { mintId } from '../ids.ts';
 import { endStrandedUploads, finishEndedBucket, noteEndedBucket } from './ended_buckets.ts';
 import { bucketKey, currentKey, orderedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
-import { decodeBucket, encodeBucket, type BucketRow } from '../rows/rows.ts';
+import { decodeBucket, encodeBucket, type BucketRow } from '../rows/bucket_row.ts';
 import { bucketUnchanged, findBucket, readBucket, rowUnchanged } from '../read_bucket.ts';
 import { scanPages } from '../../state/state_rows.ts';
 

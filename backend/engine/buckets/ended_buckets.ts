@@ -2,7 +2,7 @@ import { essential, type Operation } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { EngineContext } from '../context.ts';
 import { bucketKey, orderedPrefix, STATE_KEYS, uploadIdOfKey } from '../rows/row_keys.ts';
-import { encodeCleanup } from '../rows/rows.ts';
+import { encodeCleanup } from '../rows/upload_rows.ts';
 import { tagIndexKey } from '../rows/tag_rows.ts';
 import { scanPages } from '../../state/state_rows.ts';
 

@@ -4,7 +4,7 @@ import type { ReplicationConfiguration } from '../../replication_configuration.t
 import { changeSettings } from '../bucket_settings.ts';
 import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
-import { encodeBucket } from '../rows/rows.ts';
+import { encodeBucket } from '../rows/bucket_row.ts';
 import { bucketUnchanged, readBucket } from '../read_bucket.ts';
 import { restartRoutes } from '../versions/replication_queue.ts';
 import { decodeLifecycle } from '../../lifecycle/rules.ts';

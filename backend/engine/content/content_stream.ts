@@ -12,7 +12,7 @@ import { contentOf, type OpenedContent } from './find_content.ts';
 import type { EngineContext } from '../context.ts';
 import { endStream, OwnedStream } from '../../../base/async/owned_stream.ts';
 import type { ByteRange } from './ranges.ts';
-import type { ContentRow, PartOfContent, RemotePlace } from '../rows/rows.ts';
+import type { ContentRow, PartOfContent, RemotePlace } from '../rows/content_row.ts';
 import { RemoteError } from '../../remotes/remote.ts';
 import { remoteReader } from './remote_content.ts';
 import { isCacheable, readCached } from './cached_read.ts';

@@ -1,5 +1,5 @@
 import type { EngineContext } from '../context.ts';
-import { decodeContent, type ContentRow } from '../rows/rows.ts';
+import { decodeContent, type ContentRow } from '../rows/content_row.ts';
 
 export interface OpenedContent {
   readonly contentId: Uint8Array;

@@ -1,5 +1,5 @@
 import type { RangeRequest } from '../../backend.ts';
-import type { ContentRow } from '../rows/rows.ts';
+import type { ContentRow } from '../rows/content_row.ts';
 import { refuse } from '../context.ts';
 
 /** First and last byte, both within the object. For an empty part, `end` is `start - 1`. */

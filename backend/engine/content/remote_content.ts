@@ -4,7 +4,7 @@ import { readFrames } from '../../content/frames/frame_reader.ts';
 import { FrameWriter } from '../../content/frames/frame_writer.ts';
 import { sealedBytes } from '../../content/frames/geometry.ts';
 import type { EngineContext } from '../context.ts';
-import type { Envelope, RemotePlace } from '../rows/rows.ts';
+import type { Envelope, RemotePlace } from '../rows/content_row.ts';
 
 /**
  * Returns the reader of stored bytes that are in a remote. If the object there was replaced, it throws RemoteError, or

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { alice, put, region } from '../../../tests/contract/requests.ts';
 import { encodeLifecycle } from '../../lifecycle/rules.ts';
 import { deletedKey } from '../rows/row_keys.ts';
-import { encodeDeleted } from '../rows/rows.ts';
+import { encodeDeleted } from '../rows/deleted_row.ts';
 import { openFixture } from '../testing/fixture.ts';
 import { countGarbage, countLifecyclePasses } from './backlogs.ts';
 

@@ -1,6 +1,6 @@
 import type { GlobalState } from '../../state/global_state.ts';
 import { contentIdOfDeleted, deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
-import { decodeDeleted } from '../rows/rows.ts';
+import { decodeDeleted } from '../rows/deleted_row.ts';
 import { decodeProgress } from '../lifecycle/lifecycle_progress.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;

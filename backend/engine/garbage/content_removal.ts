@@ -3,7 +3,7 @@ import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { essential, maxRowLocks, type Condition, type Operation } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { EngineContext } from '../context.ts';
-import { decodeContent } from '../rows/rows.ts';
+import { decodeContent } from '../rows/content_row.ts';
 import { releaseFromTier } from '../tiers/tier_ledger.ts';
 
 const removalsAtOnce = 64;

@@ -7,7 +7,7 @@ import type { EngineContext } from '../context.ts';
 import { readsOfGateways } from '../content/shared_reads.ts';
 import { sameMs } from '../store_time.ts';
 import { contentIdOfDeleted, deletedKey, deletedPrefix } from '../rows/row_keys.ts';
-import { decodeDeleted } from '../rows/rows.ts';
+import { decodeDeleted } from '../rows/deleted_row.ts';
 import { shareBefore } from './backlogs.ts';
 import { ContentRemoval } from './content_removal.ts';
 import { mayWork } from '../engine_lease.ts';

@@ -2,7 +2,8 @@ import { given } from '../../../base/given.ts';
 import { essential, maxRowLocks } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { EngineContext } from '../context.ts';
-import { decodeContent, encodeDeleted, type DeletedRow } from '../rows/rows.ts';
+import { decodeContent } from '../rows/content_row.ts';
+import { encodeDeleted, type DeletedRow } from '../rows/deleted_row.ts';
 
 const rowsAtOnce = 500;
 

@@ -7,7 +7,8 @@ import { finishEndedBucket } from '../buckets/ended_buckets.ts';
 import { makeGarbage } from '../versions/version_change.ts';
 import { scanParts } from '../uploads/read_parts.ts';
 import { STATE_KEYS, uploadIdOfState } from '../rows/row_keys.ts';
-import { decodeCleanup, decodeCompleted, decodeContent } from '../rows/rows.ts';
+import { decodeContent } from '../rows/content_row.ts';
+import { decodeCleanup, decodeCompleted } from '../rows/upload_rows.ts';
 
 const rowsPerPage = 100;
 const partsPerBatch = 500;

@@ -9,7 +9,7 @@ import { fingerprintOf } from '../../content/encryption/wrapping.ts';
 import { openEngineAndContext, type Engine, type EngineOptions } from '../engine.ts';
 import { KeyRotation } from './key_rotation.ts';
 import { encodeRecord } from '../../../base/bytes/cbor_record.ts';
-import { decodeContent } from '../rows/rows.ts';
+import { decodeContent } from '../rows/content_row.ts';
 import {
   authorize,
   bucket,

@@ -5,7 +5,7 @@ import { KeyringError } from '../../content/encryption/errors.ts';
 import { neededKeyOf } from '../../content/encryption/key_register.ts';
 import type { Keyring } from '../../content/encryption/keyring.ts';
 import type { Engine } from '../engine.ts';
-import { decodeContent, type ContentRow } from '../rows/rows.ts';
+import { decodeContent, type ContentRow } from '../rows/content_row.ts';
 import {
   authorize,
   get as getBy,

@@ -14,7 +14,7 @@ import { engineLease } from '../engine_lease.ts';
 import { useOf } from '../content/protection.ts';
 import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { ARN_PREFIX, STATE_KEYS } from '../rows/row_keys.ts';
-import { decodeContent, encodeContent } from '../rows/rows.ts';
+import { decodeContent, encodeContent } from '../rows/content_row.ts';
 
 const rowVersion = 1;
 const contentIdBytes = 32;

@@ -9,7 +9,7 @@ import type { VersionChange } from '../versions/version_change.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import { removeOnly, removeVersion, versionBefore } from '../versions/remove_version.ts';
 import { versionKey } from '../rows/row_keys.ts';
-import type { VersionRow } from '../rows/rows.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { headOf, readVersionTarget, type VersionTarget } from '../versions/targets.ts';
 import { type ReadRow } from '../read_bucket.ts';
 import { versioningOf } from '../versions/versioning.ts';

@@ -13,7 +13,7 @@ import { localClasses } from '../buckets/check_transitions.ts';
 import { readTiers, type TierRow } from '../rows/tier_rows.ts';
 import type { EngineContext } from '../context.ts';
 import type { ReadRow } from '../read_bucket.ts';
-import type { VersionRow } from '../rows/rows.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import type { NewerVersions } from './lifecycle_actions.ts';
 

@@ -32,7 +32,8 @@ import {
   type StoreClasses,
 } from './lifecycle_evaluation.ts';
 import { afterAllOf, keyOfOrdered, orderedPrefix, uploadIdOfKey, versionsOfKey } from '../rows/row_keys.ts';
-import { decodeUpload, decodeVersion, type VersionRow } from '../rows/rows.ts';
+import { decodeUpload } from '../rows/upload_rows.ts';
+import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import type { ReadRow } from '../read_bucket.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';

@@ -18,7 +18,7 @@ import { SharedTasks } from '../shared_tasks.ts';
 import { previewLifecycle } from './lifecycle_preview.ts';
 import type { LifecyclePreview, LifecyclePreviewRequest } from '../../backend.ts';
 import { STATE_KEYS } from '../rows/row_keys.ts';
-import { decodeBucket } from '../rows/rows.ts';
+import { decodeBucket } from '../rows/bucket_row.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { findBucket } from '../read_bucket.ts';
 import type { Mover, MoverOptions } from '../tiers/mover.ts';

@@ -23,7 +23,8 @@ import { discard, type IngestedContent } from '../content/ingest.ts';
 import type { ObjectEvent } from '../../object_changes.ts';
 import { checkWritePreconditions } from './preconditions.ts';
 import { encryptionField, sealContent } from '../content/protection.ts';
-import { encodeVersion, type VersionRow, type ContentRow } from '../rows/rows.ts';
+import type { ContentRow } from '../rows/content_row.ts';
+import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { readTarget, type Target, type TargetName, existingObject } from '../versions/targets.ts';
 import { WriteQueues } from './write_queues.ts';
 

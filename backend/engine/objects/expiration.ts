@@ -1,7 +1,7 @@
 import type { Bucket, ObjectExpiration } from '../../backend.ts';
 import { expirationOf } from '../../lifecycle/due.ts';
 import type { EngineContext } from '../context.ts';
-import type { VersionRow } from '../rows/rows.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 
 /** Returns when the bucket's lifecycle rules will delete the current version, as a field for the response. */
 export function expirationField(

@@ -4,7 +4,7 @@ import type { LoadedBucket } from '../bucket_settings.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { isConfirmed } from '../read_bucket.ts';
 import { currentKey } from '../rows/row_keys.ts';
-import { decodeVersion, type VersionRow } from '../rows/rows.ts';
+import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { tagEntryKey } from '../rows/tag_rows.ts';
 import { existingObject } from '../versions/targets.ts';
 import { applyUnlessOvertaken, readIndexedBucket } from './tag_backfill.ts';

@@ -16,7 +16,8 @@ import { checkKey } from '../object_keys.ts';
 import { checkReaderKey, encryptionField } from '../content/protection.ts';
 import { checkReadPreconditions, type ConditionedObject } from './preconditions.ts';
 import { rangeBytes, resolvePart, resolveRange, type ByteRange } from '../content/ranges.ts';
-import type { ContentRow, PartOfContent, VersionRow } from '../rows/rows.ts';
+import type { ContentRow, PartOfContent } from '../rows/content_row.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { versioningOf } from '../versions/versioning.ts';
 
 const maxOpenAttempts = 4;

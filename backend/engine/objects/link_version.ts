@@ -3,7 +3,7 @@ import { commit, type Proposal } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { checkKey } from '../object_keys.ts';
-import type { RemotePlace } from '../rows/rows.ts';
+import type { RemotePlace } from '../rows/content_row.ts';
 import { replaceCurrent, shownVersionId } from '../versions/current_version.ts';
 import { readTarget, type TargetName } from '../versions/targets.ts';
 

@@ -3,7 +3,7 @@ import type { ListObjectsRequest, ObjectPage, ObjectSummary, TagFilter } from '.
 import { refuse, type EngineContext } from '../context.ts';
 import { checkListingText } from '../object_keys.ts';
 import { currentKey, keyOfCurrent } from '../rows/row_keys.ts';
-import { decodeVersion, type VersionRow } from '../rows/rows.ts';
+import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { readBucket, readWithBucket, scanListing } from '../read_bucket.ts';
 import { findTagged } from './find_tagged.ts';
 

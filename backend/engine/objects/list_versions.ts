@@ -15,7 +15,7 @@ import {
   versionKey,
   versionsOfKey,
 } from '../rows/row_keys.ts';
-import { decodeVersion, type VersionRow } from '../rows/rows.ts';
+import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { headOf, readHead, readVersionTarget } from '../versions/targets.ts';
 import { checkVersionId } from '../versions/version_ids.ts';
 import { readBucket, readWithBucket, scanListing, sourceOf } from '../read_bucket.ts';

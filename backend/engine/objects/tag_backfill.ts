@@ -8,7 +8,8 @@ import type { LoadedBucket } from '../bucket_settings.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { bucketUnchanged, readBucket, type ReadRow } from '../read_bucket.ts';
 import { bucketKey, currentKey, keyOfCurrent } from '../rows/row_keys.ts';
-import { decodeBucket, decodeVersion } from '../rows/rows.ts';
+import { decodeBucket } from '../rows/bucket_row.ts';
+import { decodeVersion } from '../rows/version_row.ts';
 import {
   changeTagEntries,
   decodeBackfill,

@@ -3,7 +3,7 @@ import type { Bucket, ObjectLock, ObjectUpdated, UpdateObjectRequest } from '../
 import type { EngineContext } from '../context.ts';
 import { mergeAttributes } from '../versions/attributes.ts';
 import { checkInFuture, checkRetentionChange, requireLockOf } from '../versions/object_lock.ts';
-import type { VersionRow } from '../rows/rows.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { updateVersion } from '../versions/update_version.ts';
 
 /**

@@ -1,6 +1,6 @@
 import type { ObjectAclUpdated, UpdateObjectAclRequest } from '../../backend.ts';
 import type { EngineContext } from '../context.ts';
-import type { VersionRow } from '../rows/rows.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { existingObject } from '../versions/targets.ts';
 import { updateVersion } from '../versions/update_version.ts';
 

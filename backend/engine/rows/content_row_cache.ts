@@ -1,6 +1,6 @@
 import { BoundedCache } from '../../../base/bounded_cache.ts';
 import { byteString } from '../../../base/bytes/byte_string.ts';
-import type { ContentRow } from './rows.ts';
+import type { ContentRow } from './content_row.ts';
 
 const bytesPerRow = 512;
 const bytesPerPart = 160;

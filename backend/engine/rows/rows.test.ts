@@ -2,30 +2,23 @@ import * as fc from 'fast-check';
 import type { BucketSetting } from '../../backend.ts';
 import { describe, expect, it } from 'vitest';
 import { CorruptRecordError, encodeRecord } from '../../../base/bytes/cbor_record.ts';
+import { decodeBucket, encodeBucket, type BucketRow } from './bucket_row.ts';
+import { decodeContent, encodeContent, type ContentRow } from './content_row.ts';
+import { decodeDeleted, encodeDeleted } from './deleted_row.ts';
 import {
-  decodeBucket,
   decodeCleanup,
   decodeCompleted,
-  decodeContent,
-  decodeDeleted,
   decodePart,
   decodeUpload,
-  decodeVersion,
-  encodeBucket,
   encodeCleanup,
   encodeCompleted,
-  encodeContent,
-  encodeDeleted,
   encodePart,
   encodeUpload,
-  encodeVersion,
-  type BucketRow,
   type CompletedRow,
-  type ContentRow,
   type PartRow,
   type UploadRow,
-  type VersionRow,
-} from './rows.ts';
+} from './upload_rows.ts';
+import { decodeVersion, encodeVersion, type VersionRow } from './version_row.ts';
 
 const id = new Uint8Array(16).fill(1);
 const contentId = new Uint8Array(32).fill(2);

@@ -18,7 +18,7 @@ import { useOf } from '../content/protection.ts';
 import { envelopeBytes, intoEnvelope, remoteReader } from '../content/remote_content.ts';
 import { reportMismatch, verified, type ExpectedChecksum } from '../content/verification.ts';
 import type { EngineContext } from '../context.ts';
-import { decodeContent, encodeContent, type ContentRow } from '../rows/rows.ts';
+import { decodeContent, encodeContent, type ContentRow } from '../rows/content_row.ts';
 import type { TierRow } from '../rows/tier_rows.ts';
 import { AbandonedError, type Staging } from './staging.ts';
 import { countUsage } from './tier_ledger.ts';

@@ -9,7 +9,7 @@ import { localClasses } from '../buckets/check_transitions.ts';
 import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { findBucket } from '../read_bucket.ts';
-import { decodeBucket } from '../rows/rows.ts';
+import { decodeBucket } from '../rows/bucket_row.ts';
 import {
   decodeTier,
   putTierRow,

@@ -12,7 +12,9 @@ import { auditHaltedKey } from '../../state/lineage.ts';
 import type { RemoteBucket } from '../../remotes/remote.ts';
 import type { Engine } from '../engine.ts';
 import { deletedKey, versionsOfKey } from '../rows/row_keys.ts';
-import { decodeVersion, encodeContent, encodeDeleted, encodeVersion } from '../rows/rows.ts';
+import { encodeContent } from '../rows/content_row.ts';
+import { encodeDeleted } from '../rows/deleted_row.ts';
+import { decodeVersion, encodeVersion } from '../rows/version_row.ts';
 import {
   authorize,
   bucket,

@@ -11,7 +11,7 @@ import { ownershipOf } from '../objects/commit_content.ts';
 import { encryptionOf, type SseRow } from '../../content/encryption/sse_row.ts';
 import { defaultEncryption, protectUpload } from '../content/protection.ts';
 import { uploadKey } from '../rows/row_keys.ts';
-import { encodeUpload } from '../rows/rows.ts';
+import { encodeUpload } from '../rows/upload_rows.ts';
 import { storedAt } from '../store_time.ts';
 import { storageClassOf } from '../objects/storage_classes.ts';
 import { headOf, readHead } from '../versions/targets.ts';

@@ -11,7 +11,7 @@ import {
   encodeCleanup,
   type CompletedRow,
   type UploadRow,
-} from '../rows/rows.ts';
+} from '../rows/upload_rows.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { bucketUnchanged, readWithBucket, type ReadRow } from '../read_bucket.ts';
 

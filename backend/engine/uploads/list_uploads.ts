@@ -6,7 +6,7 @@ import { parseUploadId, uploadIdText } from '../ids.ts';
 import { orderedStartAfter, prefixesOf } from '../objects/list_versions.ts';
 import { checkListingText } from '../object_keys.ts';
 import { escapeZeros, keyOfOrdered, orderedPrefix, uploadIdOfKey, uploadKey } from '../rows/row_keys.ts';
-import { decodeUpload } from '../rows/rows.ts';
+import { decodeUpload } from '../rows/upload_rows.ts';
 import { readBucket, readWithBucket } from '../read_bucket.ts';
 
 /** Lists uploads in progress, ordered by key and then by start time. */

@@ -1,6 +1,6 @@
 import type { EngineContext } from '../context.ts';
 import { partKey, partNumberOf, partsPrefix } from '../rows/row_keys.ts';
-import { decodePart, type PartRow } from '../rows/rows.ts';
+import { decodePart, type PartRow } from '../rows/upload_rows.ts';
 import type { ReadRow } from '../read_bucket.ts';
 
 export interface NumberedPart extends ReadRow<PartRow> {

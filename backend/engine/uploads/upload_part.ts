@@ -20,7 +20,8 @@ import { checkSourcePreconditions } from '../objects/preconditions.ts';
 import { checkUploadKey, encryptionField, protectionOfPart, sealContent } from '../content/protection.ts';
 import { rangeBytes } from '../content/ranges.ts';
 import { partKey } from '../rows/row_keys.ts';
-import { decodePart, encodeContent, encodePart, type UploadRow } from '../rows/rows.ts';
+import { encodeContent } from '../rows/content_row.ts';
+import { decodePart, encodePart, type UploadRow } from '../rows/upload_rows.ts';
 import { rowUnchanged } from '../read_bucket.ts';
 import { readUpload, uploadUnchanged, type UploadTarget } from './find_upload.ts';
 

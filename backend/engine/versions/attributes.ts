@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import type { VersionRow } from '../rows/rows.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 
 /** What can change in a version, and is replicated. */
 type Attributes = Pick<VersionRow, 'tags' | 'lock' | 'changedMs'>;

@@ -1,7 +1,7 @@
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
-import type { VersionRow } from '../rows/rows.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { readTarget, readVersion, type Target, type TargetName } from './targets.ts';
 import { type ReadRow } from '../read_bucket.ts';
 

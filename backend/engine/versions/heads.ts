@@ -2,7 +2,7 @@ import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { Tags } from '../../backend.ts';
 import { versionKey } from '../rows/row_keys.ts';
-import { encodeVersion, type VersionRow } from '../rows/rows.ts';
+import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { changeTagEntries } from '../rows/tag_rows.ts';
 import { headOf, nullOf, type Target } from './targets.ts';
 import { NULL_VERSION } from './versioning.ts';

@@ -3,7 +3,7 @@ import { lessOf } from './current_version.ts';
 import { dropHead, headInstead, putHead, withoutNull } from './heads.ts';
 import { dropVersion, type VersionChange } from './version_change.ts';
 import { versionsOfKey } from '../rows/row_keys.ts';
-import { decodeVersion, type VersionRow } from '../rows/rows.ts';
+import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { headOf, unchanged, type Target } from './targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { NULL_VERSION } from './versioning.ts';

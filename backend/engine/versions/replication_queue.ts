@@ -4,7 +4,7 @@ import type { Bucket } from '../../backend.ts';
 import { routesOf, ruleFor, rulesOf, type Route } from '../../replication_configuration.ts';
 import type { EngineContext } from '../context.ts';
 import { backfillKey, encodeReplicationRow, entryKey, progressKey } from '../rows/replication_rows.ts';
-import type { Copy, VersionRow } from '../rows/rows.ts';
+import type { Copy, VersionRow } from '../rows/version_row.ts';
 import type { Target } from './targets.ts';
 
 /** The row of a version, and the queue entries that must be stored in the same batch. */

@@ -5,7 +5,7 @@ import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { currentKey, markerKey, versionIdKey, versionKey } from '../rows/row_keys.ts';
-import { decodeVersion, type VersionRow } from '../rows/rows.ts';
+import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { bucketUnchanged, readWithBucket, rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { checkVersionId } from './version_ids.ts';

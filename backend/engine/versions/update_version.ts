@@ -7,7 +7,7 @@ import { queueChanged } from './replication_queue.ts';
 import { rewriteVersion } from './heads.ts';
 import { currentOf, objectOf } from './find_version.ts';
 import { checkKey } from '../object_keys.ts';
-import type { VersionRow } from '../rows/rows.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { readTarget, readVersionTarget, unchanged, type TargetName } from './targets.ts';
 import { rowUnchanged } from '../read_bucket.ts';
 import { versioningOf } from './versioning.ts';

@@ -2,7 +2,8 @@ import type { Condition, Operation } from '../../../s3db/database.ts';
 import type { Growth } from '../../object_changes.ts';
 import type { EngineContext } from '../context.ts';
 import { deletedKey, versionIdKey, versionKey } from '../rows/row_keys.ts';
-import { encodeDeleted, type VersionRow } from '../rows/rows.ts';
+import { encodeDeleted } from '../rows/deleted_row.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { storedAt } from '../store_time.ts';
 import type { Target } from './targets.ts';
 

@@ -1,6 +1,6 @@
 import { refuse } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
-import type { BucketRow } from '../rows/rows.ts';
+import type { BucketRow } from '../rows/bucket_row.ts';
 import { NULL_VERSION } from './versioning.ts';
 
 /** Returns whether the ID has a form that this store gives. */

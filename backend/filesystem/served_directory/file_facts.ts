@@ -6,7 +6,7 @@ import type { Checksums } from '../../content/checksums/checksums.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
-import { decodeContent, encodeContent, type ContentRow } from '../../engine/rows/rows.ts';
+import { decodeContent, encodeContent, type ContentRow } from '../../engine/rows/content_row.ts';
 import { orderedPrefix } from '../../engine/rows/row_keys.ts';
 
 const VERSION = 1;

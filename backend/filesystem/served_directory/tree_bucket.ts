@@ -28,7 +28,8 @@ import {
   checkWritePreconditions,
 } from '../../engine/objects/preconditions.ts';
 import { resolvePart, resolveRange, type ByteRange } from '../../engine/content/ranges.ts';
-import { encodeCompleted, type BucketRow } from '../../engine/rows/rows.ts';
+import type { BucketRow } from '../../engine/rows/bucket_row.ts';
+import { encodeCompleted } from '../../engine/rows/upload_rows.ts';
 import { STATE_KEYS } from '../../engine/rows/row_keys.ts';
 import { checkVersionId } from '../../engine/versions/version_ids.ts';
 import { isConfirmed, readBucket, rowUnchanged } from '../../engine/read_bucket.ts';

@@ -6,7 +6,7 @@ import { DistributedState } from '../../../backend/distributed/distributed_state
 import { encodeLocator } from '../../../backend/distributed/locator.ts';
 import { contentOf } from '../../../backend/engine/content/find_content.ts';
 import { ContentRowCache } from '../../../backend/engine/rows/content_row_cache.ts';
-import { encodeContent } from '../../../backend/engine/rows/rows.ts';
+import { encodeContent } from '../../../backend/engine/rows/content_row.ts';
 import { TestCluster } from '../../../s3db/testing/test_cluster.ts';
 
 const rows = 1000;

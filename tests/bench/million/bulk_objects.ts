@@ -3,12 +3,10 @@ import { encodeLocator, type ContentLayout } from '../../../backend/distributed/
 import { NodeRings } from '../../../backend/distributed/placement/node_rings.ts';
 import type { ShardNode } from '../../../backend/distributed/ports.ts';
 import { currentKey, deletedKey, versionKey } from '../../../backend/engine/rows/row_keys.ts';
-import {
-  encodeContent,
-  encodeDeleted,
-  encodeVersion,
-  type BucketRow,
-} from '../../../backend/engine/rows/rows.ts';
+import type { BucketRow } from '../../../backend/engine/rows/bucket_row.ts';
+import { encodeContent } from '../../../backend/engine/rows/content_row.ts';
+import { encodeDeleted } from '../../../backend/engine/rows/deleted_row.ts';
+import { encodeVersion } from '../../../backend/engine/rows/version_row.ts';
 import type { GlobalState } from '../../../backend/state/global_state.ts';
 import type { Operation } from '../../../s3db/database.ts';
 

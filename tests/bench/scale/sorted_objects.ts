@@ -1,7 +1,9 @@
 import { randomBytes, randomFillSync } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { currentKey, versionKey } from '../../../backend/engine/rows/row_keys.ts';
-import { encodeContent, encodeVersion, type BucketRow } from '../../../backend/engine/rows/rows.ts';
+import type { BucketRow } from '../../../backend/engine/rows/bucket_row.ts';
+import { encodeContent } from '../../../backend/engine/rows/content_row.ts';
+import { encodeVersion } from '../../../backend/engine/rows/version_row.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import { openBytesLevel, toLevelOperation } from '../../../s3db/tables/level_tables.ts';
 import { cpuMsOf } from './figures.ts';

@@ -9,7 +9,7 @@ import { OrphanAudit } from '../../../../backend/distributed/audit/orphan_audit.
 import type { RepairPorts } from '../../../../backend/distributed/transfer/repair_ports.ts';
 import { retireOperation } from '../../../../backend/distributed/transfer/retired_rows.ts';
 import { RetiredSweep } from '../../../../backend/distributed/audit/retired_sweep.ts';
-import { encodeContent } from '../../../../backend/engine/rows/rows.ts';
+import { encodeContent } from '../../../../backend/engine/rows/content_row.ts';
 import { LocalState } from '../../../../backend/filesystem/local_state.ts';
 import type { GlobalState } from '../../../../backend/state/global_state.ts';
 import { Lineage } from '../../../../backend/state/lineage.ts';

@@ -14,7 +14,7 @@ import { RepairWorker } from '../../../../backend/distributed/repair_worker.ts';
 import { scanWanted } from '../../../../backend/distributed/repair/scan_cursor.ts';
 import { chunks } from '../../../../backend/distributed/testing/cluster.ts';
 import { MemoryNode } from '../../../../backend/distributed/testing/memory_node.ts';
-import { encodeContent } from '../../../../backend/engine/rows/rows.ts';
+import { encodeContent } from '../../../../backend/engine/rows/content_row.ts';
 import { LocalState } from '../../../../backend/filesystem/local_state.ts';
 import { systemClock } from '../../../../base/time/clock.ts';
 import { Pace } from '../../../../base/async/pace.ts';

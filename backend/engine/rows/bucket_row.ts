@@ -1,0 +1,70 @@
+import { given } from '../../../base/given.ts';
+import type { BucketInfo, BucketSetting } from '../../backend.ts';
+import { decodeRecord, encodeRecord, type RecordFields } from '../../../base/bytes/cbor_record.ts';
+import { ownerOf } from './shared_fields.ts';
+
+const VERSION = 1;
+/** Record version of the rows that a program without format version 3 would misread. It refuses them instead. */
+const EXTENDED = 2;
+
+/** Row of table `buckets`. */
+export interface BucketRow extends BucketInfo {
+  /**
+   * Unique ID of the bucket (16 bytes). It distinguishes the bucket's rows from those of an earlier bucket with the
+   * same name.
+   */
+  readonly id: Uint8Array;
+  /** Text of each setting, or a reference to it. */
+  readonly settingPlaces: ReadonlyMap<BucketSetting, SettingPlace>;
+  /**
+   * Whether encryption at rest is shown as the bucket's default encryption. Buckets of earlier versions lack this, so that
+   * tools that compare configurations see no change after an upgrade.
+   */
+  readonly showsAtRest?: true;
+  /** Whether the bucket has or had a version whose ID has the form of another store. */
+  readonly hasForeignIds?: true;
+}
+
+/** Text of a setting. For a long text, the digest with which its row in `settings` is found. */
+export type SettingPlace = string | Uint8Array;
+
+export function encodeBucket(row: BucketRow): Uint8Array {
+  // An older program would answer 404 for what hasn't arrived, and would accept writes that are never replicated.
+  const isExtended =
+    row.hasForeignIds ?? (row.settingPlaces.has('migration') || row.settingPlaces.has('replication'));
+  return encodeRecord(isExtended ? EXTENDED : VERSION, {
+    id: row.id,
+    name: row.name,
+    owner: { ...row.owner },
+    createdMs: row.createdMs,
+    region: row.region,
+    public: row.public,
+    ...given({ showsAtRest: row.showsAtRest, hasForeignIds: row.hasForeignIds }),
+    ...(row.settingPlaces.size === 0 ? {} : { settings: Object.fromEntries(row.settingPlaces) }),
+  });
+}
+
+export function decodeBucket(bytes: Uint8Array): BucketRow {
+  const fields = decodeRecord(bytes, { kind: 'bucket', newest: EXTENDED });
+  return {
+    id: fields.bytes('id'),
+    name: fields.text('name'),
+    owner: ownerOf(fields),
+    createdMs: fields.integer('createdMs'),
+    region: fields.text('region'),
+    public: fields.boolean('public'),
+    ...(fields.has('showsAtRest') ? { showsAtRest: true } : {}),
+    ...(fields.has('hasForeignIds') ? { hasForeignIds: true } : {}),
+    settingPlaces: settingPlacesOf(fields.optionalMap('settings')),
+  };
+}
+
+/**
+ * Returns the settings of a bucket. Their names need no check, because only s3d writes them. Unknown names come from a
+ * newer version of s3d and are kept.
+ */
+function settingPlacesOf(fields: RecordFields | undefined): ReadonlyMap<BucketSetting, SettingPlace> {
+  return fields === undefined
+    ? new Map()
+    : (fields.textsOrBytes() as ReadonlyMap<BucketSetting, SettingPlace>);
+}
