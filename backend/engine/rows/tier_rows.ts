@@ -1,4 +1,4 @@
-/** Rows of tiers in table `state`. ../transitions/FORMAT.md describes them. */
+/** Rows of tiers in table `state`. ../tiers/FORMAT.md describes them. */
 import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
