@@ -72,11 +72,13 @@ const floors = {
     'process',
     'disks',
     'history',
+    'features',
     'gateway',
     'database',
     'shard_host',
     'status',
     'cluster',
+    'backends',
   ],
 };
 

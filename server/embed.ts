@@ -169,7 +169,7 @@ async function loadClusterParts() {
   const { createRegistry } = await import('./metrics/registry.ts');
   const { startDatabases } = await import('./database/databases.ts');
   // The check for unused exports recognizes a dynamic import only in this form.
-  const openDistributed = await import('./cluster/distributed.ts').then((parts) => parts.openDistributed);
+  const openDistributed = await import('./backends/distributed.ts').then((parts) => parts.openDistributed);
   return {
     loadConfig,
     Settings,

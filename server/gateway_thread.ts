@@ -15,7 +15,7 @@ import { ThreadStorage } from '../shards/thread_storage.ts';
 import { hostOf } from './config/roles.ts';
 import { replicaThrough, type NearbyReplica } from './database/hosted_replica.ts';
 import { OwnDisks } from './disks/own_disks.ts';
-import type { JobBoard } from './gateway/job_board.ts';
+import type { JobBoard } from './process/job_board.ts';
 import { openQueryApi } from './gateway/query_api.ts';
 import { openUsers } from './gateway/runtime_users.ts';
 import { drainMs, openS3App, serveClients } from './gateway/s3_listener.ts';
@@ -59,9 +59,9 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
   const openBackend = async (): Promise<{ backend: Engine; state: GlobalState; jobs: JobBoard }> => {
     if (filesystem !== undefined) {
       const parts = { access: filesystem, registry: context.meters.registry };
-      return import('./gateway/filesystem.ts').then(({ joinFilesystem }) => joinFilesystem(context, parts));
+      return import('./backends/filesystem.ts').then(({ joinFilesystem }) => joinFilesystem(context, parts));
     }
-    const { openDistributed } = await import('./cluster/distributed.ts');
+    const { openDistributed } = await import('./backends/distributed.ts');
     return openDistributed(context, {
       disks: await OwnDisks.check(config, { nodes: [], dbs: [] }),
       nodes,

@@ -184,7 +184,7 @@ async function start(
   const { roles, config } = context;
   const { metrics: registry } = parts;
   if (roles.gateway && config.backend === 'filesystem') {
-    return import('../../server/gateway/filesystem.ts').then(({ startFilesystem }) =>
+    return import('../../server/backends/filesystem.ts').then(({ startFilesystem }) =>
       startFilesystem(context, registry),
     );
   }
@@ -193,7 +193,7 @@ async function start(
     startDatabases(context, parts),
   );
   if (roles.gateway) {
-    return import('../../server/cluster/distributed.ts').then(({ startDistributed }) =>
+    return import('../../server/backends/distributed.ts').then(({ startDistributed }) =>
       startDistributed(context, { ...parts, databases }),
     );
   }

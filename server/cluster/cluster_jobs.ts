@@ -4,7 +4,7 @@ import { isRebalanceStopped, readScrubOrder } from '../../backend/distributed/re
 import { scanProgress } from '../../backend/distributed/repair/scan_cursor.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { InService } from '../disks/in_service.ts';
-import type { JobBoard } from '../gateway/job_board.ts';
+import type { JobBoard } from '../process/job_board.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import type { OwnNode } from '../shard_host/own_node.ts';
 

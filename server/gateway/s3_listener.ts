@@ -15,8 +15,8 @@ import { adminUsesTls } from '../config/roles.ts';
 import { accessLogMetrics } from '../metrics/backlogs.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
-import type { JobBoard } from './job_board.ts';
-import { notificationTypes } from './notifications.ts';
+import type { JobBoard } from '../process/job_board.ts';
+import { notificationTypes } from '../features/events.ts';
 import { openTransferMemory } from './transfer_memory.ts';
 
 /** Maximum time for running requests to finish when the process stops. */

@@ -7,7 +7,7 @@ import { loadConfig } from '../config/load.ts';
 import { Settings } from '../config/settings.ts';
 import { valuesRow } from '../config/stored_values.ts';
 import { Shutdown } from '../process/shutdown.ts';
-import { notificationParts } from './notifications.ts';
+import { notificationParts } from '../features/events.ts';
 import { connectionControl } from './stored_connections.ts';
 import { StoredSettings } from './stored_settings.ts';
 

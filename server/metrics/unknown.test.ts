@@ -1,7 +1,7 @@
 import { Counter, type Registry } from 'prom-client';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { clusterMetrics, filesystemMetrics } from '../gateway/metrics.ts';
-import { replicationMetrics } from '../gateway/replication.ts';
+import { replicationMetrics } from '../features/replication.ts';
 import { metadataMetrics } from './backlogs.ts';
 import { DiskMeters } from './disks.ts';
 import { readGauge } from './instruments.ts';

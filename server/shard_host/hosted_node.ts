@@ -7,7 +7,7 @@ import { serveDatabase, ThreadDatabase } from '../../s3db/client/thread_database
 import { ThreadStorage } from '../../shards/thread_storage.ts';
 import { openHosted } from '../disks/hosted_part.ts';
 import type { DiskContext } from '../disks/own_disks.ts';
-import type { BoardJob } from '../gateway/job_board.ts';
+import type { BoardJob } from '../process/job_board.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import type { Threads } from '../process/threads/threads.ts';
 import type { OwnNode } from './own_node.ts';

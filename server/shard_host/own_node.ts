@@ -2,7 +2,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { ShardStorage } from '../../shards/shard_storage.ts';
 import type { ScrubStatus } from '../../shards/store/scrubber.ts';
-import type { BoardJob, ReadProgress } from '../gateway/job_board.ts';
+import type { BoardJob, ReadProgress } from '../process/job_board.ts';
 
 /** Shard node of this process, as a gateway uses it. */
 export interface NearbyNode {

@@ -50,7 +50,7 @@ it('a process that only runs a database loads nothing of the S3 API and the obje
 });
 
 it('a gateway loads no library for what it does not do', async () => {
-  const loaded = await loadedBy('cmd/commands/serve.ts', 'server/cluster/distributed.ts');
+  const loaded = await loadedBy('cmd/commands/serve.ts', 'server/backends/distributed.ts');
   expect(loaded).toContain('s3/operations');
   for (const name of rarelyUsed) expect(loaded).not.toContain(name);
 });

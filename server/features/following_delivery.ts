@@ -4,7 +4,7 @@ import type { DeliveryWorker } from '../../backend/notifications/delivery_worker
 import type { Logger } from '../../base/logger.ts';
 import type { Config } from '../config/config.ts';
 import type { Settings } from '../config/settings.ts';
-import type { JobBoard } from './job_board.ts';
+import type { JobBoard } from '../process/job_board.ts';
 
 interface FollowingOptions {
   readonly settings: Settings;

@@ -1,5 +1,5 @@
 import type { RemoteControl } from '../../admin/remotes/remote_control.ts';
-import { JobBoard } from './job_board.ts';
+import { JobBoard } from '../process/job_board.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { given } from '../../base/given.ts';
 import { opendir } from 'node:fs/promises';
@@ -25,16 +25,16 @@ import type { FilesystemAccess } from '../process/threads/offers.ts';
 import type { AuditControl } from '../../admin/cluster/cluster_control.ts';
 import { nothingToRepair, type ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { readWarnings, refuseWhileHalted, viewAudit } from '../../admin/cluster/audit_view.ts';
-import { contentOptions, superviseContent } from './content.ts';
-import { openWithKeys, withKeyProblems } from './encryption.ts';
-import { changeObservers } from './change_observers.ts';
+import { contentOptions, superviseContent } from '../gateway/content.ts';
+import { openWithKeys, withKeyProblems } from '../gateway/encryption.ts';
+import { changeObservers } from '../features/change_observers.ts';
 import { UsageError } from '../errors.ts';
 import { filesystemDisks } from './filesystem_disks.ts';
-import { startGateway } from './gateway.ts';
-import { openRemotes } from './remotes.ts';
+import { startGateway } from '../gateway/gateway.ts';
+import { openRemotes } from '../features/remotes.ts';
 import { metadataMetrics } from '../metrics/backlogs.ts';
-import { filesystemMetrics } from './metrics.ts';
-import { StoredSettings } from './stored_settings.ts';
+import { filesystemMetrics } from '../gateway/metrics.ts';
+import { StoredSettings } from '../gateway/stored_settings.ts';
 
 /** Opens the filesystem backend and starts the gateway. */
 export async function startFilesystem(

@@ -7,7 +7,7 @@ import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
 import { loadConfig } from '../config/load.ts';
 import { Settings } from '../config/settings.ts';
 import { FollowingDelivery } from './following_delivery.ts';
-import { JobBoard } from './job_board.ts';
+import { JobBoard } from '../process/job_board.ts';
 
 test('an event that is under way when the destinations change is delivered by the next worker', async () => {
   const config = await loadConfig('cluster.toml');

@@ -14,7 +14,7 @@ import type { Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
 import { FollowingDelivery } from './following_delivery.ts';
-import type { JobBoard } from './job_board.ts';
+import type { JobBoard } from '../process/job_board.ts';
 
 type DestinationConfig = Config['notifications'][number];
 

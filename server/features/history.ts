@@ -11,7 +11,7 @@ import { HistoryRecorder } from '../history/recorder.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { formatVersion } from '../version.ts';
-import type { JobBoard } from './job_board.ts';
+import type { JobBoard } from '../process/job_board.ts';
 import type { ReadUsages } from './quotas.ts';
 
 /** Records this gateway's traffic and jobs, and the store's capacity, until the process ends. */

@@ -2,7 +2,7 @@ import type { EngineOptions } from '../../backend/engine/engine.ts';
 import { recordChange } from '../../backend/migration/tombstones.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { GatewayMigration } from './migration.ts';
-import { notificationParts } from './notifications.ts';
+import { notificationParts } from './events.ts';
 import { quotaParts, type ReadUsages } from './quotas.ts';
 import { GatewayReplication } from './replication.ts';
 
