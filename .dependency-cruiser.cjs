@@ -37,9 +37,9 @@ const floors = {
   ],
   s3: [
     ...['xml', 'http', 'access', 'request', 'access_log', 'cors', 'middleware', 'lifecycle', 'website'],
-    ...['replication', 'operations', 'watch', 'client'],
+    ...['replication', 'settings', 'operations', 'watch', 'client'],
   ],
-  's3/operations': ['bucket_settings', 'buckets', 'objects', 'uploads'],
+  's3/operations': ['buckets', 'objects', 'uploads'],
   iam: ['store', 'credentials', 'users', 'minio', 'providers', 'login', 'query', 'api', 'sts'],
   cmd: ['cli', 'commands'],
   admin: [

@@ -1,22 +1,19 @@
 import { given } from '../base/given.ts';
-import { deleteSetting, getSetting, putSetting } from './operations/bucket_settings/bucket_setting.ts';
-import { documentSettings } from './operations/bucket_settings/document_settings.ts';
+import { deleteSetting, getSetting, putSetting } from './settings/operations.ts';
+import { documentSettings } from './settings/table.ts';
 import type { RequestHeaders } from './http/headers.ts';
 import type { Query } from './http/query.ts';
 import type { Operation } from './operation.ts';
 import { abortMultipartUpload } from './operations/uploads/abort_multipart_upload.ts';
-import {
-  configurationLists,
-  getBucketAccelerate,
-} from './operations/bucket_settings/unsupported_settings.ts';
-import { getBucketVersioning, putBucketVersioning } from './operations/bucket_settings/bucket_versioning.ts';
-import { getBucketAcl, putBucketAcl } from './operations/bucket_settings/bucket_acl.ts';
+import { configurationLists, getBucketAccelerate } from './operations/buckets/unsupported_settings.ts';
+import { getBucketVersioning, putBucketVersioning } from './settings/versioning.ts';
+import { getBucketAcl, putBucketAcl } from './settings/acl.ts';
 import {
   deleteBucketPolicy,
   getBucketPolicy,
   getBucketPolicyStatus,
   putBucketPolicy,
-} from './operations/bucket_settings/bucket_policy.ts';
+} from './settings/policy.ts';
 import { completeMultipartUpload } from './operations/uploads/complete_multipart_upload.ts';
 import { copyObject } from './operations/objects/copy_object.ts';
 import { createBucket } from './operations/buckets/create_bucket.ts';
@@ -55,7 +52,7 @@ import { uploadPart } from './operations/uploads/upload_part.ts';
 import { uploadPartCopy } from './operations/uploads/upload_part_copy.ts';
 import { overrideParameters } from './request/read_request.ts';
 import { missingControlCall } from './control.ts';
-import { controlOperations } from './operations/bucket_settings/control_tags.ts';
+import { controlOperations } from './operations/buckets/control_tags.ts';
 import { S3Error } from './errors.ts';
 import type { ResourceLevel } from './resource.ts';
 

@@ -6,7 +6,7 @@ import type { Applied, Change } from './api.ts';
 import { describeRefusal, planBuckets, type BucketOptions, type BucketStep } from './buckets.ts';
 import type { Declaration } from './declaration.ts';
 import { changeIdentities, type IdentityOptions, type IdentityOutcome } from './identities.ts';
-import { refuse } from './problems.ts';
+import { refuse } from '../../base/text/declaration_problems.ts';
 import { send, type S3Caller } from './s3_calls.ts';
 
 /** For more, reading the whole directory at once is faster than reading row by row. */

@@ -12,7 +12,13 @@ import type { Change, Leftover } from './api.ts';
 import { settings, type Setting } from './bucket_settings.ts';
 import type { Declaration, DeclaredBucket } from './declaration.ts';
 import { difference, isSameDocument } from './difference.ts';
-import { below, DeclarationError, isTable, refuse, type Problem } from './problems.ts';
+import {
+  below,
+  DeclarationError,
+  isTable,
+  refuse,
+  type Problem,
+} from '../../base/text/declaration_problems.ts';
 import { rehearsal } from './rehearsal.ts';
 import { overriding, reading, run, type BucketCall, type S3Caller } from './s3_calls.ts';
 

@@ -11,7 +11,13 @@ import { expectedIfMissing } from '../../base/text/missing_field.ts';
 import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import { importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
 import { oneOf, text } from '../http/route.ts';
-import { below, DeclarationError, isTable, unknownKey, type Problem } from './problems.ts';
+import {
+  below,
+  DeclarationError,
+  isTable,
+  unknownKey,
+  type Problem,
+} from '../../base/text/declaration_problems.ts';
 
 const maxEntries = { buckets: 200, identities: 500 } as const;
 

@@ -7,7 +7,13 @@ import { parse, TomlError } from 'smol-toml';
 import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
 import { pastedInLine } from '../../base/text/pasted_characters.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
-import { below, DeclarationError, isTable, refuse, type Table } from './problems.ts';
+import {
+  below,
+  DeclarationError,
+  isTable,
+  refuse,
+  type Table,
+} from '../../base/text/declaration_problems.ts';
 
 const maxFileBytes = 4 * 1024 * 1024;
 

@@ -30,7 +30,7 @@ import {
 } from './declaration.ts';
 import { difference, isSameDocument } from './difference.ts';
 import { identityFields } from './identity_fields.ts';
-import { below, DeclarationError } from './problems.ts';
+import { below, DeclarationError } from '../../base/text/declaration_problems.ts';
 
 const tables = { user: 'users', role: 'roles', group: 'groups', policy: 'policies' } as const;
 type Kind = keyof typeof tables;

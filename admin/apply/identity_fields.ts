@@ -1,6 +1,6 @@
 import type { AccessKey, Entities } from '../../iam/store/entities.ts';
 import { defaultDocument } from '../../iam/store/policy_versions.ts';
-import type { Table } from './problems.ts';
+import type { Table } from '../../base/text/declaration_problems.ts';
 
 type Entity = Entities['user' | 'group' | 'role' | 'policy'];
 

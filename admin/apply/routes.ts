@@ -7,7 +7,7 @@ import type { AdminEnv, AdminOptions } from '../options.ts';
 import { apply } from './api.ts';
 import { applyDeclaration } from './apply.ts';
 import { parseDeclaration } from './declaration.ts';
-import { DeclarationError } from './problems.ts';
+import { DeclarationError } from '../../base/text/declaration_problems.ts';
 
 const statuses: Readonly<Record<string, 403 | 409>> = {
   AccessDenied: 403,

@@ -5,7 +5,7 @@ import type { Context, Hono } from 'hono';
 import { awsActions } from '../../auth/policy/aws_actions.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { preflight } from '../../s3/cors/preflight.ts';
-import { controlOperations } from '../../s3/operations/bucket_settings/control_tags.ts';
+import { controlOperations } from '../../s3/operations/buckets/control_tags.ts';
 import { routes } from '../../s3/routes.ts';
 import type { RequestFilter } from '../../s3/watch/request_record.ts';
 import { serveWebsite } from '../../s3/website/serve.ts';

@@ -4,7 +4,7 @@ import { applyDeclaration } from '../../admin/apply/apply.ts';
 import { planBuckets } from '../../admin/apply/buckets.ts';
 import { parseDeclaration, type Declaration } from '../../admin/apply/declaration.ts';
 import { readDeclaration } from '../../admin/apply/file.ts';
-import { DeclarationError, inFile, refuse } from '../../admin/apply/problems.ts';
+import { DeclarationError, inFile, refuse } from '../../base/text/declaration_problems.ts';
 import { overriding, type S3Caller } from '../../admin/apply/s3_calls.ts';
 import { UsedKeys } from '../../admin/apply/used_keys.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';

@@ -15,8 +15,8 @@ import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
 import type { XmlElement } from '../../xml/read.ts';
-import { grantsOf } from '../bucket_settings/bucket_acl.ts';
-import { checkAclGoesWith } from '../bucket_settings/ownership_controls.ts';
+import { grantsOf } from '../../settings/acl.ts';
+import { checkAclGoesWith } from '../../settings/ownership.ts';
 
 const maxXmlBytes = 64 * 1024;
 

@@ -1,5 +1,5 @@
-import { nearest } from '../../base/text/nearest.ts';
-import { pastedCharacter } from '../../base/text/pasted_characters.ts';
+import { nearest } from './nearest.ts';
+import { pastedCharacter } from './pasted_characters.ts';
 
 const maxShown = 20;
 

@@ -1,13 +1,13 @@
-import { cannedAcl, encodeAcl, isPublicAcl, type Acl } from '../../access/acl.ts';
-import { hasAcls, isBlocked, shownBucketAcl } from '../../access/bucket_access.ts';
-import { requireAcls } from '../../access/ownership.ts';
-import type { Bucket, Owner } from '../../../backend/backend.ts';
-import { S3Error } from '../../errors.ts';
-import { emptyReply, xmlReply } from '../../http/reply.ts';
-import type { Operation } from '../../operation.ts';
-import type { AskedAcl } from '../../access/acl_request.ts';
-import { accessControlPolicy, readAskedAcl } from '../../request/access_control_policy.ts';
-import { bucketRequest } from '../../request/bucket_request.ts';
+import { cannedAcl, encodeAcl, isPublicAcl, type Acl } from '../access/acl.ts';
+import { hasAcls, isBlocked, shownBucketAcl } from '../access/bucket_access.ts';
+import { requireAcls } from '../access/ownership.ts';
+import type { Bucket, Owner } from '../../backend/backend.ts';
+import { S3Error } from '../errors.ts';
+import { emptyReply, xmlReply } from '../http/reply.ts';
+import type { Operation } from '../operation.ts';
+import type { AskedAcl } from '../access/acl_request.ts';
+import { accessControlPolicy, readAskedAcl } from '../request/access_control_policy.ts';
+import { bucketRequest } from '../request/bucket_request.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketAcl.html */
 export const getBucketAcl: Operation = {

@@ -1,9 +1,9 @@
-import type { Bucket, Owner } from '../../../backend/backend.ts';
-import { BackendError } from '../../../backend/errors.ts';
-import { readLoggingStatus, type LoggingTarget } from '../../access_log/configuration.ts';
-import { mayDeliver } from '../../access_log/delivery.ts';
-import { S3Error } from '../../errors.ts';
-import type { Call } from '../../exchange.ts';
+import type { Bucket, Owner } from '../../backend/backend.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { readLoggingStatus, type LoggingTarget } from '../access_log/configuration.ts';
+import { mayDeliver } from '../access_log/delivery.ts';
+import { S3Error } from '../errors.ts';
+import type { Call } from '../exchange.ts';
 
 /**
  * Checks that the target bucket accepts logs, then converts the document to the text that is stored in the settings.

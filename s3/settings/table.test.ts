@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type Harness, openHarness, textOf } from '../../testing/harness.ts';
-import { documentSettings } from './document_settings.ts';
+import { type Harness, openHarness, textOf } from '../testing/harness.ts';
+import { documentSettings } from './table.ts';
 
 const e = (name: string, ...content: (string | number | boolean)[]) =>
   `<${name}>${content.join('')}</${name}>`;

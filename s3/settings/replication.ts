@@ -1,9 +1,9 @@
-import type { Bucket } from '../../../backend/backend.ts';
-import { hasOwnRight } from '../../authorization.ts';
-import { S3Error } from '../../errors.ts';
-import type { Call } from '../../exchange.ts';
-import { readReplicationConfiguration } from '../../replication/read_configuration.ts';
-import { remoteArn } from '../../replication/write_configuration.ts';
+import type { Bucket } from '../../backend/backend.ts';
+import { hasOwnRight } from '../authorization.ts';
+import { S3Error } from '../errors.ts';
+import type { Call } from '../exchange.ts';
+import { readReplicationConfiguration } from '../replication/read_configuration.ts';
+import { remoteArn } from '../replication/write_configuration.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */
 export function readBucketReplication(xml: Uint8Array, call: Call): (bucket: Bucket) => string {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { aliceOwner, bob, openHarness, type Harness, textOf, textsOf } from '../../testing/harness.ts';
+import { aliceOwner, bob, openHarness, type Harness, textOf, textsOf } from '../testing/harness.ts';
 
 async function harness(): Promise<Harness> {
   const s3 = await openHarness({ notifications: new Map([['hook', 'webhook']]) });

@@ -1,11 +1,11 @@
-import { PROBE_HEADER, probeAnswer } from '../../../backend/replication/protocol.ts';
-import { S3Error } from '../../errors.ts';
-import { emptyReply, xmlReply } from '../../http/reply.ts';
-import type { Operation } from '../../operation.ts';
-import { readXmlBody } from '../../request/xml_body.ts';
-import { readDocument } from '../../xml/documents.ts';
-import { element, root } from '../../xml/write.ts';
-import { bucketRequest } from '../../request/bucket_request.ts';
+import { PROBE_HEADER, probeAnswer } from '../../backend/replication/protocol.ts';
+import { S3Error } from '../errors.ts';
+import { emptyReply, xmlReply } from '../http/reply.ts';
+import type { Operation } from '../operation.ts';
+import { readXmlBody } from '../request/xml_body.ts';
+import { readDocument } from '../xml/documents.ts';
+import { element, root } from '../xml/write.ts';
+import { bucketRequest } from '../request/bucket_request.ts';
 
 const maxXmlBytes = 64 * 1024;
 const statuses: readonly string[] = ['Enabled', 'Suspended'];

@@ -1,13 +1,13 @@
-import { given } from '../../../base/given.ts';
+import { given } from '../../base/given.ts';
 import {
   encodeBucketEncryption,
   parseBucketEncryption,
   type BucketEncryption,
-} from '../../../backend/content/encryption/bucket_encryption.ts';
-import { S3Error } from '../../errors.ts';
-import { invalidArgument } from '../../request/parameters.ts';
-import { readDocument } from '../../xml/documents.ts';
-import { element, parent, root } from '../../xml/write.ts';
+} from '../../backend/content/encryption/bucket_encryption.ts';
+import { S3Error } from '../errors.ts';
+import { invalidArgument } from '../request/parameters.ts';
+import { readDocument } from '../xml/documents.ts';
+import { element, parent, root } from '../xml/write.ts';
 
 const documentName = 'ServerSideEncryptionConfiguration';
 

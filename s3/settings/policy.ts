@@ -1,14 +1,14 @@
-import { PolicyError } from '../../../auth/errors.ts';
-import { isPublicPolicy } from '../../../auth/policy/public_policy.ts';
-import { isPublicAcl } from '../../access/acl.ts';
-import { hasAcls, isBlocked, shownBucketAcl } from '../../access/bucket_access.ts';
-import { S3Error } from '../../errors.ts';
-import type { Call } from '../../exchange.ts';
-import { xmlReply } from '../../http/reply.ts';
-import type { Operation } from '../../operation.ts';
-import { element, root } from '../../xml/write.ts';
-import { bucketRequest } from '../../request/bucket_request.ts';
-import { deleteSetting, putSetting } from './bucket_setting.ts';
+import { PolicyError } from '../../auth/errors.ts';
+import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
+import { isPublicAcl } from '../access/acl.ts';
+import { hasAcls, isBlocked, shownBucketAcl } from '../access/bucket_access.ts';
+import { S3Error } from '../errors.ts';
+import type { Call } from '../exchange.ts';
+import { xmlReply } from '../http/reply.ts';
+import type { Operation } from '../operation.ts';
+import { element, root } from '../xml/write.ts';
+import { bucketRequest } from '../request/bucket_request.ts';
+import { deleteSetting, putSetting } from './operations.ts';
 
 const setting = 'policy';
 /**

@@ -1,10 +1,10 @@
-import type { Bucket, BucketSetting } from '../../../backend/backend.ts';
-import { S3Error, type S3ErrorCode } from '../../errors.ts';
-import type { Call } from '../../exchange.ts';
-import { emptyReply, xmlReply } from '../../http/reply.ts';
-import type { Operation } from '../../operation.ts';
-import { readXmlBody } from '../../request/xml_body.ts';
-import { bucketRequest } from '../../request/bucket_request.ts';
+import type { Bucket, BucketSetting } from '../../backend/backend.ts';
+import { S3Error, type S3ErrorCode } from '../errors.ts';
+import type { Call } from '../exchange.ts';
+import { emptyReply, xmlReply } from '../http/reply.ts';
+import type { Operation } from '../operation.ts';
+import { readXmlBody } from '../request/xml_body.ts';
+import { bucketRequest } from '../request/bucket_request.ts';
 
 /** Default limit for the size of a configuration document. */
 const defaultMaxBytes = 256 * 1024;

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, expect, test, vi } from 'vitest';
-import type { Credential } from '../../../auth/credentials.ts';
-import type { Backend } from '../../../backend/backend.ts';
-import { openFixture } from '../../../backend/engine/testing/fixture.ts';
-import { BackendError } from '../../../backend/errors.ts';
-import { alice, bob, createHarness, region, textOf, type Harness } from '../../testing/harness.ts';
-import { TestRemotes } from '../../testing/remotes.ts';
+import type { Credential } from '../../auth/credentials.ts';
+import type { Backend } from '../../backend/backend.ts';
+import { openFixture } from '../../backend/engine/testing/fixture.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { alice, bob, createHarness, region, textOf, type Harness } from '../testing/harness.ts';
+import { TestRemotes } from '../testing/remotes.ts';
 
 const on = '<Status>Enabled</Status>';
 const off = '<Status>Disabled</Status>';

@@ -1,14 +1,14 @@
-import type { Bucket } from '../../../backend/backend.ts';
+import type { Bucket } from '../../backend/backend.ts';
 import {
   encodeLockConfiguration,
   parseLockConfiguration,
   type DefaultRetention,
-} from '../../../backend/object_lock_configuration.ts';
-import { S3Error } from '../../errors.ts';
-import { parseMode } from '../../request/object_lock.ts';
-import { readDocument } from '../../xml/documents.ts';
-import type { XmlElement } from '../../xml/read.ts';
-import { element, parent, root } from '../../xml/write.ts';
+} from '../../backend/object_lock_configuration.ts';
+import { S3Error } from '../errors.ts';
+import { parseMode } from '../request/object_lock.ts';
+import { readDocument } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
+import { element, parent, root } from '../xml/write.ts';
 
 const units = ['Days', 'Years'] as const;
 const longest = { Days: 36_500, Years: 100 } as const;

@@ -7,12 +7,12 @@ import {
   rulesOverlap,
   type NotificationKind,
   type NotificationRule,
-} from '../../../backend/notifications/configuration.ts';
-import { S3Error } from '../../errors.ts';
-import type { Services } from '../../exchange.ts';
-import { readDocument } from '../../xml/documents.ts';
-import { malformedXml, type XmlElement } from '../../xml/read.ts';
-import { element, parent, root } from '../../xml/write.ts';
+} from '../../backend/notifications/configuration.ts';
+import { S3Error } from '../errors.ts';
+import type { Services } from '../exchange.ts';
+import { readDocument } from '../xml/documents.ts';
+import { malformedXml, type XmlElement } from '../xml/read.ts';
+import { element, parent, root } from '../xml/write.ts';
 
 const maxRules = 100;
 const maxIdLength = 255;

@@ -1,9 +1,9 @@
-import type { Bucket } from '../../../backend/backend.ts';
-import { decodeAcl, isOwnersAlone, type Acl } from '../../access/acl.ts';
-import { objectOwnerships, type ObjectOwnershipRule } from '../../access/bucket_access.ts';
-import { S3Error } from '../../errors.ts';
-import { readDocument } from '../../xml/documents.ts';
-import { element, parent, root } from '../../xml/write.ts';
+import type { Bucket } from '../../backend/backend.ts';
+import { decodeAcl, isOwnersAlone, type Acl } from '../access/acl.ts';
+import { objectOwnerships, type ObjectOwnershipRule } from '../access/bucket_access.ts';
+import { S3Error } from '../errors.ts';
+import { readDocument } from '../xml/documents.ts';
+import { element, parent, root } from '../xml/write.ts';
 
 /**
  * Converts the document to the text that is stored in the bucket's settings. The returned function throws an error if

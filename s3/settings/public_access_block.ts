@@ -1,7 +1,7 @@
-import { publicAccessSwitches } from '../../access/bucket_access.ts';
-import { S3Error } from '../../errors.ts';
-import { readDocument } from '../../xml/documents.ts';
-import { element, root } from '../../xml/write.ts';
+import { publicAccessSwitches } from '../access/bucket_access.ts';
+import { S3Error } from '../errors.ts';
+import { readDocument } from '../xml/documents.ts';
+import { element, root } from '../xml/write.ts';
 
 /** Text of the setting if all switches are off. */
 const none = 'none';

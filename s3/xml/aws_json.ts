@@ -1,8 +1,8 @@
 /** Converts between S3's XML documents and the JSON in which aws-cli takes and prints them. */
-import { documents, readDocument, type Elements } from '../../s3/xml/documents.ts';
-import type { XmlElement } from '../../s3/xml/read.ts';
-import { element, parent } from '../../s3/xml/write.ts';
-import { below, isTable, refuse, unknownKey, type Table } from './problems.ts';
+import { documents, readDocument, type Elements } from './documents.ts';
+import type { XmlElement } from './read.ts';
+import { element, parent } from './write.ts';
+import { below, isTable, refuse, unknownKey, type Table } from '../../base/text/declaration_problems.ts';
 
 export type DocumentName = keyof typeof documents;
 
