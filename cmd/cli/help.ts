@@ -19,6 +19,19 @@ const groups: ReadonlyMap<string, string> = new Map([
   ['completion', 'print the completion script for bash, zsh or fish'],
 ]);
 
+/** Headings in the help of `s3d admin`, each with the words after `admin` whose commands it lists. */
+const adminTasks: Readonly<Record<string, readonly string[]>> = {
+  'Check the store and find faults': ['health', 'info', 'top', 'trace', 'logs', 'diagnose', 'speedtest'],
+  'Look after buckets and objects': ['bucket', 'uploads', 'object'],
+  'Give and check access': ['user', 'key', 'access'],
+  'Change settings, or apply a declared state': ['config', 'apply'],
+  'Add, replace and remove shard nodes': ['node', 'set'],
+  'Steer repair and other background jobs': ['jobs', 'heal', 'scrub', 'rebalance', 'audit'],
+  'Migrate, replicate and use tiers': ['remote', 'migrate', 'replication', 'tier'],
+  'Run, back up and restore the database': ['db'],
+  'Coordinate scripts with locks': ['lock'],
+};
+
 const width = 110;
 /** Column at which summaries begin in a list of commands. */
 const summaryColumn = 46;
@@ -32,9 +45,8 @@ export function helpText(commands: readonly Syntax[], words: readonly string[]):
   if (own !== undefined)
     return [...commandHelp(own), ...(others.length > 0 ? ['', ...others] : [])].join('\n');
   const name = `s3d ${words.join(' ')}`;
-  return [groupUsage(commands, words), '', ...others, '', `'${name} ... -help' explains a command.`].join(
-    '\n',
-  );
+  const list = name === 's3d admin' ? listedByTask(commands) : ['', ...others];
+  return [groupUsage(commands, words), ...list, '', `'${name} ... -help' explains a command.`].join('\n');
 }
 
 /** Returns the line that shows which words can follow those of a group. */
@@ -67,6 +79,14 @@ function programHelp(commands: readonly Syntax[]): string {
     'but other programs use some of the same names.',
     ...columns(flags),
   ].join('\n');
+}
+
+function listedByTask(commands: readonly Syntax[]): string[] {
+  return Object.entries(adminTasks).flatMap(([heading, words]) => [
+    '',
+    `${heading}:`,
+    ...words.flatMap((word) => commandsBelow(commands, ['admin', word])).flatMap(listed),
+  ]);
 }
 
 function listed(command: Syntax): string[] {

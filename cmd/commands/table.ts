@@ -19,7 +19,7 @@ import { tierCommands } from './tiers/table.ts';
 import { userCommands } from './users/table.ts';
 import { walCommands } from './wal/table.ts';
 
-/** All commands, in the order in which help lists them. */
+/** All commands, in the order in which the reference lists them. */
 export const commands: readonly Command[] = [
   ...setupCommands,
   ...diagnosticCommands,
