@@ -1,6 +1,14 @@
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { abortable } from '../../base/async/waiting.ts';
-import type { ReadOptions, ScanPage, ScanRequest } from '../../s3db/database.ts';
+import type {
+  Batch,
+  Condition,
+  Operation,
+  ReadOptions,
+  ScanPage,
+  ScanRequest,
+  WriteOptions,
+} from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { GlobalState, Table } from './global_state.ts';
 
@@ -29,19 +37,34 @@ export async function* scanPages(
   } while (startAfter !== undefined);
 }
 
+/** Returns the operation that writes a row of table `state`. */
+export function putRow(key: Uint8Array, value: Uint8Array): Extract<Operation, { type: 'put' }> {
+  return { type: 'put', table: 'state', key, value };
+}
+
+/** Returns the operation that deletes a row of table `state`. */
+export function deleteRow(key: Uint8Array): Operation {
+  return { type: 'delete', table: 'state', key };
+}
+
+/** Returns the condition that a row of table `state` still has this value, or is still absent if it had none. */
+export function unchanged(key: Uint8Array, value: Uint8Array | undefined): Condition {
+  return value === undefined
+    ? { table: 'state', key, exists: false }
+    : { table: 'state', key, equals: value };
+}
+
 /**
- * Deletes a row of table `state` if it has not changed since it was read.
- * @returns whether the row was unchanged
+ * Applies a batch unless one of its conditions fails.
+ * @returns whether it was applied
  */
-export async function removeUnchanged(
+export async function tryBatch(
   state: Pick<GlobalState, 'batch'>,
-  { key, value }: Row,
+  batch: Batch,
+  options?: WriteOptions,
 ): Promise<boolean> {
   try {
-    await state.batch({
-      conditions: [{ table: 'state', key, equals: value }],
-      operations: [{ type: 'delete', table: 'state', key }],
-    });
+    await state.batch(batch, options);
     return true;
   } catch (error) {
     if (error instanceof ConditionFailedError) return false;
@@ -49,21 +72,27 @@ export async function removeUnchanged(
   }
 }
 
+/**
+ * Deletes rows of table `state` in one batch, if none has changed since it was read.
+ * @returns whether all were unchanged
+ */
+export function removeUnchanged(
+  state: Pick<GlobalState, 'batch'>,
+  ...rows: readonly Row[]
+): Promise<boolean> {
+  return tryBatch(state, {
+    conditions: rows.map(({ key, value }) => unchanged(key, value)),
+    operations: rows.map(({ key }) => deleteRow(key)),
+  });
+}
+
 /** Deletes those of the rows of table `state` that are unchanged: in one batch, or else one by one. */
 export async function removeAllUnchanged(
   state: Pick<GlobalState, 'batch'>,
   rows: readonly Row[],
 ): Promise<void> {
-  if (rows.length === 0) return;
-  try {
-    await state.batch({
-      conditions: rows.map(({ key, value }) => ({ table: 'state', key, equals: value })),
-      operations: rows.map(({ key }) => ({ type: 'delete', table: 'state', key })),
-    });
-  } catch (error) {
-    if (!(error instanceof ConditionFailedError)) throw error;
-    await mapConcurrently(rows, removalsAtOnce, (row) => removeUnchanged(state, row));
-  }
+  if (rows.length === 0 || (await removeUnchanged(state, ...rows))) return;
+  await mapConcurrently(rows, removalsAtOnce, (row) => removeUnchanged(state, row));
 }
 
 /**

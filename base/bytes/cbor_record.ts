@@ -18,17 +18,27 @@ export function encodeRecord(version: number, fields: Readonly<Record<string, un
  * @throws CorruptRecordError
  */
 export function decodeRecord(bytes: Uint8Array, expected: { kind: string; newest: number }): RecordFields {
+  return new RecordFields(expected.kind, bytes[0] ?? 0, decodeRecordBody(bytes, expected));
+}
+
+/**
+ * Checks the version of a record, and returns what follows it without checking that.
+ * @throws CorruptRecordError
+ */
+export function decodeRecordBody(bytes: Uint8Array, expected: { kind: string; newest: number }): unknown {
   const version = bytes[0];
   if (version === undefined || version < 1 || version > expected.newest) {
     throw new CorruptRecordError(`${expected.kind} row has version ${version ?? 'none'}`);
   }
-  let body: unknown;
+  return decodeCbor(bytes.subarray(1), expected.kind);
+}
+
+function decodeCbor(bytes: Uint8Array, kind: string): unknown {
   try {
-    body = decode(bytes.subarray(1));
+    return decode(bytes);
   } catch (cause) {
-    throw new CorruptRecordError(`${expected.kind} row is not CBOR`, { cause });
+    throw new CorruptRecordError(`${kind} row is not CBOR`, { cause });
   }
-  return new RecordFields(expected.kind, version, body);
 }
 
 /** Thrown for a metadata row that neither this version nor an older one can have written. */
@@ -150,18 +160,24 @@ export function decodeList(
   bytes: Uint8Array,
   expected: { readonly kind: string; readonly versions?: readonly number[] },
 ): ListFields {
-  const { kind, versions = [1] } = expected;
-  let body: unknown;
-  try {
-    body = decode(bytes);
-  } catch (cause) {
-    throw new CorruptRecordError(`${kind} row is not CBOR`, { cause });
-  }
+  const { version, fields } = decodeListBody(bytes, expected);
+  return new ListFields(expected.kind, version, fields);
+}
+
+/**
+ * Like `decodeList`, but returns the elements after the version without checking them.
+ * @throws CorruptRecordError
+ */
+export function decodeListBody(
+  bytes: Uint8Array,
+  { kind, versions = [1] }: { readonly kind: string; readonly versions?: readonly number[] },
+): { readonly version: number; readonly fields: readonly unknown[] } {
+  const body = decodeCbor(bytes, kind);
   const [version, ...fields] = Array.isArray(body) ? (body as readonly unknown[]) : [];
   if (typeof version !== 'number' || !versions.includes(version)) {
     throw new CorruptRecordError(`${kind} row has the unknown version ${String(version)}`);
   }
-  return new ListFields(kind, version, fields);
+  return { version, fields };
 }
 
 /**

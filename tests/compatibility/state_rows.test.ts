@@ -34,7 +34,7 @@ import {
   setRebalanceStopped,
   writeScrubOrder,
 } from '../../backend/distributed/repair/operator_rows.ts';
-import { openRound, readRound } from '../../backend/distributed/repair/repair_round.ts';
+import { roundRow } from '../../backend/distributed/repair/repair_round.ts';
 import {
   cursorKey,
   decodeCursor,
@@ -458,9 +458,9 @@ describe('rows of shard nodes', () => {
       nextSpare: 256,
       waiting: 4,
     };
-    await openRound(state, round);
+    await roundRow.write(state, round);
     await expectRows('repair round', state);
-    expect(await readRound(await stateOf('repair round'))).toEqual(round);
+    expect(await roundRow.read(await stateOf('repair round'))).toEqual(round);
   });
 
   test('requests for a scan', async () => {

@@ -6,15 +6,7 @@ import { PartitionLeases } from '../../jobs/partitions.ts';
 import { scanPages } from '../../state/state_rows.ts';
 import type { Membership } from '../ports.ts';
 import { RepairBatches, type DueRepair, type RepairBatchesOptions, type Shift } from './repair_batches.ts';
-import {
-  finishPartition,
-  noSpare,
-  openRound,
-  readRound,
-  removeRound,
-  type RepairRound,
-  type RoundResult,
-} from './repair_round.ts';
+import { finishPartition, noSpare, roundRow, type RepairRound, type RoundResult } from './repair_round.ts';
 import { filledPartitions, readPartition, repairPrefix } from '../transfer/repair_rows.ts';
 
 export interface RepairQueueOptions extends RepairBatchesOptions {
@@ -104,7 +96,7 @@ export class RepairQueue {
     const isPassOver = outcome === 'done' && !pass.outdated.aborted;
     // Helpers go on with an unfinished round until the next pass has replaced it.
     if (this.#hasRound && (isPassOver || !isShared)) {
-      await removeRound(state);
+      await state.delete('state', roundRow.key);
       this.#hasRound = false;
     }
     await repairer.room?.publish({ isPassOver });
@@ -113,7 +105,7 @@ export class RepairQueue {
 
   /** Works on one partition of the leader's round. Resolves with false if none is free. */
   async help(leased: LeasedRun): Promise<boolean> {
-    const round = await readRound(this.#options.state);
+    const round = await roundRow.read(this.#options.state);
     if (round === undefined) return false;
     return leasedRound(this.job, leased, async ({ signal, keep }) => {
       await this.#options.repairer.room?.refresh();
@@ -205,9 +197,10 @@ export class RepairQueue {
     const id = Buffer.from(randomBytes(8)).toString('hex');
     if (!(await shift.goesOn())) return undefined;
     this.#hasRound = true;
-    await openRound(state, { ...plan, id, nextSpare: noSpare, waiting: 0 });
+    // Those who work on the last round go over to this one after their current batch.
+    await roundRow.write(state, { ...plan, id, nextSpare: noSpare, waiting: 0 });
     while (await shift.goesOn()) {
-      const round = await readRound(state);
+      const round = await roundRow.read(state);
       if (round?.id !== id) return undefined;
       if (round.open.length === 0) return round;
       if (await this.#takePartition(round, shift)) continue;
@@ -224,9 +217,10 @@ export class RepairQueue {
       if (!(await shift.goesOn())) return false;
       const run = { signal: shift.signal, keep: shift.goesOn };
       const outcome = await this.#leases.work({ partition, run }, async ({ keep }) => {
-        const round = await readRound(state);
+        const round = await roundRow.read(state);
         if (round?.id !== id || !round.open.includes(partition)) return;
-        const goesOn = async (): Promise<boolean> => (await keep()) && (await readRound(state))?.id === id;
+        const goesOn = async (): Promise<boolean> =>
+          (await keep()) && (await roundRow.read(state))?.id === id;
         const result = await this.#repairPartition({ round, partition }, { ...shift, goesOn });
         if (result !== undefined) await finishPartition(state, { ...result, id, partition });
       });

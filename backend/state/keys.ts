@@ -1,0 +1,169 @@
+/**
+ * Every key of table `state` with the meaning of its row, by subject. Braces stand for the parts that vary. `format` is
+ * the file that describes the values. docs/internals/state-rows.md is generated from this list.
+ */
+export const stateKeys = [
+  {
+    subject: 'The whole store',
+    format: 'backend/state/FORMAT.md',
+    keys: {
+      'cluster:lineage': 'Lineage of the metadata, and the marks that the stores of content may have.',
+      'cluster:audit:halted': 'While this row exists, no content is deleted. A restore writes it too.',
+      'audit-report': 'Result of the last audit.',
+      'audit-approved': 'The next audit may delete any number of orphans.',
+      'metadata-backup/{time}': 'One of the last complete backups of the metadata.',
+      'runtime-config': 'Config values and connections that were set at run time.',
+      'declared-key:{HMAC}': 'A start has applied this key pair of `[apply] file`, and never sets it again.',
+      'job/paused/{job}': 'While this row exists, the background job is paused.',
+      'job/request/{job}': 'A change of this row makes the job look for work at once.',
+      'partition-lease/{job}/{partition}': 'Lease of the process that works on one part of a shared job.',
+      'usage:{bucket ID}{kind}': 'Size of a bucket: its total, a change to add, or the gate of its quota.',
+      'engine:usage:lease': 'Lease of the gateway that adds the changes to the totals.',
+      'notify:queue:{destination}\0{time}{ID}': 'An event that waits for its delivery.',
+      'notify:lease': 'Lease of the gateway that delivers events.',
+      'encryption/key/{use}/{fingerprint}{key ID}': 'A master key that content may need, or a retired one.',
+      'encryption/history': 'The master keys, in the order in which they came into use.',
+    },
+  },
+  {
+    subject: 'The object engine',
+    format: 'backend/engine/README.md',
+    keys: {
+      'engine:garbage:lease': 'Lease of the gateway that leads garbage collection.',
+      'engine:reads:{ID}': 'Long reads of one gateway. Their content is not freed early.',
+      'engine:upload-cleanup:{upload ID}': 'An upload has ended, and its parts are still to be removed.',
+      'engine:upload-completed:{upload ID}': 'Result of a completed upload, for a repeated request.',
+      'engine:ended-bucket:{bucket}\0{bucket ID}': 'A deleted bucket whose uploads are still to be ended.',
+      'engine:lifecycle:lease': 'Lease of the gateway that leads the lifecycle rules.',
+      'engine:lifecycle:bucket:{bucket ID}':
+        'Pass of the lifecycle rules: their digest, the day, the row key up to which all is done, and the rows read and expected.',
+      'engine:task:{job}:{slot}':
+        'Part of a shared pass of `gc` or `lifecycle`: ID of the pass, number, and the order or its result. Earlier versions ignore it.',
+      'engine:tags:{bucket ID}':
+        'Backfill of the tag index: ID of the pass, last row key, number of objects, and whether it is complete.',
+      'engine:tags:{bucket ID}{tag}{object key}':
+        'Entry of the tag index, with an empty value. The tag is the SHA-256 of the JSON `[key, value]`.',
+      'engine:rotation:lease': 'Lease of the gateway that rotates master keys.',
+      'engine:rotation:progress': 'Progress of the current or last key rotation.',
+    },
+  },
+  {
+    subject: 'Transitions and tiers',
+    format: 'backend/engine/tiers/FORMAT.md',
+    keys: {
+      'engine:staged:{content ID}': 'A copy of content that no version references yet.',
+      'tier:class:{tier}': 'A storage class whose content is at a remote.',
+      'tier:version:{tier}\0{content ID}': 'A version that a recall must bring back.',
+      'tier:removal:{tier}\0{content ID}': 'An object to delete at the remote.',
+      'tier:usage:{tier}\0{change}': 'What the tier holds, or a change that is not in this total yet.',
+      'tier:lease': 'Lease of the tier worker.',
+    },
+  },
+  {
+    subject: 'Shard nodes and disks',
+    format: 'backend/distributed/FORMAT.md',
+    keys: {
+      members: 'The shard nodes of the cluster.',
+      'epoch/{epoch}': 'Epoch of running writes. While its row exists, no audit deletes its shards.',
+      'node-position/{node}': "Last known end of the node's log.",
+      'repair/{spare}{content ID}': 'Shards to rebuild. The most endangered content comes first.',
+      'crowded/{content ID}': 'Content with too many shards in one failure domain.',
+      'repair-round': 'Repairs that the gateways share now.',
+      'repair-lease': 'Lease of the process that leads the repairs.',
+      'repair-cleanup-lease': 'Lease of the process that removes repairs of deleted content.',
+      'repair-scan': 'Progress of the scan that compares the metadata with the nodes.',
+      'scan-wanted/{node}': 'Request for that scan by a node that may have lost data.',
+      'scan-wanted-later/{node}': 'Request for that scan by an operator, for a node that is not up.',
+      'no-room/{job}': 'Full nodes for which the job waits.',
+      rebalance: 'Progress of moving content to its place by the current members.',
+      'rebalance-stopped': 'While this row exists, rebalancing only repairs.',
+      'retired/{content ID}{index}{node}': 'Old copy of a moved shard, which is deleted later.',
+      'removal/{node}{content ID}{index}': 'Shard of deleted content that its node must still delete.',
+      'audit-lease': 'Lease of the process that deletes unreferenced shards.',
+      'audit-progress': 'What the audit has checked on each node.',
+      'scrub-paused': 'While this row exists, no node scrubs.',
+      'scrub-request': "An operator's last request for a scrub.",
+      'directory/{role}/{ID}': 'Place and size of a data directory.',
+      'failed-disk/{role}/{ID}': 'A data directory that is out of service while its process runs.',
+      'disk-order/{role}/{ID}': 'Order to mark the new disk in the place of a failed one, and its answer.',
+    },
+  },
+  {
+    subject: 'Buckets that serve a directory',
+    format: 'backend/filesystem/FORMAT.md',
+    keys: {
+      'tree:directory:{bucket}':
+        'What the directory has contained, so that one that is not mounted is noticed.',
+      'tree:facts:{bucket}\0{object key}\0\0{file state}': 'ETag, checksum and metadata of a file.',
+      'tree:hidden:{bucket}\0{object key}': 'Index entry of an object whose file is below `.s3d/keys`.',
+      'tree:made:{bucket}\0{path}': 'A directory that was created for objects, and goes with the last one.',
+    },
+  },
+  {
+    subject: 'Remotes',
+    format: 'backend/remotes/FORMAT.md',
+    keys: {
+      'remote/{remote}': 'Address and credentials of another S3 store.',
+      'remote-bandwidth/{remote}': "The processes that share the remote's bandwidth limit now.",
+    },
+  },
+  {
+    subject: 'Migration',
+    format: 'backend/migration/FORMAT.md',
+    keys: {
+      'migration:lease': 'Lease of the gateway that copies.',
+      'migration:bucket:{bucket}': 'State and checkpoint of a migration.',
+      'migration:work:{bucket}': 'The worker has something to do.',
+      'migration:problem:{bucket}:{object key}\0{digest}': 'Entry of the report.',
+      'migration:of:{ID}:arrived:{object key}': "The key's history is complete here.",
+      'migration:of:{ID}:tombstone:{digest}': 'A client has deleted or replaced this version.',
+      'migration:of:{ID}:link:{digest}': "The version's bytes are still at the source.",
+      'migration:of:{ID}:new-links': 'A link was added since a pass last began to check them all.',
+    },
+  },
+  {
+    subject: 'Replication',
+    format: 'backend/replication/FORMAT.md',
+    keys: {
+      'replication:lease': 'Lease of the sender.',
+      'replication:work:{route}q{hash}{position}': 'A version that waits to be sent.',
+      'replication:work:{route}b': 'Position of the walk over existing objects.',
+      'replication:progress:{route}': 'Last error and last success of a route.',
+    },
+  },
+  {
+    subject: 'History',
+    format: 'server/history/FORMAT.md',
+    keys: {
+      'history/traffic/{time}/{ID}': 'Requests of one gateway in five minutes.',
+      'history/capacity/{time}': 'Stored, used and free bytes in six hours.',
+      'history/gateway/{name}': "A gateway's last report of its format, jobs and event targets.",
+    },
+  },
+  {
+    subject: 'Locks',
+    format: 's3db/locks/lock_rows.ts',
+    keys: {
+      'lock:name:{name}': 'Holder and waiters of a lock.',
+      'lock:token:{counter}': 'One of 64 counters of fencing tokens.',
+    },
+  },
+] as const;
+
+type PatternOf<Subject> = Subject extends { readonly keys: infer Keys } ? keyof Keys : never;
+type StartOf<Pattern> = Pattern extends `${infer Start}{${string}` ? Start : Pattern;
+
+/** A declared key, up to its first part that varies. */
+export type KeyStart = StartOf<PatternOf<(typeof stateKeys)[number]>>;
+
+/** Part of a key. Text stands for its UTF-8 bytes. */
+export type KeyPart = string | Uint8Array;
+
+/** Returns a key of table `state`, or a prefix of such keys. */
+export function stateKey(start: KeyStart, ...parts: readonly KeyPart[]): Buffer {
+  return joinKey([start, ...parts]);
+}
+
+export function joinKey(parts: readonly KeyPart[]): Buffer {
+  return Buffer.concat(parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)));
+}
