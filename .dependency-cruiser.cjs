@@ -1,5 +1,5 @@
 /**
- * The one direction of dependency, between the folders and inside them; docs/internals/architecture.md tells what each is for.
+ * The one direction of dependency, between the folders and inside them; docs/internals/folders.md tells what each is for.
  * Under each folder stand the folders inside it that hold code, from the ground up: each may import those before it.
  * Files that lie beside inner folders are shared by them or put them together: `no-cycles` alone binds them, and what
  * the top folders may import.

@@ -1,7 +1,7 @@
 /**
  * The metadata database: tables of byte keys and values, atomic conditional batches, and ordered scans that can group
  * keys by a delimiter. `DatabaseClient` connects to replicas in other processes, `LocalDatabase` uses one in the same
- * process. docs/internals/architecture.md describes the semantics.
+ * process. docs/internals/s3db.md describes the semantics.
  */
 export interface Database {
   get(table: string, key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined>;

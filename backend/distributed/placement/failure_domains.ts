@@ -55,7 +55,7 @@ export function withCompleteLevels<Node extends DomainNode>(nodes: readonly Node
 
 /**
  * Failure domains of the free ring or of one erasure set, for one erasure code. It goes by the members alone, not by
- * which of them are up or full. docs/internals/architecture.md explains the limits.
+ * which of them are up or full. docs/internals/placement.md explains the limits.
  */
 export class FailureDomains {
   /** Most shards of one object that a domain of each level should have. */
