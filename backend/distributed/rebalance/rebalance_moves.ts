@@ -7,7 +7,7 @@ import type { ContentLayout } from '../locator.ts';
 import type { Membership, ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
 import { LimitedLog } from '../transfer/limited_log.ts';
-import { MoveBatches } from '../transfer/move_batches.ts';
+import { BatchSizer, moveLimits } from '../transfer/batch_sizer.ts';
 import type { Goal } from './rebalance_goal.ts';
 import { nothing, type Findings } from './rebalance_lap.ts';
 import type { Amount } from './rebalance_row.ts';
@@ -54,14 +54,14 @@ type Moving = Planning & { readonly signal: AbortSignal };
 export class RebalanceMoves {
   readonly #options: MovesOptions & { readonly job: Job; readonly room: Room };
   readonly #log: LimitedLog;
-  readonly #batches: MoveBatches;
+  readonly #batches: BatchSizer;
   /** Time from which `moveEarly` moves the next batch. */
   #earlyFromMs = -Infinity;
 
   constructor(options: MovesOptions & { readonly job: Job; readonly room: Room }) {
     this.#options = options;
     this.#log = new LimitedLog(options);
-    this.#batches = new MoveBatches(options);
+    this.#batches = new BatchSizer({ ...moveLimits, ...options });
   }
 
   /** Plans the move of one object, and notes the full nodes that it should have had a shard on. */

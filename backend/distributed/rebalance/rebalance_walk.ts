@@ -5,7 +5,7 @@ import type { GlobalState } from '../../state/global_state.ts';
 import type { ContentIndex, ContentPage } from '../content_index.ts';
 import { decodeLocator } from '../locator.ts';
 import { shardLength } from '../stripes.ts';
-import { mostAtOnce } from '../transfer/move_batches.ts';
+import { moveLimits } from '../transfer/batch_sizer.ts';
 import type { Goal } from './rebalance_goal.ts';
 import {
   advanced,
@@ -120,7 +120,7 @@ export class RebalanceWalk {
       const from = step.until;
       await this.#plan(page, step);
       if (partition === undefined && isWorthSharing(page, { from, step })) return this.#share();
-      const isFull = step.queue.length >= mostAtOnce || clock.monotonicMs() >= collectedMs;
+      const isFull = step.queue.length >= moveLimits.atOnce || clock.monotonicMs() >= collectedMs;
       if (!isFull && page.next !== undefined) continue;
       const isMoved = await this.#move(step);
       step = undefined;

@@ -13,7 +13,7 @@ import type { ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
 import { isCrowded, isWeaker } from '../transfer/crowding.ts';
 import { LimitedLog } from '../transfer/limited_log.ts';
-import { MoveBatches } from '../transfer/move_batches.ts';
+import { BatchSizer, moveLimits } from '../transfer/batch_sizer.ts';
 import type { RepairPorts } from '../transfer/repair_ports.ts';
 import { crowdedPrefix, decodeRepairRow, rereadPauseMs } from '../transfer/repair_rows.ts';
 import { findRetiredOfMany, type IsRetired } from '../transfer/retired_rows.ts';
@@ -63,7 +63,7 @@ export class Spreader {
   readonly #placer: Placer;
   readonly #room: Room;
   readonly #log: LimitedLog;
-  readonly #batches: MoveBatches;
+  readonly #batches: BatchSizer;
   #pass: Pass | undefined;
   /** The next pass begins at this time, or when the states of the members are no longer these. */
   #rest = { untilMs: -Infinity, nodeStates: '' };
@@ -81,7 +81,7 @@ export class Spreader {
     this.#placer = new Placer(options);
     this.#room = new Room('spread', options);
     this.#log = new LimitedLog(options);
-    this.#batches = new MoveBatches({ ...options, job: this.job });
+    this.#batches = new BatchSizer({ ...moveLimits, ...options, job: this.job });
   }
 
   /** Works for about `turnMs` milliseconds. Resolves with whether there is more to do at once. */

@@ -4,6 +4,7 @@ import type { Logger } from '../../../base/logger.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { removeAllUnchanged, type Row } from '../../state/state_rows.ts';
 import { decodeLocator } from '../locator.ts';
+import { BatchSizer, repairLimits } from '../transfer/batch_sizer.ts';
 import { LimitedLog } from '../transfer/limited_log.ts';
 import { decodeRepairRow, levelOf, repairPrefix } from '../transfer/repair_rows.ts';
 import type { Repairer, RepairRequest } from './repairer.ts';
@@ -22,7 +23,7 @@ export interface DueRepair extends RepairRequest {
   readonly row: Row;
   /** Number of further shards that the content can lose now. */
   readonly spare: number;
-  readonly sizeBytes: number;
+  readonly bytes: number;
 }
 
 /** Work of one process on the queue, from one decision about what is most urgent to the next. */
@@ -36,11 +37,6 @@ export interface Shift {
   readonly onUsefulMs?: (ms: number) => void;
 }
 
-/** So many objects go into one batch whatever their size, so that large ones are repaired in parallel too. */
-const leastPerBatch = 4;
-const maxBatchBytes = 64 * 1024 ** 2;
-/** Batches grow while they take less than this. Progress, a pause and more urgent work all wait for the end of one. */
-const batchMs = 1000;
 /** Maximum number of running batches. All but one are left from outdated passes. */
 const maxRunning = 3;
 
@@ -51,13 +47,14 @@ export class RepairBatches {
   readonly #log: LimitedLog;
   /** Running batches, with the keys of their rows. */
   readonly #running = new Map<Promise<number>, ReadonlySet<string>>();
-  #perBatch = leastPerBatch;
+  readonly #sizer: BatchSizer;
   #repaired = 0;
   #failed = 0;
 
   constructor(job: Job, options: RepairBatchesOptions) {
     this.#job = job;
     this.#options = options;
+    this.#sizer = new BatchSizer({ ...repairLimits, ...options, job });
     this.#log = new LimitedLog(options);
   }
 
@@ -74,7 +71,7 @@ export class RepairBatches {
         if (spare === undefined) return [];
         const { contentId, sizeBytes } = decodeLocator(repair.locator);
         const within = Math.min(Math.max(spare, 0), levelOf(row.key));
-        return [{ row, contentId, sizeBytes, suspected: repair.missing, spare: within }];
+        return [{ row, contentId, bytes: sizeBytes, suspected: repair.missing, spare: within }];
       } catch (error) {
         this.#report(row, error);
         return [];
@@ -93,7 +90,7 @@ export class RepairBatches {
     while (left.length > 0) {
       while (this.#running.size >= maxRunning) await Promise.race(this.#running.keys());
       if (!(await shift.goesOn())) return undefined;
-      const batch = left.splice(0, this.#countOfNext(left));
+      const batch = this.#sizer.take(left);
       const work = this.#repairBatch(batch, shift).finally(() => this.#running.delete(work));
       this.#running.set(work, new Set(batch.map(({ row }) => nameOf(row))));
       const stayed = await unlessAborted(work, shift.outdated);
@@ -106,17 +103,6 @@ export class RepairBatches {
   /** Waits until no batch is running. */
   async settled(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running.keys());
-  }
-
-  #countOfNext(repairs: readonly DueRepair[]): number {
-    const most = Math.min(this.#perBatch, this.#job.atOnce(this.#options.atOnce ?? 500));
-    const [least, mostBytes] = [this.#job.atOnce(leastPerBatch), this.#job.atOnce(maxBatchBytes)];
-    let bytes = 0;
-    const end = repairs.findIndex(({ sizeBytes }, i) => {
-      bytes += sizeBytes;
-      return i >= most || (i >= least && bytes > mostBytes);
-    });
-    return end < 0 ? repairs.length : end;
   }
 
   /** Resolves with the number of rows that stay in the queue. Never rejects. */
@@ -142,9 +128,7 @@ export class RepairBatches {
     }
     const ms = clock.monotonicMs() - startMs;
     onUsefulMs?.((ms * done.length) / batch.length);
-    // A batch in which nothing was rebuilt says nothing about the speed.
-    if (ms > 2 * batchMs) this.#perBatch = Math.max(Math.ceil((batch.length * batchMs) / ms), leastPerBatch);
-    else if (ms < batchMs) this.#perBatch = Math.max(this.#perBatch, 2 * done.length);
+    this.#sizer.record({ count: batch.length, done: done.length, ms });
     return batch.length - done.length;
   }
 

@@ -152,7 +152,7 @@ export class RepairQueue {
     for await (const { items, next } of scanPages(this.#options.state, request)) {
       const due = this.#batches.dueOf(items);
       objects += due.length;
-      bytes += due.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+      bytes += due.reduce((sum, repair) => sum + repair.bytes, 0);
       if (objects >= sharedBacklog.objects || bytes >= sharedBacklog.bytes) return 'too much';
       found.push(...due);
       const isFirst = ({ spare }: DueRepair): boolean => next === undefined || !isDegraded || spare === 0;
