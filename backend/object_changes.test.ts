@@ -51,7 +51,7 @@ describe('observers of changes', () => {
   it('add rows that are kept if and only if the change is', async () => {
     const { engine, state } = fixture;
     const bucket = await newBucket(engine);
-    const key = Buffer.from('test:row');
+    const key = Buffer.from('usage:row');
     observe = () => ({ operations: [{ type: 'put', table: 'state', key, value: Buffer.from('1') }] });
     await put(engine, { bucket, key: 'a' }, 'x');
     expect(await state.inner.exists('state', key)).toBe(true);

@@ -37,7 +37,7 @@ describe('DistributedState', () => {
   it('sets, gets, deletes and closes through the database', async () => {
     const database = new FakeDatabase();
     const state = new DistributedState(database);
-    const key = Buffer.from('k');
+    const key = Buffer.from('members');
     expect(await state.exists('state', key)).toBe(false);
     await state.set('state', key, Buffer.from('v'));
     expect(await state.exists('state', key)).toBe(true);
@@ -55,11 +55,11 @@ describe('DistributedState', () => {
   it('lists keys page by page', async () => {
     const database = new FakeDatabase();
     const state = new DistributedState(database);
-    const keys = Array.from({ length: 2500 }, (_, i) => Buffer.from(`p${String(i).padStart(5, '0')}`));
+    const keys = Array.from({ length: 2500 }, (_, i) => Buffer.from(`epoch/p${String(i).padStart(5, '0')}`));
     for (const key of keys) await state.set('state', key, Buffer.of(1));
-    await state.set('state', Buffer.from('q'), Buffer.of(1));
+    await state.set('state', Buffer.from('epoch/q'), Buffer.of(1));
     const listed: string[] = [];
-    for await (const key of state.listKeys('state', Buffer.from('p')))
+    for await (const key of state.listKeys('state', Buffer.from('epoch/p')))
       listed.push(Buffer.from(key).toString());
     expect(listed).toEqual(keys.map((key) => key.toString()));
     expect(database.scans).toBe(3);

@@ -9,6 +9,7 @@ import {
 } from '../../s3db/database.ts';
 import type { GlobalState, Table } from '../state/global_state.ts';
 import { scanPages } from '../state/state_rows.ts';
+import { refuseUndeclared } from '../state/key_guard.ts';
 
 const keysPerPage = 1000;
 
@@ -49,6 +50,7 @@ export class DistributedState implements GlobalState {
   }
 
   async batch(batch: Batch, options?: WriteOptions): Promise<void> {
+    refuseUndeclared(batch);
     await this.#database.batch(batch, options);
   }
 

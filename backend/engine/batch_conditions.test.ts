@@ -253,7 +253,7 @@ describe('a multipart upload', () => {
 
   it('takes no part whose content the data store no longer vouches for', async () => {
     const upload = await startUpload(engine, { bucket: await newBucket(engine), key: 'k' });
-    const epoch = new Uint8Array(Buffer.from('epoch'));
+    const epoch = new Uint8Array(Buffer.from('epoch/1'));
     fixture.data.afterWrite = (written) => ({
       ...written,
       conditions: [{ table: 'state', key: epoch, exists: true }],

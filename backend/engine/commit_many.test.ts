@@ -85,7 +85,7 @@ it('keeps each batch small also if the rows of observers are large', async () =>
   await open(versioned, {
     observers: [
       () =>
-        ({ key }) => ({ operations: [{ ...large, key: Buffer.from(key) }] }),
+        ({ key }) => ({ operations: [{ ...large, key: Buffer.from(`notify:queue:${key}`) }] }),
     ],
   });
   const batches = recordBatches();
@@ -124,7 +124,7 @@ it.each(['Enabled', 'Suspended'])(
             {
               type: 'put',
               table: 'state',
-              key: Buffer.from(`event/${change.key}/${change.event}`),
+              key: Buffer.from(`notify:queue:${change.key}/${change.event}`),
               value: Buffer.from(`${change.atMs}`),
             },
           ],
@@ -210,7 +210,7 @@ it('deletes the other keys while one keeps changing', async () => {
 });
 
 it('loses no update of an observer whose row all changes share', async () => {
-  const counter = { table: 'state', key: Buffer.from('counter') } as const;
+  const counter = { table: 'state', key: Buffer.from('usage:counter') } as const;
   await open(versioned, {
     observers: [
       ({ state }) =>

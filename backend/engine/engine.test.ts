@@ -131,15 +131,17 @@ describe('a mutation', () => {
 
   it('carries the data store’s conditions and operations in its batch', async () => {
     const where = { bucket: await newBucket(engine), key: 'k' };
-    const guard = new Uint8Array(Buffer.from('epoch'));
+    const guard = new Uint8Array(Buffer.from('epoch/1'));
     await fixture.state.set('state', guard, guard);
     fixture.data.afterWrite = (written) => ({
       ...written,
       conditions: [{ table: 'state', key: guard, exists: true }],
-      operations: [{ type: 'put', table: 'state', key: new Uint8Array(Buffer.from('repair')), value: guard }],
+      operations: [
+        { type: 'put', table: 'state', key: new Uint8Array(Buffer.from('repair/1')), value: guard },
+      ],
     });
     await put(engine, where, 'x');
-    expect(await fixture.state.exists('state', new Uint8Array(Buffer.from('repair')))).toBe(true);
+    expect(await fixture.state.exists('state', new Uint8Array(Buffer.from('repair/1')))).toBe(true);
     await fixture.state.delete('state', guard);
     let batches = 0;
     fixture.state.onBatch = (_batch, apply) => {

@@ -17,6 +17,7 @@ import { compactTables } from '../../s3db/tables/space_reclaim.ts';
 import type { GlobalState, Table } from '../state/global_state.ts';
 import { scanPages } from '../state/state_rows.ts';
 import { storedTimeKey, StoredClock, type MachineClocks } from './stored_clock.ts';
+import { refuseUndeclared } from '../state/key_guard.ts';
 
 const maxWaitingBatches = 10_000;
 const maxBatchesPerRound = 256;
@@ -134,6 +135,7 @@ export class LocalState implements GlobalState {
   async batch(batch: Batch): Promise<void> {
     this.#assertUsable();
     validateBatch(batch);
+    refuseUndeclared(batch);
     if (this.#waiting.length >= maxWaitingBatches) {
       throw new UnavailableError(`${maxWaitingBatches} batches are waiting already`);
     }

@@ -24,7 +24,7 @@ test('a full disk of the metadata gets the space of deleted rows back', async ()
     readdirSync(directory)
       .map((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0)
       .reduce((sum, size) => sum + size);
-  await state.set('state', Buffer.from('large'), randomBytes(2 * mib));
-  await state.delete('state', Buffer.from('large'));
+  await state.set('state', Buffer.from('repair/large'), randomBytes(2 * mib));
+  await state.delete('state', Buffer.from('repair/large'));
   await expect.poll(usedBytes, { timeout: 30_000 }).toBeLessThan(mib);
 }, 60_000);

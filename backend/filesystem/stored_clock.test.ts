@@ -33,7 +33,7 @@ describe('the time of a LocalState', () => {
   async function pass(ms: number): Promise<void> {
     wallMs += ms;
     monotonicMs += ms;
-    await state.set('state', key, key);
+    await state.set('objects', key, key);
   }
 
   it.each([9 * yearMs, -40 * yearMs])(

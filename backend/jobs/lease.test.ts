@@ -5,7 +5,7 @@ import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { MemoryState } from '../testing/memory_state.ts';
 import { Lease } from './lease.ts';
 
-const key = Buffer.from('l');
+const key = Buffer.from('repair-lease');
 const leaseMs = 900;
 
 function setUp(): { readonly state: MemoryState; readonly clock: ManualClock; readonly make: MakeLease } {

@@ -12,7 +12,7 @@ function setUp(options: Partial<LeasedLoopOptions> = {}) {
   let begun = 0;
   const loop = new LeasedLoop({
     state: new MemoryState(),
-    key: Buffer.from('l'),
+    key: Buffer.from('repair-lease'),
     leaseMs: 900,
     holder: 'test',
     clock,

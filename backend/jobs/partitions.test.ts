@@ -71,7 +71,7 @@ describe('PartitionLeases', () => {
 describe('help for the holder of a lease', () => {
   it('is given only while the holder asks for it', async () => {
     const state = new MemoryState();
-    const key = Buffer.from('l');
+    const key = Buffer.from('repair-lease');
     const holder = new Lease({ ...processOf(state).ports, key });
     await holder.keep();
     const { clock, ports } = processOf(state);

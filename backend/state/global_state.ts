@@ -15,6 +15,7 @@ export interface GlobalState {
   /**
    * Applies all operations or none.
    * @throws ConditionFailedError, UnavailableError, UnknownOutcomeError
+   * @throws InvalidRequestError if it writes a key of table `state` that keys.ts doesn't declare
    */
   batch(batch: Batch, options?: WriteOptions): Promise<void>;
   /**
@@ -34,7 +35,7 @@ export interface GlobalState {
 }
 
 /**
- * Names of the tables. `state` holds internal rows: epochs, leases, the repair queue. The engine doesn't use `users`.
+ * Names of the tables. `state` holds the internal rows that keys.ts lists. The engine doesn't use `users`.
  */
 export type Table =
   'buckets' | 'settings' | 'objects' | 'versions' | 'multipart' | 'parts' | 'state' | 'users';

@@ -27,7 +27,7 @@ export const stateKeys = [
   },
   {
     subject: 'The object engine',
-    format: 'backend/engine/README.md',
+    format: 'backend/engine/rows',
     keys: {
       'engine:garbage:lease': 'Lease of the gateway that leads garbage collection.',
       'engine:reads:{ID}': 'Long reads of one gateway. Their content is not freed early.',
@@ -90,7 +90,7 @@ export const stateKeys = [
   },
   {
     subject: 'Buckets that serve a directory',
-    format: 'backend/filesystem/FORMAT.md',
+    format: 'backend/filesystem/served_directory',
     keys: {
       'tree:directory:{bucket}':
         'What the directory has contained, so that one that is not mounted is noticed.',

@@ -9,6 +9,7 @@ import {
 } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
 import type { GlobalState, Table } from '../state/global_state.ts';
+import { refuseUndeclared } from '../state/key_guard.ts';
 
 /** GlobalState that keeps all rows in memory. */
 export class MemoryState implements GlobalState {
@@ -56,6 +57,7 @@ export class MemoryState implements GlobalState {
 
   async batch(batch: Batch): Promise<void> {
     this.#check();
+    refuseUndeclared(batch);
     if (this.isNearlyFull && !isEssential(batch)) throw new UnavailableError('the disk is nearly full');
     batch.conditions.forEach((condition, i) => {
       if (!this.#holds(condition)) throw new ConditionFailedError(i);

@@ -22,7 +22,13 @@ function setUp() {
     const job = new Job({ name: 'repair', scope: 'store', unit: 'rows', pauseRisk: 'nothing heals', clock });
     const rounds = vi.fn(work);
     const loop = new LeasedLoop({
-      ...{ name: 'it', failure: 'failed', holder: 'test', key: Buffer.from('lease'), leaseMs: 2 * hourMs },
+      ...{
+        name: 'it',
+        failure: 'failed',
+        holder: 'test',
+        key: Buffer.from('repair-lease'),
+        leaseMs: 2 * hourMs,
+      },
       ...{ state, clock, logger, randomBytes, pauseMs: hourMs, jobs: [job] },
       turn: (run) => leasedRound(job, run, rounds),
     });

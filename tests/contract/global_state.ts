@@ -33,7 +33,8 @@ export function globalStateContract(name: string, open: () => Promise<OpenedStat
     };
     /** Returns a function that creates keys with a prefix that no other test uses. */
     const corner = (): ((text: string) => Uint8Array) => {
-      const prefix = `contract/${++tests}/`;
+      // Table `state` takes only declared keys.
+      const prefix = `job/request/contract/${++tests}/`;
       return (text) => bytes(prefix + text);
     };
 

@@ -116,7 +116,7 @@ describe('the register of keys', () => {
     await register.use(key('t', 'kms'));
     await register.activate([key('b')]);
     await retire('a');
-    await state.set('state', Buffer.from('encryption'), randomBytes(3));
+    await state.set('state', Buffer.from('engine:rotation:progress'), randomBytes(3));
     const { items } = await state.scan({ table: 'state', prefix: new Uint8Array(0), limit: 100 });
     expect(items).toHaveLength(4);
     expect(items.flatMap((row) => neededKeyOf(row.key, row.value) ?? [])).toEqual([key('t', 'kms')]);

@@ -87,7 +87,7 @@ async function timeUntil(condition: () => boolean | Promise<boolean>): Promise<n
     nowMs += 1000;
     vi.advanceTimersByTime(1000);
     // The reads and writes of a pass take real time.
-    for (let i = 0; i < 20; i++) await fixture.state.inner.set('state', Buffer.from('tick'), Buffer.of(i));
+    for (let i = 0; i < 20; i++) await fixture.state.inner.set('users', Buffer.from('tick'), Buffer.of(i));
   }
   return nowMs - startMs;
 }

@@ -83,7 +83,7 @@ async function measureOpening(objects: number, start: () => Promise<Started>): P
     const cpuMs = await cpuMsOf(() => (starting = start()));
     const { state, close } = await starting!;
     if (!(await state.exists('objects', key))) throw new Error('an object is missing');
-    await state.set('state', Buffer.from('bench'), Uint8Array.of(i));
+    await state.set('state', Buffer.from('job/request/bench'), Uint8Array.of(i));
     costs.push({ cpuMs, wallMs: performance.now() - startMs });
     await close();
   }
