@@ -31,7 +31,4 @@ export class TransportError extends Error {
   }
 }
 
-/** Returns the message of any thrown value. */
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
+export { messageOf } from '../base/text/error_causes.ts';

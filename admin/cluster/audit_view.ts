@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/text/error_causes.ts';
 import { missedBackup, readBackups } from '../../backend/state/backup_rows.ts';
 import { decodeReport } from '../../backend/state/audit_report.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -67,8 +68,7 @@ async function readable(what: string, read: () => Promise<string[]>): Promise<st
   try {
     return await read();
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    return [`${what} can't be read: ${text}`];
+    return [`${what} can't be read: ${messageOf(error)}`];
   }
 }
 

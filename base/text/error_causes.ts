@@ -1,6 +1,11 @@
 /** The limit also ends a chain of causes that is a cycle. */
 const maxErrors = 8;
 
+/** Returns the message of any thrown value. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
 /** Returns an error and its causes, from the outermost. Empty if the value is no error. */
 export function causesOf(error: unknown): Error[] {
   const chain: Error[] = [];

@@ -38,9 +38,7 @@ export function isDenial(error: unknown): boolean {
   return error instanceof ApiError && error.status === 403;
 }
 
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
+export { messageOf } from '../../base/text/error_causes.ts';
 
 /** Returns the text of the first element with this name, or the empty string. */
 export function textOf(parent: Document | Element | null, name: string): string {

@@ -1,4 +1,5 @@
 import { unescape } from 'node:querystring';
+import { messageOf } from '../../base/text/error_causes.ts';
 import {
   RemoteError,
   type RemoteBody,
@@ -290,8 +291,7 @@ export class S3RemoteBucket implements RemoteBucket {
         headers: plainHeaders(headers),
       });
     }
-    const reason = error instanceof Error ? error.message : String(error);
-    const message = `${remote}: ${this.#client.describe(call)} got an invalid answer: ${reason}`;
+    const message = `${remote}: ${this.#client.describe(call)} got an invalid answer: ${messageOf(error)}`;
     // A write may have been applied all the same.
     return new RemoteError(message, {
       code: 'InvalidAnswer',

@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/text/error_causes.ts';
 import { backoffMs } from '../../base/async/backoff.ts';
 import { given } from '../../base/given.ts';
 import { HedgeBudget } from '../../base/async/hedge_budget.ts';
@@ -349,9 +350,8 @@ export class DatabaseClient implements Database {
       return [replica, this.#judge(replica, answer)];
     } catch (error) {
       this.#suspect(replica);
-      const text = error instanceof Error ? error.message : String(error);
       const mayBeApplied = !(error instanceof NotSentError);
-      return [replica, { kind: 'retry', mayBeApplied, reason: `${replica.link.name}: ${text}` }];
+      return [replica, { kind: 'retry', mayBeApplied, reason: `${replica.link.name}: ${messageOf(error)}` }];
     }
   }
 

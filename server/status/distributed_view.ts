@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/text/error_causes.ts';
 import { counted } from '../../base/text/counted.ts';
 import { reusedFor } from '../../base/async/reused_for.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
@@ -133,9 +134,7 @@ async function findObstacles(sources: ViewSources): Promise<string[]> {
   try {
     await state.exists('state', Buffer.from('health'), { deadlineMs: 2000 });
   } catch (error) {
-    obstacles.push(
-      `the metadata database does not answer: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    obstacles.push(`the metadata database does not answer: ${messageOf(error)}`);
   }
   return obstacles;
 }

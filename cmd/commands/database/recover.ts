@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
+import { messageOf } from '../../../base/text/error_causes.ts';
 import { identityFile } from '../../../s3db/replica/replica_identity.ts';
 import {
   inspectReplica,
@@ -73,8 +74,7 @@ async function survivorsOf(config: Config, ids: readonly number[] | undefined): 
     try {
       survivors.push(await inspectReplica(path, id));
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
-      throw new UsageError(`db ${id} can't be looked at: ${text}`);
+      throw new UsageError(`db ${id} can't be looked at: ${messageOf(error)}`);
     }
   }
   return survivors;
