@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { z } from 'zod';
 import { forwardedHeaders } from '../../base/http/proxy/forwarded_headers.ts';
 import { isLoopback } from '../../base/http/address.ts';
-import { parseNetwork } from '../../base/http/proxy/networks.ts';
+import { parseNetwork } from '../../base/http/networks.ts';
 
 export { isLoopback };
 

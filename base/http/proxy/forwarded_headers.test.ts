@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { expect, test } from 'vitest';
 import type { RequestClient } from '../request_client.ts';
 import { forwardedClient, forwardedHeaders, restoreHost, type ForwardedHeader } from './forwarded_headers.ts';
-import { networkMatcher } from './networks.ts';
+import { networkMatcher } from '../networks.ts';
 
 const isTrusted = networkMatcher(['10.0.0.0/24', 'fd00::8']);
 const proxy: RequestClient = { address: '10.0.0.1', scheme: 'https', tls: { version: '1.3', cipher: 'X' } };

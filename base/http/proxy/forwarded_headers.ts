@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { RequestClient } from '../request_client.ts';
-import { canonicalAddress } from './networks.ts';
+import { canonicalAddress } from '../networks.ts';
 
 export const forwardedHeaders = ['x-forwarded-for', 'x-forwarded-proto', 'x-forwarded-host'] as const;
 export type ForwardedHeader = (typeof forwardedHeaders)[number];

@@ -8,7 +8,7 @@
  *     16  source address, destination address, both ports; then fields of type (1 byte), length (2 bytes) and value
  */
 import type { TlsSession } from '../request_client.ts';
-import { canonicalAddress } from './networks.ts';
+import { canonicalAddress } from '../networks.ts';
 
 const signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1');
 const fixedBytes = 16;

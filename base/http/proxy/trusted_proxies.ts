@@ -4,7 +4,7 @@ import { clientNetwork, unmappedAddress } from '../client_network.ts';
 import type { Logger } from '../../logger.ts';
 import { setRequestClient, socketClient } from '../request_client.ts';
 import { forwardedClient, forwardedHeaders, restoreHost, type ForwardedHeader } from './forwarded_headers.ts';
-import { networkMatcher } from './networks.ts';
+import { networkMatcher } from '../networks.ts';
 import { ProxyProtocol } from './proxy_protocol.ts';
 
 /** Which peers may speak for their clients, and how they do it. */

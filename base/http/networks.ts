@@ -1,5 +1,5 @@
 import { BlockList, isIP, SocketAddress } from 'node:net';
-import { unmappedAddress } from '../client_network.ts';
+import { unmappedAddress } from './client_network.ts';
 
 interface Network {
   readonly address: string;
