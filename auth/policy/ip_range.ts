@@ -1,6 +1,9 @@
 import { isIPv4, isIPv6 } from 'node:net';
 
-/** A single IP address or a range in CIDR notation. */
+/**
+ * A single IP address or a range in CIDR notation. Unlike a network of `base/http/networks.ts`, it may name an interface,
+ * and an IPv6 range such as `::/0` contains no IPv4 address.
+ */
 export interface IpRange {
   readonly family: 4 | 6;
   readonly prefixBits: number;

@@ -2,9 +2,10 @@
 import { lookup } from 'node:dns';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import { BlockList, isIP, type LookupFunction } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
 import type { Clock } from '../../base/time/clock.ts';
 import { readPemFile } from '../../base/files/text_file.ts';
+import { networkMatcher } from '../../base/http/networks.ts';
 import { readWhole } from '../../base/bytes/read_whole.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import type { IssuerOptions } from './options.ts';
@@ -13,22 +14,16 @@ import type { IssuerOptions } from './options.ts';
 export const providerTimeoutMs = 5000;
 const maxAnswerBytes = 256 * 1024;
 
-function networks(list: string): BlockList {
-  const all = new BlockList();
-  for (const [address = '', prefix] of list.split(/\s+/).map((network) => network.split('/')))
-    all.addSubnet(address, Number(prefix), isIP(address) === 6 ? 'ipv6' : 'ipv4');
-  return all;
-}
-
 /** From IANA's registries of special-purpose addresses. */
-const special = networks(`0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12
-  192.0.0.0/24 192.168.0.0/16 198.18.0.0/15 224.0.0.0/3 2001::/23 2002::/16`);
-const globalUnicast = networks('2000::/3');
-const loopback = networks('127.0.0.0/8 ::1/128');
+const isSpecial = networkMatcher([
+  ...['0.0.0.0/8', '10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12'],
+  ...['192.0.0.0/24', '192.168.0.0/16', '198.18.0.0/15', '224.0.0.0/3', '2001::/23', '2002::/16'],
+]);
+const isGlobalUnicast = networkMatcher(['2000::/3']);
+const isLoopback = networkMatcher(['127.0.0.0/8', '::1/128']);
 
 export function isPublicAddress(address: string): boolean {
-  if (isIP(address) === 4) return !special.check(address);
-  return globalUnicast.check(address, 'ipv6') && !special.check(address, 'ipv6');
+  return (isIP(address) === 4 || isGlobalUnicast(address)) && !isSpecial(address);
 }
 
 const notPublic = 'the address is not public; such an issuer needs an [[oidc]] table in the config';
@@ -51,9 +46,8 @@ export function checkReach(url: URL, reach: IssuerOptions['reach']): void {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const family = isIP(host);
   if (reach === 'public' && family !== 0 && !isPublicAddress(host)) throw new Error(notPublic);
-  const isLoopback =
-    family === 0 ? host === 'localhost' : loopback.check(host, family === 6 ? 'ipv6' : 'ipv4');
-  const allowsHttp = reach === 'any' || (reach === 'secure' && isLoopback);
+  const isLocal = family === 0 ? host === 'localhost' : isLoopback(host);
+  const allowsHttp = reach === 'any' || (reach === 'secure' && isLocal);
   if (url.protocol !== 'https:' && !(url.protocol === 'http:' && allowsHttp))
     throw new Error(`${url.origin} is not HTTPS, which only an [[oidc]] table in the config can allow`);
 }
