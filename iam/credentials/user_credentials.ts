@@ -9,6 +9,7 @@ import { importableKeyId } from '../store/path_names.ts';
 import type { SecretSealer } from '../store/sealed_secret.ts';
 import type { StoredDirectory } from '../store/stored_directory.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
+import { ReadCache } from './read_cache.ts';
 import { rightsOfKey } from './rights.ts';
 import type { SourcesOptions } from './sources.ts';
 import { TemporaryCredentials } from './temporary_credentials.ts';
@@ -79,13 +80,14 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
    * and isn't cached.
    */
   #changes = 0;
-  /** Whether keys with ids of other stores were imported, as last read. */
-  #foreign: { readonly exist: boolean; readonly readMs: number } | undefined;
-  #foreignLookup: Promise<boolean> | undefined;
+  /** Whether keys with ids of other stores were found. If so, it isn't read again until the next change. */
+  #hasForeignKeys = false;
+  readonly #foreignReads: ReadCache<boolean>;
 
   constructor(options: UserCredentialsOptions) {
     this.#options = options;
     this.#temporary = new TemporaryCredentials({ ...options, keys: this, freshMs });
+    this.#foreignReads = new ReadCache({ ...options, freshMs });
   }
 
   /**
@@ -133,8 +135,8 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
     this.#unknown.clear();
     this.#lookups.clear();
     this.#accounts.clear();
-    this.#foreign = undefined;
-    this.#foreignLookup = undefined;
+    this.#hasForeignKeys = false;
+    this.#foreignReads.forget();
   }
 
   async byId(id: string): Promise<Account | undefined> {
@@ -184,23 +186,11 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
   async #mayBeStored(accessKeyId: string): Promise<boolean> {
     if (isPossibleKeyId(accessKeyId)) return true;
     if (!importableKeyId.test(accessKeyId)) return false;
-    const known = this.#foreign;
-    if (known !== undefined && (known.exist || this.#options.monotonicMs() - known.readMs < freshMs))
-      return known.exist;
-    this.#foreignLookup ??= this.#readForeign();
-    return lookedUp(this.#foreignLookup);
-  }
-
-  async #readForeign(): Promise<boolean> {
+    if (this.#hasForeignKeys) return true;
     const before = this.#changes;
-    const readMs = this.#options.monotonicMs();
-    try {
-      const exist = await this.#options.directory.hasForeignKeys();
-      if (before === this.#changes) this.#foreign = { exist, readMs };
-      return exist;
-    } finally {
-      if (before === this.#changes) this.#foreignLookup = undefined;
-    }
+    const exist = await lookedUp(this.#foreignReads.get('', () => this.#options.directory.hasForeignKeys()));
+    if (exist && before === this.#changes) this.#hasForeignKeys = true;
+    return exist;
   }
 
   #readOnce(accessKeyId: string, known: Remembered | undefined): Promise<Credential | undefined> {
