@@ -12,12 +12,11 @@ import {
   type RemoteWrite,
   type RemoteWritten,
 } from '../remotes/remote.ts';
+import { retrying } from '../remotes/retry.ts';
 import type { ReplicationRule, Route } from '../replication_configuration.ts';
 import type { Destination } from './destination.ts';
 import { asStore, type KeyVersion } from './local_versions.ts';
 
-/** A short interruption shouldn't cost all the parts that were sent. */
-const attemptsPerPart = 3;
 const partPauseMs = 200;
 
 /** One attempt to bring a version to a destination. */
@@ -124,10 +123,11 @@ async function uploadParts(
   const uploadId = await remote.createUpload({ ...write, headers: { ...write.headers, ...checksumHeaders } });
   await transfer.remember({ uploadId });
   const sent: { partNumber: number; etag: string }[] = [];
+  const pauses = { stepMs: partPauseMs, sleep: transfer.context.sleep, signal };
   let offset = 0;
   for (const { partNumber, sizeBytes, checksum } of parts) {
     const section = { offset, sizeBytes, checksum: checksum && Buffer.from(checksum).toString('base64') };
-    const etag = await retrying(transfer, async () => {
+    const etag = await retrying(pauses, async () => {
       const body = await bodyOf(transfer, section);
       return remote.uploadPart({
         key,
@@ -142,17 +142,6 @@ async function uploadParts(
     offset += sizeBytes;
   }
   return remote.completeUpload({ key, uploadId, parts: sent, headers, signal });
-}
-
-async function retrying<T>({ context, signal }: Transfer, call: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await call();
-    } catch (error) {
-      if (!(error instanceof RemoteError && error.isTransient) || attempt === attemptsPerPart) throw error;
-      await context.sleep(attempt * partPauseMs, signal);
-    }
-  }
 }
 
 /** Returns bytes with a digest for the destination to check. Not every store knows checksums, but all know Content-MD5. */

@@ -11,7 +11,7 @@ import {
 import { keyBytes } from '../../content/encryption/wrapping.ts';
 import { defaultFrameBytes } from '../../content/frames/geometry.ts';
 import type { StoredContent } from '../../content/frames/vault.ts';
-import { RemoteError } from '../../remotes/remote.ts';
+import { retrying } from '../../remotes/retry.ts';
 import { CommitUnknownError } from '../commit.ts';
 import type { OpenedContent } from '../content/find_content.ts';
 import { useOf } from '../content/protection.ts';
@@ -24,7 +24,6 @@ import { AbandonedError, type Staging } from './staging.ts';
 import { countUsage } from './tier_ledger.ts';
 import { deleteTierObject, putTierObject } from './tier_objects.ts';
 
-const remoteAttempts = 3;
 const retryMs = 100;
 
 /** Where a version is moved. */
@@ -190,16 +189,8 @@ export class PieceCopy {
     return (range) => this.#context.data.read(locator, { range, signal });
   }
 
-  /** Without retries, one lost request among 10,000 parts would make the whole move begin again. */
-  async #retrying<T>(work: () => Promise<T>): Promise<T> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await work();
-      } catch (error) {
-        if (!(error instanceof RemoteError && error.isTransient) || attempt === remoteAttempts) throw error;
-        await this.#context.sleep(attempt * retryMs, this.#options.signal);
-      }
-    }
+  #retrying<T>(work: () => Promise<T>): Promise<T> {
+    return retrying({ stepMs: retryMs, sleep: this.#context.sleep, signal: this.#options.signal }, work);
   }
 }
 
