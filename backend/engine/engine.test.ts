@@ -20,7 +20,8 @@ import type { Preconditions } from '../backend.ts';
 import { backupPrefix, recordBackup } from '../state/backup_rows.ts';
 import { ContentMissingError } from '../data_store.ts';
 import type { Engine } from './engine.ts';
-import { currentKey, deletedPrefix, STATE_KEYS } from './rows/row_keys.ts';
+import { currentKey, deletedPrefix } from './rows/row_keys.ts';
+import { stateKey } from '../state/keys.ts';
 import { decodeContent, encodeContent } from './rows/content_row.ts';
 import { openFixture, type Fixture } from './testing/fixture.ts';
 
@@ -428,7 +429,7 @@ describe('garbage', () => {
     let passes = 0;
     let reads = 0;
     state.onScan = ({ prefix }) => {
-      if (Buffer.compare(prefix, STATE_KEYS.cleanupPrefix()) === 0) passes += 1;
+      if (Buffer.compare(prefix, stateKey('engine:upload-cleanup:')) === 0) passes += 1;
       if (Buffer.compare(prefix, deletedPrefix()) === 0) reads += 1;
     };
     await expect.poll(() => passes).toBeGreaterThan(3);

@@ -1,12 +1,13 @@
 import type { LeasedRun, LeaseOptions } from '../jobs/lease.ts';
+import { stateKey, type KeyStart } from '../state/keys.ts';
 import type { EngineContext } from './context.ts';
 
 /** Returns the options of the lease under which only one gateway at a time leads this background work. */
 export function engineLease(
   context: EngineContext,
-  work: { readonly key: Uint8Array; readonly leaseMs: number },
+  work: { readonly key: KeyStart; readonly leaseMs: number },
 ): Pick<LeaseOptions, 'state' | 'key' | 'leaseMs' | 'holder' | 'randomBytes'> {
-  return { ...work, ...engineHolder(context) };
+  return { ...work, key: stateKey(work.key), ...engineHolder(context) };
 }
 
 /** Returns the options that all leases of this engine have in common. */

@@ -10,7 +10,8 @@ import type { GlobalState, Table } from '../state/global_state.ts';
 import { encodeLifecycle } from '../lifecycle/rules.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
 import type { Engine, EngineOptions } from './engine.ts';
-import { deletedKey, deletedPrefix, STATE_KEYS } from './rows/row_keys.ts';
+import { deletedKey, deletedPrefix } from './rows/row_keys.ts';
+import { stateKey } from '../state/keys.ts';
 import { decodeDeleted, encodeDeleted } from './rows/deleted_row.ts';
 import { openFixture, type Fixture } from './testing/fixture.ts';
 import { countLifecyclePasses } from './garbage/backlogs.ts';
@@ -77,7 +78,8 @@ async function valuesUnder(table: Table, prefix: Uint8Array): Promise<Uint8Array
   return (await fixture.state.scan({ table, prefix, limit: 10_000 })).items.map(({ value }) => value);
 }
 
-const taskRows = (job: string): Promise<unknown[]> => valuesUnder('state', STATE_KEYS.taskPrefix(job));
+const taskRows = (job: string): Promise<unknown[]> =>
+  valuesUnder('state', stateKey('engine:task:', job, ':'));
 
 /** Adds rows of deleted content of one byte each. */
 async function addGarbage(count: number, ageMs: number, firstByteMask = 0): Promise<void> {
@@ -284,7 +286,7 @@ it('a gateway whose clock is before the midnight of the round takes no range of 
   const staying = await addVersions();
   const helpLate = async (): Promise<void> => {
     const lookedAgain = Promise.withResolvers<undefined>();
-    const tasks = Buffer.from(STATE_KEYS.taskPrefix('lifecycle'));
+    const tasks = stateKey('engine:task:', 'lifecycle:');
     let looks = 0;
     const onScan: Fixture['state']['onScan'] = ({ prefix }) => {
       if (tasks.equals(prefix) && ++looks === 2) lookedAgain.resolve(undefined);

@@ -1,11 +1,11 @@
 import { decodeRecord, encodeRecord, type RecordFields } from '../../base/bytes/cbor_record.ts';
-import { essential, type Operation } from '../../s3db/database.ts';
-import { ConditionFailedError } from '../../s3db/errors.ts';
+import { essential } from '../../s3db/database.ts';
 import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { LeasedRun } from '../jobs/lease.ts';
 import { partitionCount, PartitionLeases } from '../jobs/partitions.ts';
+import { stateKey } from '../state/keys.ts';
+import { deleteRow, putRow, tryBatch, unchanged } from '../state/state_rows.ts';
 import type { EngineContext } from './context.ts';
-import { STATE_KEYS } from './rows/row_keys.ts';
 import { engineHolder, mayWork, rest } from './engine_lease.ts';
 
 const VERSION = 1;
@@ -91,7 +91,7 @@ export class SharedTasks {
     const passId = randomBytes(16);
     const open: Task[] = [];
     let first = 0;
-    const operations = (await this.#scan()).map(({ key }) => removal(key));
+    const operations = (await this.#scan()).map(({ key }) => deleteRow(key));
     for (;;) {
       while (open.length < partitionCount) {
         if (!(await mayWork(run))) return false;
@@ -99,7 +99,7 @@ export class SharedTasks {
         if (next.done === true) break;
         const number = first + open.length;
         const value = encodeRecord(VERSION, { passId, number, order: next.value.order });
-        operations.push({ type: 'put', table: 'state', key: this.#keyOf(number), value });
+        operations.push(putRow(this.#keyOf(number), value));
         open.push(next.value);
       }
       if (operations.length > 0)
@@ -114,7 +114,7 @@ export class SharedTasks {
       for (const { key, hasSucceeded } of rows) {
         if (hasSucceeded === undefined) break;
         await open.shift()?.ended(hasSucceeded);
-        operations.push(removal(key));
+        operations.push(deleteRow(key));
         first += 1;
       }
     }
@@ -145,22 +145,11 @@ export class SharedTasks {
     if (now === undefined || !bytesEqual(now, value)) return;
     const hasSucceeded = await this.#options.work(order, run);
     if (hasSucceeded === 'stopped') return;
-    try {
-      await state.batch({
-        conditions: [essential, { table: 'state', key, equals: value }],
-        operations: [
-          {
-            type: 'put',
-            table: 'state',
-            key,
-            value: encodeRecord(VERSION, { passId, number, hasSucceeded }),
-          },
-        ],
-      });
-    } catch (error) {
-      // Another gateway has done the task too, or another pass has begun.
-      if (!(error instanceof ConditionFailedError)) throw error;
-    }
+    // The condition fails if another gateway has done the task too, or another pass has begun.
+    await tryBatch(state, {
+      conditions: [essential, unchanged(key, value)],
+      operations: [putRow(key, encodeRecord(VERSION, { passId, number, hasSucceeded }))],
+    });
   }
 
   /** Returns the rows in the order of their tasks. */
@@ -182,15 +171,11 @@ export class SharedTasks {
   }
 
   async #scan(): Promise<readonly Pick<TaskRow, 'key' | 'value'>[]> {
-    const prefix = STATE_KEYS.taskPrefix(this.#options.job);
+    const prefix = stateKey('engine:task:', this.#options.job, ':');
     return (await this.#context.state.scan({ table: 'state', prefix, limit: partitionCount })).items;
   }
 
   #keyOf(number: number): Uint8Array {
-    return Buffer.concat([STATE_KEYS.taskPrefix(this.#options.job), Buffer.of(number % partitionCount)]);
+    return stateKey('engine:task:', this.#options.job, ':', Buffer.of(number % partitionCount));
   }
-}
-
-function removal(key: Uint8Array): Operation {
-  return { type: 'delete', table: 'state', key };
 }

@@ -2,18 +2,13 @@ import { backoffMs } from '../../base/async/backoff.ts';
 import { essential } from '../../s3db/database.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
-import {
-  decodeEntry,
-  encodeReplicationRow,
-  type Failure,
-  type QueueEntry,
-} from '../engine/rows/replication_rows.ts';
+import { queueEntries, type Failure, type QueueEntry } from '../engine/rows/replication_rows.ts';
 import type { ContentRow } from '../engine/rows/content_row.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
-import type { Row } from '../state/state_rows.ts';
+import { unchanged, type Row } from '../state/state_rows.ts';
 import type { Destination } from './destination.ts';
 import type { LocalVersion } from './local_versions.ts';
 import type { Result } from './results.ts';
@@ -57,19 +52,18 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
   } = local;
   let { stored } = attempt;
   const remember: Transfer['remember'] = async (fields) => {
-    const place = { table: 'state', key: stored.key } as const;
-    const value = encodeReplicationRow({ ...decodeEntry(stored.value), ...fields });
+    const put = queueEntries.withKey(stored.key).put({ ...queueEntries.decode(stored.value), ...fields });
     await context.state.batch({
-      conditions: [{ ...place, equals: stored.value }, essential],
-      operations: [{ type: 'put', ...place, value }],
+      conditions: [unchanged(stored.key, stored.value), essential],
+      operations: [put],
     });
-    stored = { key: stored.key, value };
+    stored = { key: stored.key, value: put.value };
   };
   try {
     const content = await contentToSend(context, row);
     if (destination instanceof RemoteError) throw destination;
     const rule = ruleFor(rulesOf(local.bucket.row, route), { key, row });
-    const entry = decodeEntry(stored.value);
+    const entry = queueEntries.decode(stored.value);
     const transfer: Transfer = {
       ...destination,
       context,
@@ -110,7 +104,7 @@ function failureOf(error: unknown, { stored, destination, epoch }: Attempt): Omi
   const isRefusal = isUnreadable || (error instanceof RemoteError && !error.isTransient);
   // Another s3d puts a late version at its place, so the newer ones needn't wait long for it.
   const mayBeOvertaken = isUnreadable || (isRefusal && 'isS3d' in destination && destination.isS3d);
-  const before = decodeEntry(stored.value).failure;
+  const before = queueEntries.decode(stored.value).failure;
   return {
     message: messageOf(error),
     attempts: before?.isRefusal === isRefusal ? before.attempts + 1 : 1,

@@ -1,9 +1,8 @@
 import { given } from '../../base/given.ts';
-import type { Operation } from '../../s3db/database.ts';
 import { send } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
-import { backfillKey, decodeBackfill, encodeReplicationRow } from '../engine/rows/replication_rows.ts';
+import { backfillRow } from '../engine/rows/replication_rows.ts';
 import { orderedPrefix, versionsOfKey } from '../engine/rows/row_keys.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
@@ -14,10 +13,10 @@ const pageRows = 256;
 
 /** Queues the next page of existing versions, and stores the position. Returns whether more pages follow. */
 export async function backfillPage(context: EngineContext, route: Route): Promise<boolean> {
-  const place = { table: 'state', key: backfillKey(route) } as const;
-  const stored = await context.state.get(place.table, place.key);
+  const place = backfillRow(route);
+  const stored = await place.find(context.state);
   if (stored === undefined) return false;
-  const { epoch, after } = decodeBackfill(stored);
+  const { epoch, after } = stored.row;
   const { items, next } = await context.state.scan({
     table: 'versions',
     prefix: orderedPrefix(route.bucket, ''),
@@ -25,17 +24,14 @@ export async function backfillPage(context: EngineContext, route: Route): Promis
     ...given({ startAfter: after }),
   });
   await queueExisting(context, route, items);
-  const advance: Operation =
-    next === undefined
-      ? { type: 'delete', ...place }
-      : { type: 'put', ...place, value: encodeReplicationRow({ epoch, after: next }) };
-  const outcome = await send(context, { conditions: [{ ...place, equals: stored }], operations: [advance] });
+  const advance = next === undefined ? place.delete() : place.put({ epoch, after: next });
+  const outcome = await send(context, { conditions: [place.unchanged(stored)], operations: [advance] });
   return next !== undefined || outcome !== 'applied';
 }
 
 /** Queues the existing versions of one key ahead of the backfill, so that no newer version overtakes them. */
 export async function backfillKeyNow(context: EngineContext, route: Route, key: string): Promise<void> {
-  if (!(await context.state.exists('state', backfillKey(route)))) return;
+  if (!(await context.state.exists('state', backfillRow(route).key))) return;
   const prefix = versionsOfKey(route.bucket, key);
   for await (const { items } of scanPages(context.state, { table: 'versions', prefix, limit: pageRows })) {
     await queueExisting(context, route, items);

@@ -4,7 +4,7 @@ import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { Waiters } from '../../base/async/waiting.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { readBucket } from '../engine/read_bucket.ts';
-import { PROGRESS_PREFIX, routeName, WORK_PREFIX } from '../engine/rows/replication_rows.ts';
+import { queueEntries, routeName, routeProgress } from '../engine/rows/replication_rows.ts';
 import { mintEpoch } from '../engine/versions/replication_queue.ts';
 import type { LeasedRun } from '../jobs/lease.ts';
 import { LeasedLoop } from '../jobs/leased_loop.ts';
@@ -94,7 +94,7 @@ export class Replicator implements ReplicationControl {
     const context = this.#context;
     const routes =
       bucket === undefined
-        ? await routesUnder(context.state, PROGRESS_PREFIX)
+        ? await routesUnder(context.state, routeProgress.key)
         : routesOf((await readBucket(context, { ...asStore, bucket })).row);
     return mapConcurrently(routes, routesAtOnce, (route) => readStatus(context, route));
   }
@@ -119,7 +119,7 @@ export class Replicator implements ReplicationControl {
   async #turn(run: LeasedRun): Promise<void> {
     let mine: Route[] = [];
     try {
-      const routes = await routesUnder(this.#context.state, WORK_PREFIX);
+      const routes = await routesUnder(this.#context.state, queueEntries.key);
       if (routes.length > 0 && (await run.keep())) mine = routes;
       await this.#eachSender((sender) => sender.report());
     } finally {

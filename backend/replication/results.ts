@@ -1,15 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { given } from '../../base/given.ts';
-import type { Operation } from '../../s3db/database.ts';
 import type { Proposal } from '../engine/commit.ts';
 import { commitMany } from '../engine/commit_many.ts';
 import type { EngineContext } from '../engine/context.ts';
-import {
-  decodeEntry,
-  encodeReplicationRow,
-  entryKey,
-  type Failure,
-} from '../engine/rows/replication_rows.ts';
+import { queueEntries, entryKey, type Failure } from '../engine/rows/replication_rows.ts';
 import type { Copy, VersionRow } from '../engine/rows/version_row.ts';
 import { copyOn, isWaiting, withCopy } from '../engine/versions/replication_queue.ts';
 import type { ObjectChange } from '../object_changes.ts';
@@ -31,7 +25,7 @@ export async function versionOfEntry(
   route: Route,
   stored: Row,
 ): Promise<LocalVersion | undefined> {
-  const { key, versionId } = decodeEntry(stored.value);
+  const { key, versionId } = queueEntries.decode(stored.value);
   const local = await findLocal(context, { bucket: route.bucket, key, versionId });
   if (local === undefined) return undefined;
   const { row } = local.version;
@@ -70,7 +64,7 @@ export class Results {
   async #commitAfter(lingerMs: number): Promise<PromiseSettledResult<undefined>[]> {
     await this.#context.sleep(lingerMs);
     const changes = (this.#open?.results ?? []).map((result) => ({
-      object: decodeEntry(result.stored.value).key,
+      object: queueEntries.decode(result.stored.value).key,
       attempt: (context: EngineContext) => propose(context, this.#route, result),
     }));
     this.#open = undefined;
@@ -80,15 +74,15 @@ export class Results {
 
 async function propose(context: EngineContext, route: Route, result: Result): Promise<Proposal<undefined>> {
   const { stored, failure } = result;
-  const place = { table: 'state', key: stored.key } as const;
+  const place = queueEntries.withKey(stored.key);
   const [value, local] = await Promise.all([
-    context.state.get(place.table, place.key),
+    context.state.get('state', place.key),
     versionOfEntry(context, route, stored),
   ]);
   // Another sender has taken over.
   if (value === undefined || Buffer.compare(value, stored.value) !== 0) return noChange;
-  const conditions = [{ ...place, equals: value }];
-  const removal: Operation = { type: 'delete', ...place };
+  const conditions = [place.unchanged({ bytes: value })];
+  const removal = place.delete();
   if (local === undefined) {
     if (!(await isAbsenceCertain(context.state))) return noChange;
     return { conditions, operations: [removal], freesSpace: true, result: undefined };
@@ -100,14 +94,16 @@ async function propose(context: EngineContext, route: Route, result: Result): Pr
     status,
     versionId: result.sent?.copyId ?? before?.versionId,
   });
-  const entry = decodeEntry(value);
+  const entry = queueEntries.decode(value);
   const { key, versionId, queuedMs } = entry;
   const left =
     result.sent === undefined
       ? { ...entry, ...given({ failure }) }
       : { key, versionId, queuedMs, sizeBytes: 0 };
-  const update: Operation = { type: 'put', ...place, value: encodeReplicationRow(left) };
-  const change = rewrite(local, { row, operations: [isWaiting(copyOn(route, row)) ? update : removal] });
+  const change = rewrite(local, {
+    row,
+    operations: [isWaiting(copyOn(route, row)) ? place.put(left) : removal],
+  });
   const isNews =
     status === 'FAILED' ? before?.status !== status : status === 'COMPLETED' && result.sent !== undefined;
   return {

@@ -4,10 +4,9 @@ import { given } from '../../base/given.ts';
 import type { Waiters } from '../../base/async/waiting.ts';
 import type { EngineContext } from '../engine/context.ts';
 import {
-  decodeEntry,
-  decodeProgress,
+  queueEntries,
   entriesOfKey,
-  progressKey,
+  progressRow,
   queuePrefix,
   type QueueEntry,
   type RouteProgress,
@@ -127,9 +126,7 @@ export class RouteSender {
   }
 
   async #readEpoch(): Promise<void> {
-    const { epoch } = decodeProgress(
-      await this.#context.state.get('state', progressKey(this.#options.route)),
-    );
+    const epoch = (await progressRow(this.#options.route).read(this.#context.state))?.epoch ?? '';
     if (epoch === this.#epoch) return;
     this.#epoch = epoch;
     this.#after = this.#probe = undefined;
@@ -151,7 +148,7 @@ export class RouteSender {
     const seen = new Set<string>();
     let hasStarted = false;
     for (const stored of items) {
-      const entry = decodeEntry(stored.value);
+      const entry = queueEntries.decode(stored.value);
       if (seen.has(entry.key) || this.#keys.has(entry.key)) continue;
       const due = this.#isDue(entry);
       if (due || entry.failure?.blocksKey === true) seen.add(entry.key);
@@ -227,7 +224,7 @@ export class RouteSender {
     const { route } = this.#options;
     const { signal } = this.#stop;
     signal.throwIfAborted();
-    const entry = decodeEntry(stored.value);
+    const entry = queueEntries.decode(stored.value);
     if (!this.#isDue(entry)) return entry.failure?.blocksKey === true ? 'blocked' : 'passed';
     if (!isFirst) await this.#makeWay(entry);
     const epoch = this.#epoch;

@@ -6,14 +6,9 @@ import { replicationOf, type Route } from '../replication_configuration.ts';
 import { scanPages } from '../state/state_rows.ts';
 
 /** Returns the routes that have rows under a prefix of table `state`. */
-export async function routesUnder(state: GlobalState, prefix: string): Promise<Route[]> {
+export async function routesUnder(state: GlobalState, prefix: Uint8Array): Promise<Route[]> {
   const routes: Route[] = [];
-  const request = {
-    table: 'state',
-    prefix: Buffer.from(prefix),
-    delimiter: Buffer.from('/'),
-    limit: 1000,
-  } as const;
+  const request = { table: 'state', prefix, delimiter: Buffer.from('/'), limit: 1000 } as const;
   for await (const { prefixes } of scanPages(state, request)) routes.push(...prefixes.map(routeOfKey));
   return routes;
 }

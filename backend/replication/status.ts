@@ -2,11 +2,9 @@ import { given } from '../../base/given.ts';
 import { commit } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import {
-  backfillKey,
-  decodeEntry,
-  decodeProgress,
-  encodeReplicationRow,
-  progressKey,
+  backfillRow,
+  queueEntries,
+  progressRow,
   queuePrefix,
   type QueueEntry,
   type RouteProgress,
@@ -21,9 +19,9 @@ const shownFailures = 10;
 /** Reads the status from the queue itself, so that it is right also while the sender hangs or none runs. */
 export async function readStatus(context: EngineContext, route: Route): Promise<RouteStatus> {
   const { state } = context;
-  const isBackfilling = await state.exists('state', backfillKey(route));
+  const isBackfilling = await state.exists('state', backfillRow(route).key);
   const { entries, scale } = await sampleQueue(context, route);
-  const { lastError, lastSuccessMs } = decodeProgress(await state.get('state', progressKey(route)));
+  const { lastError, lastSuccessMs } = (await progressRow(route).read(state)) ?? {};
   const failures = entries.flatMap(({ key, versionId, failure }) =>
     failure?.isRefusal === true ? [{ key, versionId, error: failure.message }] : [],
   );
@@ -50,14 +48,13 @@ export async function updateProgress(
   route: Route,
   fields: Partial<RouteProgress>,
 ): Promise<void> {
-  const place = { table: 'state', key: progressKey(route) } as const;
+  const place = progressRow(route);
   await commit(context, async () => {
-    const stored = await context.state.get(place.table, place.key);
+    const stored = await place.find(context.state);
     if (stored === undefined) return noChange;
-    const value = encodeReplicationRow({ ...decodeProgress(stored), ...fields });
     return {
-      conditions: [{ ...place, equals: stored }],
-      operations: [{ type: 'put', ...place, value }],
+      conditions: [place.unchanged(stored)],
+      operations: [place.put({ ...stored.row, ...fields })],
       freesSpace: true,
       result: undefined,
     };
@@ -77,7 +74,7 @@ async function sampleQueue(
   const width = 2 ** 32 / slices;
   const request = { table: 'state', prefix, limit: sampleRows / slices } as const;
   const first = await state.scan(request);
-  if (!first.truncated) return { entries: first.items.map(({ value }) => decodeEntry(value)) };
+  if (!first.truncated) return { entries: first.items.map(({ value }) => queueEntries.decode(value)) };
   const hashOf = (rowKey: Uint8Array): number => Buffer.from(rowKey).readUInt32BE(prefix.length);
   const entries: QueueEntry[] = [];
   let unread: number | undefined;
@@ -86,7 +83,7 @@ async function sampleQueue(
     const { items, next } = from === 0 ? first : await state.scan({ ...request, startAfter });
     const found = items
       .filter(({ key }) => hashOf(key) < from + width)
-      .map(({ value }) => decodeEntry(value));
+      .map(({ value }) => queueEntries.decode(value));
     entries.push(...found);
     if (next === undefined || hashOf(next) >= from + width) continue;
     // The last key may have very many versions, which says nothing about the keys after it.

@@ -18,8 +18,8 @@ import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 import { mintId } from '../ids.ts';
-import { endStrandedUploads, finishEndedBucket, noteEndedBucket } from './ended_buckets.ts';
-import { bucketKey, currentKey, orderedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
+import { endStrandedUploads, finishEndedBucket, endedBucket } from './ended_buckets.ts';
+import { bucketKey, currentKey, orderedPrefix } from '../rows/row_keys.ts';
 import { decodeBucket, encodeBucket, type BucketRow } from '../rows/bucket_row.ts';
 import { bucketUnchanged, findBucket, readBucket, rowUnchanged } from '../read_bucket.ts';
 import { scanPages } from '../../state/state_rows.ts';
@@ -221,7 +221,7 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
       operations: [
         ...changeSettings(bucket.row, everySettingGone(bucket.row)).operations,
         { type: 'delete', table: 'buckets', key: bucket.key },
-        noteEndedBucket(bucket.row),
+        endedBucket(bucket.row).put({}),
         ...restartRoutes(context, bucket.row, undefined),
       ],
       freesSpace: true,
@@ -229,7 +229,7 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
     };
   });
   try {
-    await finishEndedBucket(context, STATE_KEYS.endedBucket(deleted));
+    await finishEndedBucket(context, endedBucket(deleted).key);
   } catch (error) {
     context.logger.warn(
       { err: error, bucket: deleted.name },

@@ -3,7 +3,7 @@ import { classesOf } from '../../lifecycle/due.ts';
 import type { LifecycleRule } from '../../lifecycle/rules.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { knownClasses } from '../known_classes.ts';
-import { readTiers, TIER_KEYS } from '../rows/tier_rows.ts';
+import { readTiers, tierRows } from '../rows/tier_rows.ts';
 
 /** Returns the classes whose content is in the data store. */
 export function localClasses(context: EngineContext): ReadonlySet<string> {
@@ -31,5 +31,5 @@ export async function checkTransitions(
   await context.requireFormat();
   return tiers
     .filter((name) => classes.includes(name))
-    .map((name) => ({ table: 'state', key: TIER_KEYS.tier(name), exists: true }));
+    .map((name) => ({ table: 'state', key: tierRows.at(name).key, exists: true }));
 }

@@ -1,34 +1,43 @@
 import { essential, type Operation } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { EngineContext } from '../context.ts';
-import { bucketKey, orderedPrefix, STATE_KEYS, uploadIdOfKey } from '../rows/row_keys.ts';
-import { encodeCleanup } from '../rows/upload_rows.ts';
-import { tagIndexKey } from '../rows/tag_rows.ts';
-import { scanPages } from '../../state/state_rows.ts';
+import { bucketKey, orderedPrefix, uploadIdOfKey } from '../rows/row_keys.ts';
+import { uploadCleanups } from '../rows/upload_rows.ts';
+import { tagBackfills } from '../rows/tag_rows.ts';
+import { defineRow, type StateRow } from '../../state/row.ts';
+import { deleteRow, scanPages, tryBatch } from '../../state/state_rows.ts';
 
 const uploadsPerBatch = 500;
 const tagRowsPerBatch = 1000;
 
 /**
- * Returns the operation that records a deleted bucket, for the same batch as the deletion. Its uploads in progress may
- * not fit into one batch, so they are ended afterwards: by this process, or by the garbage worker if this process dies.
+ * A deleted bucket gets such a row in the same batch as the deletion. Its uploads in progress may not fit into one batch,
+ * so they are ended afterwards: by this process, or by the garbage worker if this process dies.
  */
-export function noteEndedBucket(bucket: { readonly id: Uint8Array; readonly name: string }): Operation {
-  return { type: 'put', table: 'state', key: STATE_KEYS.endedBucket(bucket), value: encodeCleanup({}) };
+export const endedBuckets = defineRow<object>({
+  key: 'engine:ended-bucket:',
+  kind: 'ended bucket',
+  version: 1,
+  fields: {},
+});
+
+export function endedBucket(bucket: { readonly id: Uint8Array; readonly name: string }): StateRow<object> {
+  return endedBuckets.at(bucket.name, '\0', bucket.id);
 }
 
 /** Ends the uploads of a deleted bucket and drops its tag index, then deletes the row that records the deletion. */
 export async function finishEndedBucket(context: EngineContext, stateKey: Uint8Array): Promise<void> {
-  await endStrandedUploads(context, STATE_KEYS.nameOfEndedBucket(stateKey));
-  await dropTagIndex(context, STATE_KEYS.idOfEndedBucket(stateKey));
+  const nameEnd = stateKey.indexOf(0);
+  const name = Buffer.from(stateKey.subarray(endedBuckets.key.length, nameEnd)).toString();
+  await endStrandedUploads(context, name);
+  await dropTagIndex(context, stateKey.subarray(nameEnd + 1));
   await context.state.delete('state', stateKey);
 }
 
 /** Deletes the backfill's progress and stale entries. It needs no condition, because bucket IDs are never used again. */
 async function dropTagIndex({ state }: EngineContext, bucketId: Uint8Array): Promise<void> {
-  const pages = scanPages(state, { table: 'state', prefix: tagIndexKey(bucketId), limit: tagRowsPerBatch });
-  for await (const { items } of pages) {
-    const operations = items.map(({ key }): Operation => ({ type: 'delete', table: 'state', key }));
+  const prefix = tagBackfills.at(bucketId).key;
+  for await (const { items } of scanPages(state, { table: 'state', prefix, limit: tagRowsPerBatch })) {
+    const operations = items.map(({ key }) => deleteRow(key));
     if (operations.length > 0) await state.batch({ conditions: [], operations });
   }
 }
@@ -43,23 +52,14 @@ export async function endStrandedUploads(context: EngineContext, bucket: string)
   for (;;) {
     const page = await context.state.scan({ table: 'multipart', prefix, limit: uploadsPerBatch });
     if (page.items.length === 0) return;
-    try {
-      await context.state.batch({
-        conditions: [essential, { table: 'buckets', key: bucketKey(bucket), exists: false }],
-        operations: page.items.flatMap(({ key }): Operation[] => [
-          { type: 'delete', table: 'multipart', key },
-          {
-            type: 'put',
-            table: 'state',
-            key: STATE_KEYS.cleanup(uploadIdOfKey(key)),
-            value: encodeCleanup({}),
-          },
-        ]),
-      });
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return;
-      throw error;
-    }
+    const isApplied = await tryBatch(context.state, {
+      conditions: [essential, { table: 'buckets', key: bucketKey(bucket), exists: false }],
+      operations: page.items.flatMap(({ key }): Operation[] => [
+        { type: 'delete', table: 'multipart', key },
+        uploadCleanups.at(uploadIdOfKey(key)).put({}),
+      ]),
+    });
+    if (!isApplied) return;
     context.wakeGarbage();
   }
 }

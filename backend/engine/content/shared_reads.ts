@@ -1,36 +1,47 @@
-import { encode } from 'cborg';
 import { isDeepStrictEqual } from 'node:util';
-import { decodeList } from '../../../base/bytes/cbor_record.ts';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import { removeUnchanged, scanPages } from '../../state/state_rows.ts';
+import { arrayOf, number } from '../../state/fields.ts';
+import { defineRow, type StateRow } from '../../state/row.ts';
+import { removeUnchanged } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
-import { STATE_KEYS } from '../rows/row_keys.ts';
 import { tagOf } from './running_reads.ts';
 
-const version = 1;
 /** Interval of the checks, and the age from which a read is listed. Twice this must be well below `scarceDelayMs`. */
 const checkMs = 2000;
 /** Time after which the row of a gateway that has stopped protects nothing any more. */
 const validMs = 45_000;
 const renewMs = 10_000;
 
+interface ListedReads {
+  /** End of the row's validity by the store's time. */
+  readonly untilMs: number;
+  readonly tags: readonly number[];
+}
+
+const listedReads = defineRow<ListedReads>({
+  key: 'engine:reads:',
+  kind: 'running reads',
+  version: 1,
+  format: 'list',
+  fields: { untilMs: number, tags: arrayOf(number) },
+});
+
 /**
  * Lists the long reads of this engine in a row of the metadata, so that the garbage collector of another gateway doesn't
- * free their content early. The row is `[1, end of its validity by the store's time, [tags of the content]]`, and exists
- * only while there are such reads.
+ * free their content early. The row exists only while there are such reads.
  */
 export class SharedReads {
   readonly #context: EngineContext;
-  readonly #key: Uint8Array;
+  readonly #row: StateRow<ListedReads>;
   readonly #loop: WorkLoop;
   #listed: readonly number[] = [];
   #listedMs = -Infinity;
 
   constructor(context: EngineContext) {
     this.#context = context;
-    this.#key = Buffer.concat([STATE_KEYS.readsPrefix(), context.randomBytes(16)]);
+    this.#row = listedReads.at(context.randomBytes(16));
     this.#loop = new WorkLoop({
       name: 'the list of running reads',
       turn: () => this.#update().then(() => checkMs),
@@ -61,8 +72,8 @@ export class SharedReads {
     const nowMs = Math.floor(state.timeMs() ?? clock());
     const isFresh = tags.length === 0 || nowMs - this.#listedMs < renewMs;
     if (isFresh && isDeepStrictEqual(tags, this.#listed)) return;
-    if (tags.length === 0) await state.delete('state', this.#key);
-    else await state.set('state', this.#key, encode([version, nowMs + validMs, tags]));
+    if (tags.length === 0) await state.delete('state', this.#row.key);
+    else await this.#row.write(state, { untilMs: nowMs + validMs, tags });
     this.#listed = tags;
     this.#listedMs = nowMs;
   }
@@ -74,16 +85,9 @@ export async function readsOfGateways(
   nowMs: number,
 ): Promise<{ has(contentId: Uint8Array): boolean }> {
   const tags = new Set<number>();
-  for await (const page of scanPages(state, {
-    table: 'state',
-    prefix: STATE_KEYS.readsPrefix(),
-    limit: 100,
-  })) {
-    for (const row of page.items) {
-      const fields = decodeList(row.value, { kind: 'running reads' });
-      if (fields.number() < nowMs) await removeUnchanged(state, row);
-      else for (const tag of fields.numbers()) tags.add(tag);
-    }
+  for await (const { key, bytes, row } of listedReads.scan(state, { pageRows: 100 })) {
+    if (row.untilMs < nowMs) await removeUnchanged(state, { key, value: bytes });
+    else for (const tag of row.tags) tags.add(tag);
   }
   return { has: (contentId) => tags.has(tagOf(contentId)) };
 }

@@ -1,7 +1,7 @@
 import type { GlobalState } from '../../state/global_state.ts';
-import { contentIdOfDeleted, deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
+import { contentIdOfDeleted, deletedPrefix } from '../rows/row_keys.ts';
 import { decodeDeleted } from '../rows/deleted_row.ts';
-import { decodeProgress } from '../lifecycle/lifecycle_progress.ts';
+import { lifecycleProgress } from '../lifecycle/lifecycle_progress.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 const garbageSample = 1000;
@@ -42,14 +42,10 @@ export async function countLifecyclePasses(
   state: Pick<GlobalState, 'scan'>,
   nowMs: number,
 ): Promise<{ readonly buckets: number; readonly pending: number }> {
-  const { items } = await state.scan({
-    table: 'state',
-    prefix: STATE_KEYS.lifecyclePrefix(),
-    limit: maxBuckets,
-  });
+  const { items } = await state.scan({ table: 'state', prefix: lifecycleProgress.key, limit: maxBuckets });
   const midnightMs = Math.floor(nowMs / dayMs) * dayMs;
   const pending = items
-    .map(({ value }) => decodeProgress(value))
+    .map(({ value }) => lifecycleProgress.decode(value))
     .filter(({ place, roundMs }) => place !== undefined || roundMs < midnightMs);
   return { buckets: items.length, pending: pending.length };
 }

@@ -1,7 +1,7 @@
 import type { Job } from '../../../base/async/job.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { essential, maxRowLocks, type Condition, type Operation } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
+import { tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent } from '../rows/content_row.ts';
 import { releaseFromTier } from '../tiers/tier_ledger.ts';
@@ -93,31 +93,25 @@ export class ContentRemoval {
   }
 
   async #dropGroup(group: readonly FreedContent[]): Promise<number> {
-    try {
-      await this.#context.state.batch({
-        conditions: [
-          essential,
-          ...group.flatMap(({ unchanged }) => unchanged ?? []),
-          ...group.flatMap(({ conditions = [] }) => conditions),
-        ],
-        operations: group.flatMap(({ contentId, deletedKey, operations = [] }) => [
-          ...operations,
-          { type: 'delete', table: 'objects', key: contentId },
-          ...(deletedKey === undefined
-            ? []
-            : [{ type: 'delete' as const, table: 'objects', key: deletedKey }]),
-        ]),
-      });
-      return group.length;
-    } catch (error) {
-      if (!(error instanceof ConditionFailedError)) throw error;
-      // One of the contents was moved in the meantime; the next pass removes it from its new place. Delete the others
-      // one by one.
-      if (group.length === 1) return 0;
-      let dropped = 0;
-      for (const content of group) dropped += await this.#dropGroup([content]);
-      return dropped;
-    }
+    const isApplied = await tryBatch(this.#context.state, {
+      conditions: [
+        essential,
+        ...group.flatMap(({ unchanged }) => unchanged ?? []),
+        ...group.flatMap(({ conditions = [] }) => conditions),
+      ],
+      operations: group.flatMap(({ contentId, deletedKey, operations = [] }) => [
+        ...operations,
+        { type: 'delete', table: 'objects', key: contentId },
+        ...(deletedKey === undefined ? [] : [{ type: 'delete' as const, table: 'objects', key: deletedKey }]),
+      ]),
+    });
+    if (isApplied) return group.length;
+    // One of the contents was moved in the meantime; the next pass removes it from its new place. Delete the others
+    // one by one.
+    if (group.length === 1) return 0;
+    let dropped = 0;
+    for (const content of group) dropped += await this.#dropGroup([content]);
+    return dropped;
   }
 }
 

@@ -5,7 +5,8 @@ import { anyone, bytesOf, newBucket, put } from '../../../tests/contract/request
 import { recordBackup } from '../../state/backup_rows.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import type { EngineOptions } from '../engine.ts';
-import { deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
+import { deletedPrefix } from '../rows/row_keys.ts';
+import { stateKey } from '../../state/keys.ts';
 import { openFixture, type Fixture } from '../testing/fixture.ts';
 import type { SpaceKind } from './scarce_space.ts';
 
@@ -159,12 +160,12 @@ describe('while space is scarce', () => {
     const reading = await other.getObject({ bucket, key: 'read', authorize: anyone });
     await fixture.engine.deleteObject({ bucket, key: 'read', authorize: anyone });
     await discard('unread');
-    await timeUntil(async () => (await rowsUnder('state', STATE_KEYS.readsPrefix())) === 1);
+    await timeUntil(async () => (await rowsUnder('state', stateKey('engine:reads:'))) === 1);
     nowMs += 10_000;
     scarce = ['content'];
     for (let i = 0; i < 4; i++) expect(await collect()).toEqual(['read']);
     expect(await bytesOf(reading)).toHaveLength(1000);
-    await timeUntil(async () => (await rowsUnder('state', STATE_KEYS.readsPrefix())) === 0);
+    await timeUntil(async () => (await rowsUnder('state', stateKey('engine:reads:'))) === 0);
     expect(await collect()).toEqual([]);
   });
 

@@ -14,7 +14,7 @@ import { ContentSweep, type GarbageHold, type SweepPart } from './garbage_conten
 import { engineLease } from '../engine_lease.ts';
 import { scarceDelayMs, ScarceSpace, type IsSpaceScarce } from './scarce_space.ts';
 import { SharedTasks } from '../shared_tasks.ts';
-import { deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
+import { deletedPrefix } from '../rows/row_keys.ts';
 import { abandonStaleCopies } from '../tiers/staging.ts';
 
 const shortestPauseMs = 5000;
@@ -114,7 +114,7 @@ export class GarbageWorker {
       work: (order, run) => this.#sweepPart(order, run),
     });
     this.#loop = new LeasedLoop({
-      ...engineLease(context, { key: STATE_KEYS.garbageLease(), leaseMs: options.leaseMs }),
+      ...engineLease(context, { key: 'engine:garbage:lease', leaseMs: options.leaseMs }),
       name: 'the garbage worker',
       jobs: [this.job],
       turn: (leased) => leasedRound(this.job, leased, (run) => this.#pass(run)),

@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import { essential, maxRowLocks } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
+import { tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent } from '../rows/content_row.ts';
 import { encodeDeleted, type DeletedRow } from '../rows/deleted_row.ts';
@@ -71,13 +71,9 @@ async function replace(
   context: EngineContext,
   news: readonly { readonly key: Uint8Array; readonly value: Uint8Array; readonly next: Uint8Array }[],
 ): Promise<void> {
-  try {
-    await context.state.batch({
-      conditions: [essential, ...news.map(({ key, value }) => ({ table: 'objects', key, equals: value }))],
-      operations: news.map(({ key, next }) => ({ type: 'put', table: 'objects', key, value: next })),
-    });
-  } catch (error) {
-    // Another gateway changed the rows too. The next pass looks up the sizes again.
-    if (!(error instanceof ConditionFailedError)) throw error;
-  }
+  // If another gateway has changed the rows too, the next pass looks up the sizes again.
+  await tryBatch(context.state, {
+    conditions: [essential, ...news.map(({ key, value }) => ({ table: 'objects', key, equals: value }))],
+    operations: news.map(({ key, next }) => ({ type: 'put', table: 'objects', key, value: next })),
+  });
 }

@@ -10,7 +10,8 @@ import {
 import { isEssential } from '../../../s3db/database.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import type { Engine } from '../engine.ts';
-import { deletedPrefix, STATE_KEYS } from '../rows/row_keys.ts';
+import { deletedPrefix } from '../rows/row_keys.ts';
+import { stateKey } from '../../state/keys.ts';
 import { openFixture, type Fixture } from '../testing/fixture.ts';
 
 const minuteMs = 60_000;
@@ -114,5 +115,5 @@ it('forgets an answer that was given "in the future", by a clock that was wrong'
   await engine.completeMultipartUpload({ ...upload, parts });
   nowMs += 61 * minuteMs - 1e12;
   await engine.collectGarbage();
-  expect(await countRows('state', STATE_KEYS.completedPrefix())).toBe(0);
+  expect(await countRows('state', stateKey('engine:upload-completed:'))).toBe(0);
 });

@@ -1,14 +1,13 @@
-import { ConditionFailedError } from '../../../s3db/errors.ts';
 import { essential, type Operation } from '../../../s3db/database.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { isAbsenceCertain, scanPages } from '../../state/state_rows.ts';
+import { deleteRow, isAbsenceCertain, scanPages, tryBatch, unchanged } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
-import { finishEndedBucket } from '../buckets/ended_buckets.ts';
+import { endedBuckets, finishEndedBucket } from '../buckets/ended_buckets.ts';
 import { makeGarbage } from '../versions/version_change.ts';
 import { scanParts } from '../uploads/read_parts.ts';
-import { STATE_KEYS, uploadIdOfState } from '../rows/row_keys.ts';
+import { uploadIdOfState } from '../rows/row_keys.ts';
 import { decodeContent } from '../rows/content_row.ts';
-import { decodeCleanup, decodeCompleted } from '../rows/upload_rows.ts';
+import { completedUploads, uploadCleanups } from '../rows/upload_rows.ts';
 
 const rowsPerPage = 100;
 const partsPerBatch = 500;
@@ -31,10 +30,10 @@ export class CleanupPass {
   }
 
   async run(): Promise<void> {
-    await this.#eachRow(STATE_KEYS.endedBucketPrefix(), async (key) => {
+    await this.#eachRow(endedBuckets.key, async (key) => {
       if (await this.#isAbsenceCertain()) await finishEndedBucket(this.#context, key);
     });
-    await this.#eachRow(STATE_KEYS.cleanupPrefix(), (key, value) => this.#cleanUp(key, value));
+    await this.#eachRow(uploadCleanups.key, (key, value) => this.#cleanUp(key, value));
   }
 
   async #eachRow(
@@ -57,7 +56,7 @@ export class CleanupPass {
    */
   async #cleanUp(key: Uint8Array, value: Uint8Array): Promise<void> {
     const uploadId = uploadIdOfState(key);
-    const taken = await this.#takenOver(decodeCleanup(value).contentId);
+    const taken = await this.#takenOver(uploadCleanups.decode(value).contentId);
     if (taken === undefined) return;
     for (let more = true; more;) {
       if (this.#run.signal.aborted) return;
@@ -69,7 +68,7 @@ export class CleanupPass {
       ]);
       if (!(await this.#apply(key, value, operations))) return;
     }
-    await this.#apply(key, value, [{ type: 'delete', table: 'state', key }]);
+    await this.#apply(key, value, [deleteRow(key)]);
   }
 
   /**
@@ -77,14 +76,7 @@ export class CleanupPass {
    */
   async #apply(key: Uint8Array, value: Uint8Array, operations: readonly Operation[]): Promise<boolean> {
     if (operations.length === 0) return true;
-    try {
-      const conditions = [essential, { table: 'state', key, equals: value }];
-      await this.#context.state.batch({ conditions, operations });
-      return true;
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return false;
-      throw error;
-    }
+    return tryBatch(this.#context.state, { conditions: [essential, unchanged(key, value)], operations });
   }
 
   #isAbsenceCertain(): Promise<boolean> {
@@ -117,19 +109,14 @@ export class CompletedUploads {
     if (nowMs < this.#nextMs && this.#nextMs <= nowMs + completedMemoryMs) return;
     let oldestMs = nowMs;
     let forgotten = 0;
-    const request = {
-      table: 'state',
-      prefix: STATE_KEYS.completedPrefix(),
-      limit: responsesPerPage,
-    } as const;
+    const request = { table: 'state', prefix: completedUploads.key, limit: responsesPerPage } as const;
     for await (const page of scanPages(state, request)) {
       if (run.signal.aborted || !(await run.keep())) return;
       const operations: Operation[] = [];
       for (const { key, value } of page.items) {
-        const { lastModifiedMs } = decodeCompleted(value);
+        const { lastModifiedMs } = completedUploads.decode(value);
         // A time in the future was recorded by a clock that was wrong then.
-        if (Math.abs(nowMs - lastModifiedMs) >= completedMemoryMs)
-          operations.push({ type: 'delete', table: 'state', key });
+        if (Math.abs(nowMs - lastModifiedMs) >= completedMemoryMs) operations.push(deleteRow(key));
         else oldestMs = Math.min(oldestMs, lastModifiedMs);
       }
       if (operations.length > 0) await state.batch({ conditions: [], operations });

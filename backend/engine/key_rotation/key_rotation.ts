@@ -2,21 +2,20 @@ import { Job } from '../../../base/async/job.ts';
 import { given } from '../../../base/given.ts';
 import { createHash } from 'node:crypto';
 import type { Condition, Operation } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
 import { systemClock, type Clock } from '../../../base/time/clock.ts';
 import { isSameKey, type KeyRow } from '../../content/encryption/key_register.ts';
 import type { MasterKeys } from '../../content/encryption/master_keys.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
-import { isAbsenceCertain } from '../../state/state_rows.ts';
+import { bytes, integer, optional } from '../../state/fields.ts';
+import { defineRow } from '../../state/row.ts';
+import { isAbsenceCertain, tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { engineLease } from '../engine_lease.ts';
 import { useOf } from '../content/protection.ts';
-import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
-import { ARN_PREFIX, STATE_KEYS } from '../rows/row_keys.ts';
+import { ARN_PREFIX } from '../rows/row_keys.ts';
 import { decodeContent, encodeContent } from '../rows/content_row.ts';
 
-const rowVersion = 1;
 const contentIdBytes = 32;
 const rowsPerPage = 500;
 const rowsPerBatch = 50;
@@ -52,6 +51,21 @@ interface Cursor extends RotationProgress {
   readonly after?: Uint8Array;
 }
 
+const cursorRow = defineRow<Cursor>({
+  key: 'engine:rotation:progress',
+  kind: 'key rotation',
+  version: 1,
+  fields: {
+    startedMs: integer,
+    finishedMs: optional(integer),
+    scanned: integer,
+    rewrapped: integer,
+    failed: integer,
+    marks: bytes,
+    after: optional(bytes),
+  },
+});
+
 interface KeyRotationOptions {
   /**
    * Time that other gateways have to reload their keyrings before a rotation starts in the background. `runNow` doesn't
@@ -82,7 +96,7 @@ export class KeyRotation {
     this.#context = context;
     this.#keys = keys;
     this.#loop = new LeasedLoop({
-      ...engineLease(context, { key: STATE_KEYS.rotationLease(), leaseMs }),
+      ...engineLease(context, { key: 'engine:rotation:lease', leaseMs }),
       name: 'the rotation of keys',
       jobs: [this.job],
       turn: (leased) => leasedRound(this.job, leased, (run) => this.#rotate(run)),
@@ -111,7 +125,7 @@ export class KeyRotation {
 
   /** Returns the progress of the current or the last rotation. Undefined before the first one. */
   async progress(): Promise<RotationProgress | undefined> {
-    const cursor = await this.#readCursor();
+    const cursor = await cursorRow.read(this.#context.state);
     if (cursor === undefined) return undefined;
     const { startedMs, finishedMs, scanned, rewrapped, failed } = cursor;
     return { startedMs, scanned, rewrapped, failed, ...given({ finishedMs }) };
@@ -143,7 +157,7 @@ export class KeyRotation {
     const { sinceMs } = this.#found;
     const waitMs = replaced.length === 0 ? 0 : sinceMs + delayMs - clock.monotonicMs();
     if (waitMs <= 0) return 0;
-    return isUnderWay(await this.#readCursor(), replaced.filter(wasUsed)) ? 0 : waitMs;
+    return isUnderWay(await cursorRow.read(this.#context.state), replaced.filter(wasUsed)) ? 0 : waitMs;
   }
 
   async #rotate(run: LeasedRun): Promise<boolean> {
@@ -194,7 +208,7 @@ export class KeyRotation {
   async #begin(
     replaced: readonly KeyRow[],
   ): Promise<{ readonly cursor: Cursor; readonly marked: readonly KeyRow[] } | undefined> {
-    const before = await this.#readCursor();
+    const before = await cursorRow.read(this.#context.state);
     if (isUnderWay(before, replaced)) return { cursor: before, marked: replaced };
     const marked: KeyRow[] = [];
     for (const key of replaced) {
@@ -204,7 +218,7 @@ export class KeyRotation {
     }
     const startedMs = Math.floor(this.#context.clock());
     const cursor = { startedMs, scanned: 0, rewrapped: 0, failed: 0, marks: digestOf(marked) };
-    await this.#writeCursor(cursor);
+    await cursorRow.write(this.#context.state, cursor);
     this.#context.logger.info({ keys: marked.map(({ id, use }) => `${id} (${use})`) }, 'rotating keys');
     return { cursor, marked };
   }
@@ -233,7 +247,7 @@ export class KeyRotation {
         rewrapped: cursor.rewrapped + rewrapped,
         failed: cursor.failed + failed,
       };
-      await this.#writeCursor({
+      await cursorRow.write(state, {
         ...cursor,
         ...(after === undefined ? { finishedMs: Math.floor(this.#context.clock()) } : { after }),
       });
@@ -325,34 +339,9 @@ export class KeyRotation {
       key: contentId,
       value: after,
     }));
-    try {
-      await this.#context.state.batch({ conditions, operations });
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return false;
-      throw error;
-    }
+    if (!(await tryBatch(this.#context.state, { conditions, operations }))) return false;
     for (const { contentId } of changes) this.#context.contents.forget(contentId);
     return true;
-  }
-
-  async #readCursor(): Promise<Cursor | undefined> {
-    const bytes = await this.#context.state.get('state', STATE_KEYS.rotation());
-    if (bytes === undefined) return undefined;
-    const fields = decodeRecord(bytes, { kind: 'key rotation', newest: rowVersion });
-    const finishedMs = fields.optionalInteger('finishedMs');
-    const after = fields.optionalBytes('after');
-    return {
-      startedMs: fields.integer('startedMs'),
-      scanned: fields.integer('scanned'),
-      rewrapped: fields.integer('rewrapped'),
-      failed: fields.integer('failed'),
-      marks: fields.bytes('marks'),
-      ...given({ finishedMs, after }),
-    };
-  }
-
-  async #writeCursor(cursor: Cursor): Promise<void> {
-    await this.#context.state.set('state', STATE_KEYS.rotation(), encodeRecord(rowVersion, { ...cursor }));
   }
 }
 

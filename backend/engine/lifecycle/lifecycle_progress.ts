@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { decodeRecord, encodeRecord, type RecordFields } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
+import { defineRow } from '../../state/row.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 
 const VERSION = 1;
@@ -26,11 +27,14 @@ export interface Progress {
   readonly expectedRows: number | undefined;
 }
 
-export function encodeProgress({ place, ...fields }: Progress): Uint8Array {
-  return encodeRecord(VERSION, { ...fields, ...place });
-}
+/** By the bucket's ID. The fields of `place` are stored beside the others. */
+export const lifecycleProgress = defineRow<Progress>({
+  key: 'engine:lifecycle:bucket:',
+  encode: ({ place, ...fields }) => encodeRecord(VERSION, { ...fields, ...place }),
+  decode: decodeProgress,
+});
 
-export function decodeProgress(bytes: Uint8Array): Progress {
+function decodeProgress(bytes: Uint8Array): Progress {
   const fields = decodeRecord(bytes, { kind: 'lifecycle progress', newest: VERSION });
   return {
     rules: fields.bytes('rules'),

@@ -8,12 +8,11 @@ import { partitionCount } from '../../jobs/partitions.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import type { EngineContext } from '../context.ts';
 import { findBucket } from '../read_bucket.ts';
-import { STATE_KEYS } from '../rows/row_keys.ts';
 import { mayWork } from '../engine_lease.ts';
 import { LifecyclePass, nextRange, type PassOptions } from './lifecycle_pass.ts';
 import {
   digestOfRules,
-  encodeProgress,
+  lifecycleProgress,
   placeOf,
   type PassPlace,
   type Progress,
@@ -147,8 +146,8 @@ export class LifecycleRound {
     begun.progress = { ...before, rows, expectedRows, place: step.place ?? before.place };
     // After a failure, a gateway that takes over must not continue behind it.
     const again = begun.mustRepeat ? { place: { table: 'versions' } as const, rows: 0 } : {};
-    const progress = encodeProgress({ ...begun.progress, place: step.place, ...again });
-    await this.#context.state.set('state', STATE_KEYS.lifecycle(begun.id), progress);
+    const progress = { ...begun.progress, place: step.place, ...again };
+    await lifecycleProgress.at(begun.id).write(this.#context.state, progress);
     this.#report();
   }
 

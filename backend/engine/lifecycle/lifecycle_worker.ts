@@ -6,7 +6,7 @@ import { readUsage } from '../../state/read_usage.ts';
 import { scanPages } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { engineLease, mayWork } from '../engine_lease.ts';
-import { decodeProgress, digestOfRules } from './lifecycle_progress.ts';
+import { digestOfRules, lifecycleProgress } from './lifecycle_progress.ts';
 import {
   dayMs,
   doLifecycleTask,
@@ -17,7 +17,6 @@ import {
 import { SharedTasks } from '../shared_tasks.ts';
 import { previewLifecycle } from './lifecycle_preview.ts';
 import type { LifecyclePreview, LifecyclePreviewRequest } from '../../backend.ts';
-import { STATE_KEYS } from '../rows/row_keys.ts';
 import { decodeBucket } from '../rows/bucket_row.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { findBucket } from '../read_bucket.ts';
@@ -76,7 +75,7 @@ export class LifecycleWorker {
     const pauseMs =
       tickMs ?? (debugDayMs === undefined ? defaultTickMs : Math.max(10, Math.floor(debugDayMs / 8)));
     this.#loop = new LeasedLoop({
-      ...engineLease(context, { key: STATE_KEYS.lifecycleLease(), leaseMs }),
+      ...engineLease(context, { key: 'engine:lifecycle:lease', leaseMs }),
       name: 'the lifecycle worker',
       jobs: [this.job],
       turn: (leased) => leasedRound(this.job, leased, (run) => this.#checkAll(run)),
@@ -144,8 +143,7 @@ export class LifecycleWorker {
     const rules = digestOfRules(bucket);
     const roundMs = this.#roundMs();
     if (roundMs === undefined) return undefined;
-    const bytes = await state.get('state', STATE_KEYS.lifecycle(bucket.id));
-    const stored = bytes === undefined ? undefined : decodeProgress(bytes);
+    const stored = await lifecycleProgress.at(bucket.id).read(state);
     const before = stored !== undefined && bytesEqual(stored.rules, rules) ? stored : undefined;
     // Ignore a time far in the future: it was stored by a gateway with a wrong clock.
     const isDone = before !== undefined && before.place === undefined && before.roundMs >= roundMs;
@@ -169,7 +167,7 @@ export class LifecycleWorker {
 
   /** Deletes the progress of buckets that no longer exist or have no rules. */
   async #deleteOldProgress(present: ReadonlySet<string>): Promise<void> {
-    const prefix = STATE_KEYS.lifecyclePrefix();
+    const prefix = lifecycleProgress.key;
     for await (const key of this.#context.state.listKeys('state', prefix)) {
       if (present.has(Buffer.from(key.subarray(prefix.length)).toString('hex'))) continue;
       await this.#context.state.delete('state', key);

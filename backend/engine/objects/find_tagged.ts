@@ -1,5 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ListObjectsRequest, TagFilter } from '../../backend.ts';
+import { deleteRow, tryBatch } from '../../state/state_rows.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { isConfirmed } from '../read_bucket.ts';
@@ -7,7 +8,7 @@ import { currentKey } from '../rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { tagEntryKey } from '../rows/tag_rows.ts';
 import { existingObject } from '../versions/targets.ts';
-import { applyUnlessOvertaken, readIndexedBucket } from './tag_backfill.ts';
+import { readIndexedBucket } from './tag_backfill.ts';
 
 const maxAttempts = 4;
 /** Number of index entries that are read and checked together. */
@@ -113,11 +114,11 @@ class TagSearch {
     }
     this.#stale++;
     // The condition keeps the entry if the object has got the tag again since it was read.
-    await applyUnlessOvertaken(state, {
+    await tryBatch(state, {
       conditions: [
         { table: 'objects', key, ...(bytes === undefined ? { exists: false } : { equals: bytes }) },
       ],
-      operations: [{ type: 'delete', table: 'state', key: this.#rowKey(name) }],
+      operations: [deleteRow(this.#rowKey(name))],
     });
     return undefined;
   }

@@ -1,22 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import { given } from '../../../base/given.ts';
 import type { Batch } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { BucketRequest } from '../../backend.ts';
-import type { GlobalState } from '../../state/global_state.ts';
+import { tryBatch } from '../../state/state_rows.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { bucketUnchanged, readBucket, type ReadRow } from '../read_bucket.ts';
 import { bucketKey, currentKey, keyOfCurrent } from '../rows/row_keys.ts';
 import { decodeBucket } from '../rows/bucket_row.ts';
 import { decodeVersion } from '../rows/version_row.ts';
-import {
-  changeTagEntries,
-  decodeBackfill,
-  encodeBackfill,
-  tagIndexKey,
-  type BackfillRow,
-} from '../rows/tag_rows.ts';
+import { changeTagEntries, tagBackfills, type BackfillRow } from '../rows/tag_rows.ts';
 import { translateErrors } from '../translate_errors.ts';
 
 /** With ten tags and the longest keys, the entries of this many objects still fit into one batch. */
@@ -37,9 +30,9 @@ export async function readIndexedBucket(
   for (;;) {
     request.signal?.throwIfAborted();
     const bucket = await readBucket(context, request);
-    const key = tagIndexKey(bucket.row.id);
-    const bytes = await context.state.get('state', key);
-    const progress = bytes === undefined ? newPass() : decodeBackfill(bytes);
+    const row = tagBackfills.at(bucket.row.id);
+    const stored = await row.find(context.state);
+    const progress = stored?.row ?? newPass();
     if (progress.isComplete) return bucket;
     if (Math.abs(context.clock() - startMs) > maxWorkMs) {
       refuse(
@@ -47,11 +40,9 @@ export async function readIndexedBucket(
         `The tag index of the bucket is being built; ${progress.objects} objects are done. Repeat the request to continue.`,
       );
     }
-    await applyUnlessOvertaken(context.state, {
-      conditions: [
-        bucketUnchanged(bucket),
-        bytes === undefined ? { table: 'state', key, exists: false } : { table: 'state', key, equals: bytes },
-      ],
+    // If another request was faster, the next step continues from its position.
+    await tryBatch(context.state, {
+      conditions: [bucketUnchanged(bucket), row.unchanged(stored)],
       operations: await nextStep(context, { bucket: bucket.row, progress }),
     });
   }
@@ -74,13 +65,13 @@ async function nextStep(
   const entries = page.items.flatMap(({ key, value }) =>
     changeTagEntries(bucket.id, { key: keyOfCurrent(bucket.name, key), after: decodeVersion(value).tags }),
   );
-  const value = encodeBackfill({
+  const checkpoint = tagBackfills.at(bucket.id).put({
     passId: progress.passId,
     ...given({ after: page.next }),
     objects: progress.objects + page.items.length,
     isComplete: page.next === undefined,
   });
-  return [...entries, { type: 'put', table: 'state', key: tagIndexKey(bucket.id), value }];
+  return [...entries, checkpoint];
 }
 
 /**
@@ -94,19 +85,10 @@ export function resetTagIndex(
   return translateErrors(context, async () => {
     const bytes = await context.state.get('buckets', bucketKey(bucket));
     if (bytes === undefined) refuse('NoSuchBucket', 'The specified bucket does not exist');
-    await context.state.set('state', tagIndexKey(decodeBucket(bytes).id), encodeBackfill(newPass()));
+    await tagBackfills.at(decodeBucket(bytes).id).write(context.state, newPass());
   });
 }
 
 function newPass(): BackfillRow {
   return { passId: randomBytes(8), objects: 0, isComplete: false };
-}
-
-/** Applies a batch that isn't needed any more if another writer has changed the rows of its conditions. */
-export async function applyUnlessOvertaken(state: GlobalState, batch: Batch): Promise<void> {
-  try {
-    await state.batch(batch);
-  } catch (error) {
-    if (!(error instanceof ConditionFailedError)) throw error;
-  }
 }

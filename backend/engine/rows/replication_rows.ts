@@ -1,15 +1,11 @@
 import { hash } from 'node:crypto';
-import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
-import { given } from '../../../base/given.ts';
 import type { VersionIdentity } from '../../backend.ts';
 import type { Route } from '../../replication_configuration.ts';
+import { boolean, bytes, converted, integer, mapOf, optional, text } from '../../state/fields.ts';
+import { defineRow, type StateRow } from '../../state/row.ts';
 import { positionOf } from './row_keys.ts';
 
 // backend/replication/FORMAT.md describes these rows of table `state`.
-
-const VERSION = 1;
-export const WORK_PREFIX = 'replication:work:';
-export const PROGRESS_PREFIX = 'replication:progress:';
 
 /** A version that waits to be sent on a route. */
 export interface QueueEntry {
@@ -59,6 +55,51 @@ interface Backfill {
   readonly after?: Uint8Array;
 }
 
+export const queueEntries = defineRow<QueueEntry>({
+  key: 'replication:work:',
+  kind: 'replication entry',
+  version: 1,
+  fields: {
+    // A decoder of text drops a byte order mark at its start, so the key is stored as bytes.
+    key: converted(bytes, { read: (key) => Buffer.from(key).toString(), write: (key) => Buffer.from(key) }),
+    versionId: text,
+    sizeBytes: integer,
+    queuedMs: integer,
+    isRepeat: optional(converted(boolean, { read: () => true as const, write: () => true })),
+    sentAbove: optional(text),
+    uploadId: optional(text),
+    failure: optional(
+      mapOf<Failure>({
+        message: text,
+        atMs: integer,
+        attempts: integer,
+        epoch: text,
+        isRefusal: boolean,
+        isPermanent: boolean,
+        blocksKey: boolean,
+      }),
+    ),
+  },
+});
+
+export const routeProgress = defineRow<RouteProgress>({
+  key: 'replication:progress:',
+  kind: 'replication progress',
+  version: 1,
+  fields: {
+    epoch: text,
+    lastError: optional(mapOf({ message: text, atMs: integer })),
+    lastSuccessMs: optional(integer),
+  },
+});
+
+const backfills = defineRow<Backfill>({
+  key: 'replication:work:',
+  kind: 'replication backfill',
+  version: 1,
+  fields: { epoch: text, after: optional(bytes) },
+});
+
 /** Returns the route's part of its row keys. It has one slash, at its end. */
 export function routeName({ bucket, remote, destination }: Route): string {
   return `${[bucket, remote, destination].map(encodeURIComponent).join(':')}/`;
@@ -71,16 +112,16 @@ export function routeOfKey(rowKey: Uint8Array): Route {
   return { bucket, remote, destination };
 }
 
-export function progressKey(route: Route): Uint8Array {
-  return Buffer.from(PROGRESS_PREFIX + routeName(route));
+export function progressRow(route: Route): StateRow<RouteProgress> {
+  return routeProgress.at(routeName(route));
 }
 
-export function backfillKey(route: Route): Uint8Array {
-  return Buffer.from(`${WORK_PREFIX}${routeName(route)}b`);
+export function backfillRow(route: Route): StateRow<Backfill> {
+  return backfills.at(routeName(route), 'b');
 }
 
 export function queuePrefix(route: Route): Uint8Array {
-  return Buffer.from(`${WORK_PREFIX}${routeName(route)}q`);
+  return queueEntries.at(routeName(route), 'q').key;
 }
 
 /** Keys are hashed, so that a sweep reaches its end even while clients write ever higher keys. */
@@ -92,52 +133,4 @@ export function entriesOfKey(route: Route, key: string): Uint8Array {
 export function entryKey(route: Route, version: { key: string; row: VersionIdentity }): Uint8Array {
   const position = positionOf({ sequence: 0, ...version.row }).map((byte) => ~byte);
   return Buffer.concat([entriesOfKey(route, version.key), position]);
-}
-
-export function encodeReplicationRow(row: QueueEntry | RouteProgress | Backfill): Uint8Array {
-  return encodeRecord(VERSION, { ...row, key: 'key' in row ? Buffer.from(row.key) : undefined });
-}
-
-export function decodeEntry(bytes: Uint8Array): QueueEntry {
-  const fields = decodeRecord(bytes, { kind: 'replication entry', newest: VERSION });
-  const failure = fields.optionalMap('failure');
-  return {
-    // A decoder of text drops a byte order mark at its start, so the key is stored as bytes.
-    key: Buffer.from(fields.bytes('key')).toString(),
-    versionId: fields.text('versionId'),
-    sizeBytes: fields.integer('sizeBytes'),
-    queuedMs: fields.integer('queuedMs'),
-    ...(fields.has('isRepeat') ? { isRepeat: true } : {}),
-    ...given({
-      sentAbove: fields.optionalText('sentAbove'),
-      uploadId: fields.optionalText('uploadId'),
-      failure: failure && {
-        message: failure.text('message'),
-        atMs: failure.integer('atMs'),
-        attempts: failure.integer('attempts'),
-        epoch: failure.text('epoch'),
-        isRefusal: failure.boolean('isRefusal'),
-        isPermanent: failure.boolean('isPermanent'),
-        blocksKey: failure.boolean('blocksKey'),
-      },
-    }),
-  };
-}
-
-export function decodeProgress(bytes: Uint8Array | undefined): RouteProgress {
-  if (bytes === undefined) return { epoch: '' };
-  const fields = decodeRecord(bytes, { kind: 'replication progress', newest: VERSION });
-  const error = fields.optionalMap('lastError');
-  return {
-    epoch: fields.text('epoch'),
-    ...given({
-      lastError: error && { message: error.text('message'), atMs: error.integer('atMs') },
-      lastSuccessMs: fields.optionalInteger('lastSuccessMs'),
-    }),
-  };
-}
-
-export function decodeBackfill(bytes: Uint8Array): Backfill {
-  const fields = decodeRecord(bytes, { kind: 'replication backfill', newest: VERSION });
-  return { epoch: fields.text('epoch'), ...given({ after: fields.optionalBytes('after') }) };
 }

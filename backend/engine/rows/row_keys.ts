@@ -175,34 +175,7 @@ export function partNumberOf(rowKey: Uint8Array): number {
   return Buffer.from(rowKey.subarray(UPLOAD_ID_BYTES)).readUInt16BE();
 }
 
-const ENDED_BUCKET = 'engine:ended-bucket:';
-
-/** Keys of the engine's rows in table `state`. */
-export const STATE_KEYS = {
-  rotationLease: (): Uint8Array => Buffer.from('engine:rotation:lease'),
-  rotation: (): Uint8Array => Buffer.from('engine:rotation:progress'),
-  garbageLease: (): Uint8Array => Buffer.from('engine:garbage:lease'),
-  readsPrefix: (): Uint8Array => Buffer.from('engine:reads:'),
-  lifecycleLease: (): Uint8Array => Buffer.from('engine:lifecycle:lease'),
-  lifecyclePrefix: (): Uint8Array => Buffer.from('engine:lifecycle:bucket:'),
-  lifecycle: (bucketId: Uint8Array): Uint8Array =>
-    Buffer.concat([Buffer.from('engine:lifecycle:bucket:'), bucketId]),
-  taskPrefix: (job: string): Uint8Array => Buffer.from(`engine:task:${job}:`),
-  cleanupPrefix: (): Uint8Array => Buffer.from('engine:upload-cleanup:'),
-  cleanup: (uploadId: Uint8Array): Uint8Array =>
-    Buffer.concat([Buffer.from('engine:upload-cleanup:'), uploadId]),
-  endedBucketPrefix: (): Uint8Array => Buffer.from(ENDED_BUCKET),
-  endedBucket: (bucket: { readonly id: Uint8Array; readonly name: string }): Uint8Array =>
-    Buffer.concat([Buffer.from(`${ENDED_BUCKET}${bucket.name}\0`), bucket.id]),
-  nameOfEndedBucket: (rowKey: Uint8Array): string =>
-    Buffer.from(rowKey.subarray(ENDED_BUCKET.length, rowKey.indexOf(0))).toString('utf8'),
-  idOfEndedBucket: (rowKey: Uint8Array): Uint8Array => rowKey.subarray(rowKey.indexOf(0) + 1),
-  completedPrefix: (): Uint8Array => Buffer.from('engine:upload-completed:'),
-  completed: (uploadId: Uint8Array): Uint8Array =>
-    Buffer.concat([Buffer.from('engine:upload-completed:'), uploadId]),
-} as const;
-
-/** Returns the upload ID at the end of a row key from `STATE_KEYS.cleanup` or `STATE_KEYS.completed`. */
+/** Returns the upload ID at the end of a row key from `uploadCleanups`. */
 export function uploadIdOfState(rowKey: Uint8Array): Uint8Array {
   return new Uint8Array(rowKey.subarray(rowKey.length - UPLOAD_ID_BYTES));
 }

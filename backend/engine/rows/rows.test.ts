@@ -6,12 +6,10 @@ import { decodeBucket, encodeBucket, type BucketRow } from './bucket_row.ts';
 import { decodeContent, encodeContent, type ContentRow } from './content_row.ts';
 import { decodeDeleted, encodeDeleted } from './deleted_row.ts';
 import {
-  decodeCleanup,
-  decodeCompleted,
   decodePart,
   decodeUpload,
-  encodeCleanup,
-  encodeCompleted,
+  uploadCleanups,
+  completedUploads,
   encodePart,
   encodeUpload,
   type CompletedRow,
@@ -129,8 +127,8 @@ const kinds: Readonly<Record<string, Kind>> = {
   },
   part: { row: part, encode: encodePart, decode: decodePart },
   deleted: { row: { deletedMs: 1.7e12 }, encode: encodeDeleted, decode: decodeDeleted },
-  cleanup: { row: { contentId }, encode: encodeCleanup, decode: decodeCleanup },
-  completed: { row: completed, encode: encodeCompleted, decode: decodeCompleted },
+  cleanup: { row: { contentId }, encode: uploadCleanups.encode, decode: uploadCleanups.decode },
+  completed: { row: completed, encode: completedUploads.encode, decode: completedUploads.decode },
 };
 
 /** Rows as version 1 wrote them. They exist on disks, so if a change can't read them, the change is wrong. */

@@ -3,19 +3,20 @@
  * never changes. A new field gets a new literal.
  */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { noteEndedBucket } from '../buckets/ended_buckets.ts';
+import type { StateRow } from '../../state/row.ts';
+import { endedBucket } from '../buckets/ended_buckets.ts';
 import { readsOfGateways, SharedReads } from '../content/shared_reads.ts';
 import type { EngineContext } from '../context.ts';
-import { decodeProgress, encodeProgress } from '../lifecycle/lifecycle_progress.ts';
+import { lifecycleProgress } from '../lifecycle/lifecycle_progress.ts';
 import { SharedTasks } from '../shared_tasks.ts';
 import { authorize, bucket, metadata, once, owner, put, ring } from '../testing/encrypted_objects.ts';
 import { openFixture, type Fixture } from '../testing/fixture.ts';
 import { abandonStaleCopies, Staging } from '../tiers/staging.ts';
 import * as replication from './replication_rows.ts';
-import { deletedKey, STATE_KEYS } from './row_keys.ts';
-import { changeTagEntries, decodeBackfill, encodeBackfill, tagIndexKey } from './tag_rows.ts';
+import { deletedKey } from './row_keys.ts';
+import { changeTagEntries, tagBackfills } from './tag_rows.ts';
 import * as tiers from './tier_rows.ts';
-import { decodeCleanup, decodeCompleted, encodeCleanup, encodeCompleted } from './upload_rows.ts';
+import { completedUploads, uploadCleanups } from './upload_rows.ts';
 
 /** Each row is its key, a space, and its value in hexadecimal digits. Unprintable bytes of the key are written `%XX`. */
 const recorded: Readonly<Record<string, readonly string[]>> = {
@@ -133,11 +134,7 @@ function expectRecorded(name: string, rows: readonly Row[]): void {
 }
 
 /** Checks that the values are written as the recorded rows, and that those are read as the values. */
-function codec<T>(
-  name: string,
-  how: { key: Uint8Array; encode(value: T): Uint8Array; decode(bytes: Uint8Array): T },
-  values: readonly NoInfer<T>[],
-): void {
+function codec<T>(name: string, how: StateRow<T>, values: readonly NoInfer<T>[]): void {
   it(`of ${name} are written and read as recorded`, () => {
     const rows = values.map((value) => ({ key: how.key, value: how.encode(value) }));
     expectRecorded(name, rows);
@@ -147,99 +144,73 @@ function codec<T>(
 
 describe('the bytes', () => {
   const pass = { rules: id, roundMs: nowMs, rows: 0, expectedRows: undefined };
-  codec(
-    'lifecycle progress',
-    { key: STATE_KEYS.lifecycle(id), encode: encodeProgress, decode: decodeProgress },
-    [
-      { ...pass, place: undefined },
-      { ...pass, place: { table: 'versions' } },
-      { ...pass, place: { table: 'multipart', after }, rows: 500, expectedRows: 70_000 },
-    ],
-  );
+  codec('lifecycle progress', lifecycleProgress.at(id), [
+    { ...pass, place: undefined },
+    { ...pass, place: { table: 'versions' } },
+    { ...pass, place: { table: 'multipart', after }, rows: 500, expectedRows: 70_000 },
+  ]);
 
-  codec('a tag backfill', { key: tagIndexKey(id), encode: encodeBackfill, decode: decodeBackfill }, [
+  codec('a tag backfill', tagBackfills.at(id), [
     { passId: id, objects: 0, isComplete: true },
     { passId: id, objects: 500, isComplete: false, after },
   ]);
 
-  codec('a cleanup', { key: STATE_KEYS.cleanup(id), encode: encodeCleanup, decode: decodeCleanup }, [
-    {},
-    { contentId },
-  ]);
+  codec('a cleanup', uploadCleanups.at(id), [{}, { contentId }]);
 
   const completed = { bucketId: id, key: 'k', request: id, etag: 'e-2', lastModifiedMs: nowMs, sizeBytes: 9 };
-  codec(
-    'a completed upload',
-    { key: STATE_KEYS.completed(id), encode: encodeCompleted, decode: decodeCompleted },
-    [
-      completed,
-      { ...completed, upload: { owner } },
-      {
-        ...completed,
-        upload: {
-          owner,
-          acl: 'a',
-          accessFacts: { f: 'g' },
-          tags: new Map([['t', 'v']]),
-          lock: { legalHold: true, retention: { mode: 'COMPLIANCE', untilMs: nowMs } },
-        },
-        checksum: { algorithm: 'CRC32', type: 'COMPOSITE', value: 'AAAAAA==-2' },
-        versionId: 'v',
-        sse: { type: 'AES256' },
-      },
-      { ...completed, sse: { type: 'aws:kms', keyId: 'k', context: after, bucketKey: false } },
-    ],
-  );
-
-  const encodeTier = (row: Parameters<typeof tiers.putTierRow>[1]): Uint8Array =>
-    tiers.putTierRow(id, row).value;
-  const tier = { name: 'COLD', remote: 'far', bucket, prefix: '', createdMs: nowMs, isRecalled: false };
-  codec<tiers.TierRow>(
-    'a tier',
-    { key: tiers.TIER_KEYS.tier('COLD'), encode: encodeTier, decode: tiers.decodeTier },
-    [tier, { ...tier, prefix: 'p/', isRecalled: true, lastError: 'away' }],
-  );
-  codec<tiers.TieredVersion>(
-    'a tiered version',
+  codec('a completed upload', completedUploads.at(id), [
+    completed,
+    { ...completed, upload: { owner } },
     {
-      key: tiers.TIER_KEYS.version('COLD', contentId),
-      encode: encodeTier,
-      decode: tiers.decodeTieredVersion,
+      ...completed,
+      upload: {
+        owner,
+        acl: 'a',
+        accessFacts: { f: 'g' },
+        tags: new Map([['t', 'v']]),
+        lock: { legalHold: true, retention: { mode: 'COMPLIANCE', untilMs: nowMs } },
+      },
+      checksum: { algorithm: 'CRC32', type: 'COMPOSITE', value: 'AAAAAA==-2' },
+      versionId: 'v',
+      sse: { type: 'AES256' },
     },
-    [{ bucket, key: 'k', versionId: 'null', sizeBytes: 2 ** 33, localClass: 'STANDARD' }],
-  );
-  codec<tiers.TierObject>(
-    'a removal from a tier',
-    { key: tiers.TIER_KEYS.removal('COLD', contentId), encode: encodeTier, decode: tiers.decodeTierObject },
-    [{ key: 'p/c2', sizeBytes: 300 }],
-  );
+    { ...completed, sse: { type: 'aws:kms', keyId: 'k', context: after, bucketKey: false } },
+  ]);
+
+  const tier = { name: 'COLD', remote: 'far', bucket, prefix: '', createdMs: nowMs, isRecalled: false };
+  codec('a tier', tiers.tierRows.at('COLD'), [
+    tier,
+    { ...tier, prefix: 'p/', isRecalled: true, lastError: 'away' },
+  ]);
+  codec('a tiered version', tiers.tieredVersions('COLD').at(contentId), [
+    { bucket, key: 'k', versionId: 'null', sizeBytes: 2 ** 33, localClass: 'STANDARD' },
+  ]);
+  codec('a removal from a tier', tiers.tierRemovals('COLD').at(contentId), [{ key: 'p/c2', sizeBytes: 300 }]);
 
   it("of a tier's usage are written and read as recorded", () => {
+    const usage = tiers.tierUsage('COLD');
     expectRecorded('usage', [
-      tiers.putTierRow(tiers.TIER_KEYS.usage('COLD'), {
+      usage.put({
         versions: 2,
         bytes: 9,
         remoteObjects: 3,
         remoteBytes: 0,
       }),
-      tiers.putTierRow(tiers.TIER_KEYS.delta('COLD', id), { versions: -1, bytes: -5 }),
-      tiers.putTierRow(tiers.TIER_KEYS.delta('COLD', id), { remoteObjects: 1, remoteBytes: 300 }),
+      usage.at('+', id).put({ versions: -1, bytes: -5 }),
+      usage.at('+', id).put({ remoteObjects: 1, remoteBytes: 300 }),
     ]);
-    const sum = tiers.sumOfUsage(rowsOf('usage').map(({ value }) => value));
+    const sum = tiers.sumOfUsage(rowsOf('usage').map(({ value }) => usage.decode(value)));
     expect(sum).toEqual({ versions: 1, bytes: 4, remoteObjects: 4, remoteBytes: 300 });
   });
 
   const route = { bucket, remote: 'far', destination: 'a:b/c' };
-  const encode = replication.encodeReplicationRow;
   const entry = { key: '\ufeffk', versionId: 'v', sizeBytes: 9, queuedMs: nowMs };
   const failure = { message: 'away', atMs: nowMs, attempts: 2, epoch: 'e' };
-  codec<replication.QueueEntry>(
+  codec(
     'a replication entry',
-    {
-      key: replication.entryKey(route, { key: 'k', row: { versionId: 'v', mtimeMs: nowMs } }),
-      encode,
-      decode: replication.decodeEntry,
-    },
+    replication.queueEntries.withKey(
+      replication.entryKey(route, { key: 'k', row: { versionId: 'v', mtimeMs: nowMs } }),
+    ),
     [
       entry,
       {
@@ -251,26 +222,21 @@ describe('the bytes', () => {
       },
     ],
   );
-  codec<replication.RouteProgress>(
-    "a route's progress",
-    { key: replication.progressKey(route), encode, decode: replication.decodeProgress },
-    [{ epoch: 'e' }, { epoch: 'e', lastError: { message: 'away', atMs: nowMs }, lastSuccessMs: nowMs }],
-  );
-  codec<ReturnType<typeof replication.decodeBackfill>>(
-    "a route's backfill",
-    { key: replication.backfillKey(route), encode, decode: replication.decodeBackfill },
-    [{ epoch: 'e' }, { epoch: 'e', after }],
-  );
+  codec("a route's progress", replication.progressRow(route), [
+    { epoch: 'e' },
+    { epoch: 'e', lastError: { message: 'away', atMs: nowMs }, lastSuccessMs: nowMs },
+  ]);
+  codec("a route's backfill", replication.backfillRow(route), [{ epoch: 'e' }, { epoch: 'e', after }]);
 
   it('of a deleted bucket and of a tag entry are written as recorded', () => {
     const tagged = changeTagEntries(id, { key: 'k', after: new Map([['t', 'v']]) });
-    const puts = [noteEndedBucket({ id, name: bucket }), ...tagged].filter((op) => op.type === 'put');
+    const puts = [endedBucket({ id, name: bucket }).put({}), ...tagged].filter((op) => op.type === 'put');
     expectRecorded('marks', puts);
   });
 
   it('of lifecycle progress without counts, as earlier versions write it, are read', () => {
     const bytes = Buffer.from('01a26572756c657341a167726f756e644d7300', 'hex');
-    expect(decodeProgress(new Uint8Array(bytes))).toEqual({
+    expect(lifecycleProgress.decode(new Uint8Array(bytes))).toEqual({
       rules: Uint8Array.of(0xa1),
       roundMs: 0,
       rows: 0,
@@ -389,14 +355,18 @@ describe('a running engine', () => {
     expect((await readsOfGateways(fixture.state, nowMs + 45_001)).has(contentId)).toBe(false);
   });
 
-  it('takes its leases under the recorded keys', () => {
-    const keys = [
-      STATE_KEYS.garbageLease(),
-      STATE_KEYS.lifecycleLease(),
-      STATE_KEYS.rotationLease(),
-      tiers.TIER_KEYS.lease(),
-    ];
-    expect(keys.map((key) => Buffer.from(key).toString())).toEqual([
+  it('takes its leases under the recorded keys', async () => {
+    const { engine, state } = fixture;
+    await put(engine, 'k', Buffer.from('content'));
+    readKeyring = ring('b', { a: [first], b: [second] });
+    await engine.reloadKeys();
+    for (const { key, value } of rowsOf('a tier')) await state.set('state', key, value);
+    await engine.collectGarbage();
+    await engine.runLifecycle();
+    await engine.rotateKeys();
+    await engine.tiers.runNow();
+    const keys = new Set(written.map(({ key }) => Buffer.from(key).toString()));
+    expect([...keys].filter((key) => key.endsWith(':lease'))).toEqual([
       'engine:garbage:lease',
       'engine:lifecycle:lease',
       'engine:rotation:lease',

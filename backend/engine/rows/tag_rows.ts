@@ -1,11 +1,10 @@
 import { hash } from 'node:crypto';
-import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
-import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { Tags } from '../../backend.ts';
+import { boolean, bytes, integer, optional } from '../../state/fields.ts';
+import { defineRow } from '../../state/row.ts';
+import { deleteRow, putRow } from '../../state/state_rows.ts';
 
-const VERSION = 1;
-const PREFIX = Buffer.from('engine:tags:');
 const NO_VALUE = new Uint8Array(0);
 
 /** Progress of the pass that adds a bucket's existing objects to the tag index. */
@@ -19,10 +18,13 @@ export interface BackfillRow {
   readonly isComplete: boolean;
 }
 
-/** Returns the key of a bucket's `BackfillRow` in table `state`. It is also the prefix of the bucket's index entries. */
-export function tagIndexKey(bucketId: Uint8Array): Uint8Array {
-  return Buffer.concat([PREFIX, bucketId]);
-}
+/** By the bucket's ID. The key of a bucket's row is also the prefix of its index entries. */
+export const tagBackfills = defineRow<BackfillRow>({
+  key: 'engine:tags:',
+  kind: 'tag backfill',
+  version: 1,
+  fields: { passId: bytes, after: optional(bytes), objects: integer, isComplete: boolean },
+});
 
 /**
  * Returns the row key of an index entry. The entries of one tag are in the order of their object keys. The tag is hashed,
@@ -33,7 +35,7 @@ export function tagEntryKey(
   entry: { readonly tag: readonly [key: string, value: string]; readonly key: string },
 ): Uint8Array {
   const digest = hash('sha256', JSON.stringify(entry.tag), 'buffer');
-  return Buffer.concat([PREFIX, bucketId, digest, Buffer.from(entry.key, 'utf8')]);
+  return tagBackfills.at(bucketId, digest, entry.key).key;
 }
 
 /** Returns the operations that update the index when the current version of a key changes. None without tags. */
@@ -45,30 +47,9 @@ export function changeTagEntries(
   const operations: Operation[] = [];
   for (const tag of before ?? []) {
     if (after?.get(tag[0]) === tag[1]) continue;
-    operations.push({ type: 'delete', table: 'state', key: tagEntryKey(bucketId, { tag, key }) });
+    operations.push(deleteRow(tagEntryKey(bucketId, { tag, key })));
   }
   // Unchanged tags are written too, because a program without the index may have stored them.
-  for (const tag of after ?? []) {
-    operations.push({
-      type: 'put',
-      table: 'state',
-      key: tagEntryKey(bucketId, { tag, key }),
-      value: NO_VALUE,
-    });
-  }
+  for (const tag of after ?? []) operations.push(putRow(tagEntryKey(bucketId, { tag, key }), NO_VALUE));
   return operations;
-}
-
-export function encodeBackfill(row: BackfillRow): Uint8Array {
-  return encodeRecord(VERSION, { ...row });
-}
-
-export function decodeBackfill(bytes: Uint8Array): BackfillRow {
-  const fields = decodeRecord(bytes, { kind: 'tag backfill', newest: VERSION });
-  return {
-    passId: fields.bytes('passId'),
-    ...given({ after: fields.optionalBytes('after') }),
-    objects: fields.integer('objects'),
-    isComplete: fields.boolean('isComplete'),
-  };
 }

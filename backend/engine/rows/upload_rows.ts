@@ -11,6 +11,8 @@ import type {
 } from '../../backend.ts';
 import { sseOf, type SseRow } from '../../content/encryption/sse_row.ts';
 import { decodeRecord, encodeRecord, type RecordFields } from '../../../base/bytes/cbor_record.ts';
+import { bytes, optional } from '../../state/fields.ts';
+import { defineRow } from '../../state/row.ts';
 import {
   algorithmOf,
   checksumOf,
@@ -140,21 +142,27 @@ export function decodePart(bytes: Uint8Array): PartRow {
   };
 }
 
-export function encodeCleanup(row: CleanupRow): Uint8Array {
-  return encodeRecord(VERSION, { ...row });
-}
+/** By the upload's ID. */
+export const uploadCleanups = defineRow<CleanupRow>({
+  key: 'engine:upload-cleanup:',
+  kind: 'cleanup',
+  version: VERSION,
+  fields: { contentId: optional(bytes) },
+});
 
-export function decodeCleanup(bytes: Uint8Array): CleanupRow {
-  const contentId = decodeRecord(bytes, { kind: 'cleanup', newest: VERSION }).optionalBytes('contentId');
-  return contentId === undefined ? {} : { contentId };
-}
+/** By the upload's ID. It shares the codecs of its fields with the rows of uploads and versions. */
+export const completedUploads = defineRow<CompletedRow>({
+  key: 'engine:upload-completed:',
+  encode: encodeCompleted,
+  decode: decodeCompleted,
+});
 
-export function encodeCompleted(row: CompletedRow): Uint8Array {
+function encodeCompleted(row: CompletedRow): Uint8Array {
   const { upload } = row;
   return encodeRecord(VERSION, { ...row, upload: upload && given({ ...upload, ...marksRecord(upload) }) });
 }
 
-export function decodeCompleted(bytes: Uint8Array): CompletedRow {
+function decodeCompleted(bytes: Uint8Array): CompletedRow {
   const fields = decodeRecord(bytes, { kind: 'completed', newest: VERSION });
   const checksum = checksumOf(fields);
   const versionId = fields.optionalText('versionId');

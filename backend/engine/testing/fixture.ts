@@ -15,7 +15,7 @@ import type {
 import { FileDataStore } from '../../filesystem/file_data_store.ts';
 import type { GlobalState, Table } from '../../state/global_state.ts';
 import { LocalState } from '../../filesystem/local_state.ts';
-import { STATE_KEYS } from '../rows/row_keys.ts';
+import { stateKey } from '../../state/keys.ts';
 import { openEngine, type Engine, type EngineOptions } from '../engine.ts';
 
 /** Wrapper around a state that lets a test inspect, delay or fail batches. */
@@ -147,7 +147,7 @@ export async function openFixture(options: Partial<EngineOptions> = {}): Promise
   const engine = await another();
   // Engines take the lease in the background. Tests rely on the first one having it, so it must win that race.
   if (options.runsBackgroundJobs !== false)
-    while (!(await local.exists('state', STATE_KEYS.garbageLease()))) await setImmediate();
+    while (!(await local.exists('state', stateKey('engine:garbage:lease')))) await setImmediate();
   return {
     state,
     data,
@@ -162,6 +162,6 @@ export async function openFixture(options: Partial<EngineOptions> = {}): Promise
 }
 
 function isLease(key: Uint8Array): boolean {
-  const leases = [STATE_KEYS.garbageLease(), STATE_KEYS.lifecycleLease()];
+  const leases = [stateKey('engine:garbage:lease'), stateKey('engine:lifecycle:lease')];
   return leases.some((lease) => Buffer.compare(key, lease) === 0);
 }

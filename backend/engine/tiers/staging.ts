@@ -1,13 +1,18 @@
-import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { essential, type Condition, type Operation } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
-import { scanPages } from '../../state/state_rows.ts';
+import { integer } from '../../state/fields.ts';
+import { defineRow, type StateRow } from '../../state/row.ts';
+import { deleteRow, tryBatch } from '../../state/state_rows.ts';
 import { commit, type Proposal } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { makeGarbage } from '../versions/version_change.ts';
 
-const VERSION = 1;
-const prefix = Buffer.from('engine:staged:');
+/** By the ID of the copy. */
+const stagedCopies = defineRow({
+  key: 'engine:staged:',
+  kind: 'staged copy',
+  version: 1,
+  fields: { renewedMs: integer },
+});
 /** Time without a renewal after which the gateway that makes a copy counts as gone. */
 const validMs = 30_000;
 
@@ -16,6 +21,7 @@ export class AbandonedError extends Error {
   override readonly name = 'AbandonedError';
 }
 
+type RowCondition = Condition & { readonly key: Uint8Array };
 type Rows = Omit<Proposal<undefined>, 'result'>;
 
 /**
@@ -24,8 +30,8 @@ type Rows = Omit<Proposal<undefined>, 'result'>;
  */
 export class Staging {
   readonly #context: EngineContext;
-  readonly #key: Uint8Array;
-  readonly #exists: Condition;
+  readonly #row: StateRow<{ readonly renewedMs: number }>;
+  readonly #exists: RowCondition;
   readonly #freesSpace: boolean;
 
   constructor(
@@ -33,8 +39,8 @@ export class Staging {
     copy: { readonly contentId: Uint8Array; readonly freesSpace: boolean },
   ) {
     this.#context = context;
-    this.#key = Buffer.concat([prefix, copy.contentId]);
-    this.#exists = { table: 'state', key: this.#key, exists: true };
+    this.#row = stagedCopies.at(copy.contentId);
+    this.#exists = { table: 'state', key: this.#row.key, exists: true };
     this.#freesSpace = copy.freesSpace;
   }
 
@@ -50,7 +56,7 @@ export class Staging {
   /** @throws AbandonedError, and as `commit` */
   async commit(attempt: (round: number) => Promise<Rows>): Promise<void> {
     await commit(this.#context, async (round) => {
-      if (round > 0 && !(await this.#context.state.exists('state', this.#key)))
+      if (round > 0 && !(await this.#context.state.exists('state', this.#row.key)))
         throw new AbandonedError('the copy was given up, because its gateway was silent for too long');
       const rows = await attempt(round);
       const conditions = [this.#exists, ...rows.conditions];
@@ -62,50 +68,35 @@ export class Staging {
   finish(attempt: () => Promise<Rows>): Promise<void> {
     return this.commit(async () => {
       const rows = await attempt();
-      return {
-        ...rows,
-        operations: [...rows.operations, { type: 'delete', table: 'state', key: this.#key }],
-      };
+      return { ...rows, operations: [...rows.operations, this.#row.delete()] };
     });
   }
 
   /** Makes the copy garbage, unless `finish` was applied. */
   async abandon(): Promise<void> {
-    await abandon(this.#context, { table: 'state', key: this.#key, exists: true }).catch((error: unknown) => {
+    await abandon(this.#context, this.#exists).catch((error: unknown) => {
       this.#context.logger.warn({ err: error }, 'could not give up a copy; the garbage collector will do it');
     });
   }
 
   #renewal(): Operation {
     const { state, clock } = this.#context;
-    const value = encodeRecord(VERSION, { renewedMs: Math.floor(state.timeMs() ?? clock()) });
-    return { type: 'put', table: 'state', key: this.#key, value };
+    return this.#row.put({ renewedMs: Math.floor(state.timeMs() ?? clock()) });
   }
 }
 
 /** Makes garbage of the copies whose gateways are gone. */
 export async function abandonStaleCopies(context: EngineContext): Promise<void> {
-  for await (const page of scanPages(context.state, { table: 'state', prefix, limit: 100 })) {
-    for (const { key, value } of page.items) {
-      const renewedMs = decodeRecord(value, { kind: 'staged copy', newest: VERSION }).integer('renewedMs');
-      if (Math.abs((context.state.timeMs() ?? renewedMs) - renewedMs) > validMs)
-        await abandon(context, { table: 'state', key, equals: value });
-    }
+  for await (const { key, bytes, row } of stagedCopies.scan(context.state, { pageRows: 100 })) {
+    if (Math.abs((context.state.timeMs() ?? row.renewedMs) - row.renewedMs) > validMs)
+      await abandon(context, { table: 'state', key, equals: bytes });
   }
 }
 
-async function abandon(context: EngineContext, row: Condition & { readonly key: Uint8Array }): Promise<void> {
-  const { key } = row;
-  try {
-    await context.state.batch({
-      conditions: [essential, row],
-      operations: [
-        { type: 'delete', table: 'state', key },
-        makeGarbage(context, key.subarray(prefix.length)),
-      ],
-    });
-  } catch (error) {
-    // The copy was finished, renewed or given up meanwhile.
-    if (!(error instanceof ConditionFailedError)) throw error;
-  }
+async function abandon(context: EngineContext, row: RowCondition): Promise<void> {
+  // The condition fails if the copy was finished, renewed or given up meanwhile.
+  await tryBatch(context.state, {
+    conditions: [essential, row],
+    operations: [deleteRow(row.key), makeGarbage(context, row.key.subarray(stagedCopies.key.length))],
+  });
 }

@@ -1,16 +1,17 @@
 /** Keeps account of what each tier holds, in the batches that change it. */
 import { maxRowLocks, type Condition, type Operation } from '../../../s3db/database.ts';
 import type { ChangeRows } from '../../object_changes.ts';
+import { deleteRow, unchanged } from '../../state/state_rows.ts';
 import { commit } from '../commit.ts';
 import type { OpenedContent } from '../content/find_content.ts';
 import { envelopeBytes } from '../content/remote_content.ts';
 import type { EngineContext } from '../context.ts';
 import { mintId } from '../ids.ts';
 import {
-  decodeTieredVersion,
-  putTierRow,
   sumOfUsage,
-  TIER_KEYS,
+  tieredVersions,
+  tierRemovals,
+  tierUsage,
   type TieredVersion,
   type TierUsage,
 } from '../rows/tier_rows.ts';
@@ -22,7 +23,7 @@ interface TieredContent {
 
 /** Returns the operation that changes a tier's usage. Each change has its own row, so that writers never conflict. */
 export function countUsage(context: EngineContext, tier: string, change: Partial<TierUsage>): Operation {
-  return putTierRow(TIER_KEYS.delta(tier, mintId(context)), change);
+  return tierUsage(tier).at('+', mintId(context)).put(change);
 }
 
 /** Adds all changes to the total. Returns it, with the conditions that it is still exact. */
@@ -30,25 +31,25 @@ export async function settleUsage(
   context: EngineContext,
   tier: string,
 ): Promise<{ readonly usage: TierUsage; readonly conditions: readonly Condition[] }> {
-  const key = TIER_KEYS.usage(tier);
+  const rows = tierUsage(tier);
+  const { key } = rows;
   for (;;) {
     const settled = await commit(context, async () => {
       const page = await context.state.scan({ table: 'state', prefix: key, limit: maxRowLocks - 1 });
       const total = page.items.find((row) => row.key.length === key.length);
       const deltas = page.items.filter((row) => row !== total);
-      const usage = sumOfUsage(page.items.map(({ value }) => value));
-      const put = putTierRow(key, usage);
-      const removals = deltas.map((row): Operation => ({ type: 'delete', table: 'state', key: row.key }));
+      const usage = sumOfUsage(page.items.map(({ value }) => rows.decode(value)));
+      const put = rows.put(usage);
       return {
-        conditions: page.items.map((row): Condition => ({ table: 'state', key: row.key, equals: row.value })),
-        operations: deltas.length === 0 ? [] : [put, ...removals],
+        conditions: page.items.map((row) => unchanged(row.key, row.value)),
+        operations: deltas.length === 0 ? [] : [put, ...deltas.map((row) => deleteRow(row.key))],
         freesSpace: true,
         result: page.truncated ? undefined : { usage, equals: put.value },
       };
     });
     if (settled === undefined) continue;
-    const noDelta: Condition = { table: 'state', prefix: TIER_KEYS.delta(tier), empty: true };
-    return { usage: settled.usage, conditions: [{ table: 'state', key, equals: settled.equals }, noDelta] };
+    const noDelta: Condition = { table: 'state', prefix: rows.at('+').key, empty: true };
+    return { usage: settled.usage, conditions: [unchanged(key, settled.equals), noDelta] };
   }
 }
 
@@ -59,7 +60,7 @@ export function enterTier(
   version: TieredVersion,
 ): Operation[] {
   return [
-    putTierRow(TIER_KEYS.version(content.tier, content.contentId), version),
+    tieredVersions(content.tier).at(content.contentId).put(version),
     countUsage(context, content.tier, { versions: 1, bytes: version.sizeBytes }),
   ];
 }
@@ -71,17 +72,14 @@ export async function leaveTier(
 ): Promise<Required<ChangeRows> & { readonly localClass?: string }> {
   const nothing = { conditions: [], operations: [] };
   if (tier === undefined) return nothing;
-  const key = TIER_KEYS.version(tier, contentId);
-  const value = await context.state.get('state', key);
-  if (value === undefined) return nothing;
-  const { sizeBytes, localClass } = decodeTieredVersion(value);
+  const row = tieredVersions(tier).at(contentId);
+  const version = await row.read(context.state);
+  if (version === undefined) return nothing;
+  const { sizeBytes, localClass } = version;
   return {
     localClass,
-    conditions: [{ table: 'state', key, exists: true }],
-    operations: [
-      { type: 'delete', table: 'state', key },
-      countUsage(context, tier, { versions: -1, bytes: 0 - sizeBytes }),
-    ],
+    conditions: [{ table: 'state', key: row.key, exists: true }],
+    operations: [row.delete(), countUsage(context, tier, { versions: -1, bytes: 0 - sizeBytes })],
   };
 }
 
@@ -96,5 +94,5 @@ export async function releaseFromTier(
   const { conditions, operations } = await leaveTier(context, { tier, contentId });
   if (tier === undefined || remote?.envelope === undefined) return { conditions, operations };
   const object = { key: remote.key, sizeBytes: envelopeBytes(remote.envelope) };
-  return { conditions, operations: [...operations, putTierRow(TIER_KEYS.removal(tier, contentId), object)] };
+  return { conditions, operations: [...operations, tierRemovals(tier).at(contentId).put(object)] };
 }

@@ -4,17 +4,11 @@ import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
-import type { Row } from '../../state/state_rows.ts';
+import { deleteRow, type Row } from '../../state/state_rows.ts';
 import { commit, send } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { deletedKey } from '../rows/row_keys.ts';
-import {
-  decodeTieredVersion,
-  decodeTierObject,
-  readTiers,
-  TIER_KEYS,
-  type TierRow,
-} from '../rows/tier_rows.ts';
+import { readTiers, tieredVersions, tierRemovals, type TierRow } from '../rows/tier_rows.ts';
 import { movesAtOnce, type Mover } from './mover.ts';
 import { countUsage, leaveTier, settleUsage } from './tier_ledger.ts';
 import { deleteTierObject } from './tier_objects.ts';
@@ -47,7 +41,7 @@ export class TierWorker {
     this.#context = context;
     this.#mover = mover;
     this.#loop = new LeasedLoop({
-      ...engineLease(context, { key: TIER_KEYS.lease(), leaseMs }),
+      ...engineLease(context, { key: 'tier:lease', leaseMs }),
       name: 'the tier worker',
       jobs: [this.job],
       turn: (leased) => leasedRound(this.job, leased, (run) => this.#turn(run)),
@@ -89,10 +83,11 @@ export class TierWorker {
   async #deletePage(tier: TierRow, run: LeasedRun): Promise<void> {
     const context = this.#context;
     let isAway = false;
-    await this.#nextPage(TIER_KEYS.removal(tier.name), async ({ key, value }) => {
+    const removals = tierRemovals(tier.name);
+    await this.#nextPage(removals.key, async ({ key, value }) => {
       if (isAway || !(await mayWork(run)) || (await context.state.exists('state', auditHaltedKey)))
         return false;
-      const object = decodeTierObject(value);
+      const object = removals.decode(value);
       try {
         // Urgent calls have the shorter deadline, and these carry no content.
         const bucket = await context.remotes.bucket(tier, { isUrgent: true });
@@ -104,7 +99,7 @@ export class TierWorker {
       const freed = countUsage(context, tier.name, { remoteObjects: -1, remoteBytes: 0 - object.sizeBytes });
       const outcome = await send(context, {
         conditions: [{ table: 'state', key, exists: true }],
-        operations: [{ type: 'delete', table: 'state', key }, freed],
+        operations: [deleteRow(key), freed],
         freesSpace: true,
       });
       return outcome === 'applied';
@@ -113,14 +108,14 @@ export class TierWorker {
 
   async #recallPage({ name, lastError }: TierRow, run: LeasedRun): Promise<void> {
     const context = this.#context;
-    const prefix = TIER_KEYS.version(name);
+    const { key: prefix, decode } = tieredVersions(name);
     const error = await this.#nextPage(prefix, async ({ key, value }) => {
       const contentId = key.subarray(prefix.length);
       if (await context.state.exists('objects', deletedKey(contentId))) {
         const leave = { tier: name, contentId };
         return commit(context, async () => ({ ...(await leaveTier(context, leave)), result: true }));
       }
-      const { localClass: storageClass, ...version } = decodeTieredVersion(value);
+      const { localClass: storageClass, ...version } = decode(value);
       const request = { ...version, contentId, from: name, storageClass, authorize: () => undefined };
       try {
         return (await this.#mover.move(request, { ...run, job: this.job })) === 'moved';

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import type { Condition, Operation } from '../../../s3db/database.ts';
+import type { Condition } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import type { LeasedLoop } from '../../jobs/leased_loop.ts';
 import { classesOf } from '../../lifecycle/due.ts';
@@ -11,11 +11,10 @@ import { refuse, type EngineContext } from '../context.ts';
 import { findBucket } from '../read_bucket.ts';
 import { decodeBucket } from '../rows/bucket_row.ts';
 import {
-  decodeTier,
-  putTierRow,
   readTiers,
   sumOfUsage,
-  TIER_KEYS,
+  tierRows,
+  tierUsage,
   type TierRow,
   type TierUsage,
 } from '../rows/tier_rows.ts';
@@ -85,8 +84,8 @@ export class Tiers {
         refuse('InvalidArgument', `a store can have at most ${maxTiers} tiers`);
       await this.#probe(tier);
       return {
-        conditions: [{ table: 'state', key: TIER_KEYS.tier(name), exists: false }],
-        operations: [putTierRow(TIER_KEYS.tier(name), tier), putTierRow(TIER_KEYS.usage(name), usage)],
+        conditions: [tierRows.at(name).unchanged(undefined)],
+        operations: [tierRows.at(name).put(tier), tierUsage(name).put(usage)],
         freesSpace: true,
         result: { ...tier, ...usage },
       };
@@ -99,8 +98,7 @@ export class Tiers {
       const { usage, conditions } = await settleUsage(this.#context, name);
       const use = await this.#useOf(name, usage);
       if (use !== undefined) throw new TierRefusedError('TierInUse', `tier ${name} ${use}`);
-      const keys = [TIER_KEYS.tier(name), TIER_KEYS.usage(name)];
-      const operations = keys.map((key): Operation => ({ type: 'delete', table: 'state', key }));
+      const operations = [tierRows.at(name).delete(), tierUsage(name).delete()];
       return { conditions: [unchanged, ...conditions], operations, freesSpace: true, result: undefined };
     });
   }
@@ -164,7 +162,7 @@ export async function updateTier(
 ): Promise<void> {
   await commit(context, async () => {
     const { tier, unchanged } = await readTier(context, name);
-    const operations = [putTierRow(TIER_KEYS.tier(name), { ...tier, ...change })];
+    const operations = [tierRows.at(name).put({ ...tier, ...change })];
     return { conditions: [unchanged], operations, freesSpace: true, result: undefined };
   });
 }
@@ -173,10 +171,10 @@ async function readTier(
   context: EngineContext,
   name: string,
 ): Promise<{ readonly tier: TierRow; readonly unchanged: Condition }> {
-  const key = TIER_KEYS.tier(name);
-  const equals = name.length > 63 ? undefined : await context.state.get('state', key);
-  if (equals === undefined) throw new TierRefusedError('NoSuchTier', `there is no tier '${name}'`);
-  return { tier: decodeTier(equals), unchanged: { table: 'state', key, equals } };
+  const row = tierRows.at(name);
+  const stored = name.length > 63 ? undefined : await row.find(context.state);
+  if (stored === undefined) throw new TierRefusedError('NoSuchTier', `there is no tier '${name}'`);
+  return { tier: stored.row, unchanged: row.unchanged(stored) };
 }
 
 /** Returns the prefix with a slash at its end. Refuses what proxies and stores on file systems would rewrite. */

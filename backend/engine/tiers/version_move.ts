@@ -13,7 +13,7 @@ import { deletedKey } from '../rows/row_keys.ts';
 import type { ContentRow } from '../rows/content_row.ts';
 import { encodeDeleted } from '../rows/deleted_row.ts';
 import type { VersionRow } from '../rows/version_row.ts';
-import { decodeTier, TIER_KEYS } from '../rows/tier_rows.ts';
+import { tierRows } from '../rows/tier_rows.ts';
 import { storedAt } from '../store_time.ts';
 import { rewriteVersion } from '../versions/heads.ts';
 import { readVersionTarget, unchanged, type VersionTarget } from '../versions/targets.ts';
@@ -164,11 +164,10 @@ export class VersionMove {
   async #tierIsOpen(): Promise<Condition[]> {
     const { tier } = this.#request;
     if (tier === undefined) return [];
-    const key = TIER_KEYS.tier(tier.name);
-    const equals = await this.#context.state.get('state', key);
-    if (equals === undefined) throw new OutdatedError();
-    const { isRecalled, remote, bucket } = decodeTier(equals);
+    const stored = await tierRows.at(tier.name).find(this.#context.state);
+    if (stored === undefined) throw new OutdatedError();
+    const { isRecalled, remote, bucket } = stored.row;
     if (isRecalled || remote !== tier.remote || bucket !== tier.bucket) throw new OutdatedError();
-    return [{ table: 'state', key, equals }];
+    return [tierRows.at(tier.name).unchanged(stored)];
   }
 }

@@ -14,9 +14,8 @@ import { checkKey } from '../object_keys.ts';
 import { readAllParts } from './read_parts.ts';
 import { checkWritePreconditions } from '../objects/preconditions.ts';
 import { checkUploadKey, encryptionField } from '../content/protection.ts';
-import { STATE_KEYS } from '../rows/row_keys.ts';
 import type { BucketRow } from '../rows/bucket_row.ts';
-import { encodeCompleted, type CompletedRow, type UploadRow } from '../rows/upload_rows.ts';
+import { completedUploads, type CompletedRow, type UploadRow } from '../rows/upload_rows.ts';
 import { headOf, readTarget, type Target } from '../versions/targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { endUpload, existingUpload, findUpload, refuseUpload } from './find_upload.ts';
@@ -102,12 +101,7 @@ async function propose(
     operations: [
       ...operations,
       ...endUpload({ upload, uploadId }, contentId),
-      {
-        type: 'put',
-        table: 'state',
-        key: STATE_KEYS.completed(uploadId),
-        value: encodeCompleted(completed),
-      },
+      completedUploads.at(uploadId).put(completed),
     ],
     changes: [
       {

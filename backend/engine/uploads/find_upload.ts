@@ -4,11 +4,11 @@ import type { ExistingUpload, UploadRequest } from '../../backend.ts';
 import type { EngineContext } from '../context.ts';
 import { refuse } from '../context.ts';
 import { parseUploadId } from '../ids.ts';
-import { STATE_KEYS, uploadKey } from '../rows/row_keys.ts';
+import { uploadKey } from '../rows/row_keys.ts';
 import {
-  decodeCompleted,
+  completedUploads,
   decodeUpload,
-  encodeCleanup,
+  uploadCleanups,
   type CompletedRow,
   type UploadRow,
 } from '../rows/upload_rows.ts';
@@ -45,12 +45,11 @@ export async function findUpload(
       const key = uploadKey(request.bucket, { key: request.key, uploadId });
       const bytes = await context.state.get('multipart', key);
       if (bytes !== undefined) return { upload: { key, bytes, row: decodeUpload(bytes) } };
-      const [found, ended] = await Promise.all([
+      const [found, completed] = await Promise.all([
         inBucket,
-        context.state.get('state', STATE_KEYS.completed(uploadId)),
+        completedUploads.at(uploadId).read(context.state),
       ]);
-      if (found === undefined || ended === undefined) return {};
-      const completed = decodeCompleted(ended);
+      if (found === undefined || completed === undefined) return {};
       return completed.key === request.key && Buffer.compare(completed.bucketId, found.id) === 0
         ? { completed }
         : {};
@@ -93,11 +92,6 @@ export function endUpload(
 ): Operation[] {
   return [
     { type: 'delete', table: 'multipart', key: target.upload.key },
-    {
-      type: 'put',
-      table: 'state',
-      key: STATE_KEYS.cleanup(target.uploadId),
-      value: encodeCleanup(contentId === undefined ? {} : { contentId }),
-    },
+    uploadCleanups.at(target.uploadId).put(contentId === undefined ? {} : { contentId }),
   ];
 }

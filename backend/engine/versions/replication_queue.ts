@@ -3,7 +3,7 @@ import type { Operation } from '../../../s3db/database.ts';
 import type { Bucket } from '../../backend.ts';
 import { routesOf, ruleFor, rulesOf, type Route } from '../../replication_configuration.ts';
 import type { EngineContext } from '../context.ts';
-import { backfillKey, encodeReplicationRow, entryKey, progressKey } from '../rows/replication_rows.ts';
+import { backfillRow, entryKey, progressRow, queueEntries } from '../rows/replication_rows.ts';
 import type { Copy, VersionRow } from '../rows/version_row.ts';
 import type { Target } from './targets.ts';
 
@@ -55,17 +55,14 @@ export function enqueue(
   const copy = copyOn(route, row);
   const isRepeat = copyId === undefined && copy?.versionId !== undefined;
   if (isWaiting(copy) && !isRepeat) return { row, operations: [] };
-  const value = encodeReplicationRow({
+  const put = queueEntries.withKey(entryKey(route, version)).put({
     key,
     versionId: row.versionId,
     sizeBytes: copyId === undefined ? row.sizeBytes : 0,
     queuedMs: Math.floor(context.clock()),
     ...(isRepeat ? { isRepeat } : {}),
   });
-  return {
-    row: withCopy(row, { route, status: 'PENDING', versionId: copyId }),
-    operations: [{ type: 'put', table: 'state', key: entryKey(route, version), value }],
-  };
+  return { row: withCopy(row, { route, status: 'PENDING', versionId: copyId }), operations: [put] };
 }
 
 /** Queues a new version on each route whose rules select it. Replicas aren't passed on, so no loop can form. */
@@ -106,16 +103,13 @@ export function queueChanged(
 export function restartRoutes(context: EngineContext, before: Bucket, text: string | undefined): Operation[] {
   const settings: Bucket['settings'] = new Map(text === undefined ? [] : [['replication', text]]);
   const after = { name: before.name, settings };
-  const value = encodeReplicationRow({ epoch: mintEpoch(context) });
-  const ended = routesOf(before).flatMap((route) => [progressKey(route), backfillKey(route)]);
+  const epoch = mintEpoch(context);
+  const ended = routesOf(before).flatMap((route) => [progressRow(route), backfillRow(route)]);
   const begun = routesOf(after).flatMap((route) => [
-    progressKey(route),
-    ...(rulesOf(after, route).some((rule) => rule.existingObjects === true) ? [backfillKey(route)] : []),
+    progressRow(route),
+    ...(rulesOf(after, route).some((rule) => rule.existingObjects === true) ? [backfillRow(route)] : []),
   ]);
-  return [
-    ...ended.map((key): Operation => ({ type: 'delete', table: 'state', key })),
-    ...begun.map((key): Operation => ({ type: 'put', table: 'state', key, value })),
-  ];
+  return [...ended.map((row) => row.delete()), ...begun.map((row) => row.put({ epoch }))];
 }
 
 export function mintEpoch(context: Pick<EngineContext, 'randomBytes'>): string {

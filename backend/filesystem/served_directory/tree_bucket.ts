@@ -29,8 +29,7 @@ import {
 } from '../../engine/objects/preconditions.ts';
 import { resolvePart, resolveRange, type ByteRange } from '../../engine/content/ranges.ts';
 import type { BucketRow } from '../../engine/rows/bucket_row.ts';
-import { encodeCompleted } from '../../engine/rows/upload_rows.ts';
-import { STATE_KEYS } from '../../engine/rows/row_keys.ts';
+import { completedUploads } from '../../engine/rows/upload_rows.ts';
 import { checkVersionId } from '../../engine/versions/version_ids.ts';
 import { isConfirmed, readBucket, rowUnchanged } from '../../engine/read_bucket.ts';
 import { endUpload, findUpload, refuseUpload } from '../../engine/uploads/find_upload.ts';
@@ -259,12 +258,7 @@ export class TreeBucket {
       await commit(this.#context, async () => {
         const operations: Operation[] = [
           ...endUpload({ upload, uploadId }),
-          {
-            type: 'put',
-            table: 'state',
-            key: STATE_KEYS.completed(uploadId),
-            value: encodeCompleted(completed),
-          },
+          completedUploads.at(uploadId).put(completed),
         ];
         return {
           conditions: [rowUnchanged('multipart', upload.key, upload)],
