@@ -36,8 +36,8 @@ const floors = {
     'server',
   ],
   s3: [
-    ...['xml', 'http', 'access', 'request', 'access_log', 'cors', 'middleware', 'lifecycle', 'website'],
-    ...['replication', 'settings', 'operations', 'watch', 'client'],
+    ...['xml', 'http', 'access', 'request', 'cors', 'lifecycle', 'website', 'replication', 'settings'],
+    ...['access_log', 'middleware', 'operations', 'watch', 'client'],
   ],
   's3/operations': ['buckets', 'objects', 'uploads'],
   iam: ['store', 'credentials', 'users', 'minio', 'providers', 'login', 'query', 'api', 'sts'],

@@ -1,19 +1,11 @@
 import { given } from '../base/given.ts';
-import { deleteSetting, getSetting, putSetting } from './settings/operations.ts';
-import { documentSettings } from './settings/table.ts';
+import { servedSettings } from './settings/table.ts';
 import type { RequestHeaders } from './http/headers.ts';
 import type { Query } from './http/query.ts';
 import type { Operation } from './operation.ts';
 import { abortMultipartUpload } from './operations/uploads/abort_multipart_upload.ts';
 import { configurationLists, getBucketAccelerate } from './operations/buckets/unsupported_settings.ts';
-import { getBucketVersioning, putBucketVersioning } from './settings/versioning.ts';
-import { getBucketAcl, putBucketAcl } from './settings/acl.ts';
-import {
-  deleteBucketPolicy,
-  getBucketPolicy,
-  getBucketPolicyStatus,
-  putBucketPolicy,
-} from './settings/policy.ts';
+import { getBucketPolicyStatus } from './settings/policy.ts';
 import { completeMultipartUpload } from './operations/uploads/complete_multipart_upload.ts';
 import { copyObject } from './operations/objects/copy_object.ts';
 import { createBucket } from './operations/buckets/create_bucket.ts';
@@ -115,10 +107,7 @@ export const routes: readonly Route[] = [
     query: ['uploads'],
     optional: [...listing, 'key-marker', 'upload-id-marker', 'max-uploads'],
   }),
-  ...documentSettings.map((of) => configuration(of.subresource, getSetting(of))),
-  configuration('versioning', getBucketVersioning),
-  configuration('acl', getBucketAcl),
-  configuration('policy', getBucketPolicy),
+  ...servedSettings.map((of) => configuration(of.subresource, of.get)),
   configuration('policyStatus', getBucketPolicyStatus),
   configuration('accelerate', getBucketAccelerate),
   ...configurationLists.flatMap(({ subresource, get, list }) => [
@@ -131,17 +120,11 @@ export const routes: readonly Route[] = [
   }),
   route('GET', 'bucket', listObjects, { optional: [...listing, 'marker', 'max-keys'] }),
   route('HEAD', 'bucket', headBucket),
-  ...documentSettings.map((of) => route('PUT', 'bucket', putSetting(of), { query: [of.subresource] })),
-  route('PUT', 'bucket', putBucketVersioning, { query: ['versioning'] }),
-  route('PUT', 'bucket', putBucketAcl, { query: ['acl'] }),
-  route('PUT', 'bucket', putBucketPolicy, { query: ['policy'] }),
+  ...servedSettings.map((of) => route('PUT', 'bucket', of.put, { query: [of.subresource] })),
   route('PUT', 'bucket', createBucket),
-  ...documentSettings.flatMap((of) =>
-    of.delete === undefined
-      ? []
-      : route('DELETE', 'bucket', deleteSetting(of.setting, of.delete), { query: [of.subresource] }),
+  ...servedSettings.flatMap((of) =>
+    of.delete === undefined ? [] : route('DELETE', 'bucket', of.delete, { query: [of.subresource] }),
   ),
-  route('DELETE', 'bucket', deleteBucketPolicy, { query: ['policy'] }),
   route('DELETE', 'bucket', deleteBucket),
   route('POST', 'bucket', deleteObjects, { query: ['delete'] }),
   route('POST', 'bucket', postObject, { header: 'content-type' }),
@@ -188,12 +171,11 @@ const neutralParameter =
 /** All sub-resources of S3, in lower case. One that no route names is refused, never ignored. */
 const subresources: ReadonlySet<string> = new Set(
   [
-    'abac accelerate acl analytics annotation append attributes cors default-storage-class delete encryption',
-    'intelligent-tiering inventory legal-hold lifecycle list-type location logging metadataAnnotationTable',
-    'metadataConfiguration metadataInventoryTable metadataJournalTable metadataTable metrics notification',
-    'object-lock ownershipControls part partNumber policy policyStatus',
-    'publicAccessBlock renameObject replication requestPayment restore retention select select-type session tagging',
-    'torrent uploadId uploads versionId versioning versions website',
+    'abac accelerate analytics annotation append attributes default-storage-class delete intelligent-tiering',
+    'inventory legal-hold list-type location metadataAnnotationTable metadataConfiguration metadataInventoryTable',
+    'metadataJournalTable metadataTable metrics part partNumber policyStatus renameObject restore retention',
+    'select select-type session torrent uploadId uploads versionId versions',
+    ...servedSettings.map(({ subresource }) => subresource),
   ].flatMap((names) => names.toLowerCase().split(' ')),
 );
 

@@ -3,6 +3,8 @@ import type { Authorize } from '../../backend/backend.ts';
 import { prefixesOf } from '../../backend/lifecycle/due.ts';
 import { decodeLifecycle } from '../../backend/lifecycle/rules.ts';
 import { readLifecycleConfiguration } from '../../s3/lifecycle/read_configuration.ts';
+import { lifecycle } from '../../s3/settings/lifecycle.ts';
+import { readDocument } from '../../s3/xml/documents.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { CallerRights } from './caller_rights.ts';
@@ -13,7 +15,8 @@ export function lifecycleRoutes(options: AdminOptions): Hono<AdminEnv> {
   const router = new Router(lifecyclePreview);
   router.serve('POST /account/buckets/{bucket}/lifecycle-preview', async ({ path, body }, c) => {
     const rights = new CallerRights(c, options);
-    const rules = decodeLifecycle(readLifecycleConfiguration(Buffer.from(body.configuration)));
+    const document = readDocument(Buffer.from(body.configuration), lifecycle.document);
+    const rules = decodeLifecycle(readLifecycleConfiguration(document));
     const checks = [
       ...prefixesOf(rules).map((prefix) => rights.authorize('s3:ListBucketVersions', { prefix })),
       ...prefixesOf(rules.filter((rule) => rule.abortDays !== undefined)).map((prefix) =>

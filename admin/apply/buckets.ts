@@ -1,5 +1,5 @@
 /** Finds the requests that make the buckets of an account as they are declared, and tries them out. */
-import type { Backend, Bucket } from '../../backend/backend.ts';
+import type { Backend, Bucket, BucketSetting } from '../../backend/backend.ts';
 import { ofEngineAlone } from '../../backend/filesystem/served_buckets.ts';
 import { given } from '../../base/given.ts';
 import { authorize, signedOwner } from '../../s3/authorization.ts';
@@ -7,10 +7,11 @@ import { errorTable, isRefusal, type Refusal } from '../../s3/errors.ts';
 import type { Call } from '../../s3/exchange.ts';
 import { createBucket } from '../../s3/operations/buckets/create_bucket.ts';
 import { deleteBucket } from '../../s3/operations/buckets/delete_bucket.ts';
+import type { Applied, DeclaredBucket } from '../../s3/settings/setting.ts';
+import { settingsInOrder } from '../../s3/settings/table.ts';
 import { refusalMessage } from '../http/s3_entrance.ts';
 import type { Change, Leftover } from './api.ts';
-import { settings, type Setting } from './bucket_settings.ts';
-import type { Declaration, DeclaredBucket } from './declaration.ts';
+import type { Declaration } from './declaration.ts';
 import { difference, isSameDocument } from './difference.ts';
 import {
   below,
@@ -21,6 +22,40 @@ import {
 } from '../../base/text/declaration_problems.ts';
 import { rehearsal } from './rehearsal.ts';
 import { overriding, reading, run, type BucketCall, type S3Caller } from './s3_calls.ts';
+
+interface Setting extends Applied {
+  readonly stored: BucketSetting;
+  readonly subresource: string;
+  /** Action that a caller needs to see the setting. */
+  readonly readAction?: string;
+}
+
+/**
+ * In the order in which they are made: object lock needs versioning, a policy may forbid further changes, and the target
+ * of access logs must exist and accept them by its policy.
+ */
+const settings = settingsInOrder(
+  [
+    'ownership',
+    'public-access-block',
+    'versioning',
+    'object-lock',
+    'encryption',
+    'replication',
+    'lifecycle',
+    'cors',
+    'notification',
+    'website',
+  ],
+  ['quota', 'policy', 'logging'],
+).flatMap((of): Setting[] => {
+  if ('skipped' in of.apply) return [];
+  const api =
+    'subresource' in of
+      ? { subresource: of.subresource, readAction: of.get.action }
+      : { subresource: of.name };
+  return [{ ...of.apply, ...api, stored: of.name }];
+});
 
 export interface BucketStep {
   readonly change: Omit<Change, 'done'>;
@@ -122,7 +157,7 @@ class BucketPlan {
       if (setting.readAction !== undefined) await this.#require(bucket, setting.readAction);
       // A public policy that was there before a block of public access may stay, but couldn't be put again.
       if (setting.key === 'policy' && put?.body !== undefined && isSameDocument(before, put.body)) return;
-      const request = { ...wanted, bucket };
+      const request = { ...wanted, bucket, subresource: setting.subresource };
       await run(this.#call, request);
       const after = (await this.#rehearsal.find(bucket))?.settings.get(setting.stored);
       const shown = (text: string | undefined): unknown =>
@@ -185,7 +220,7 @@ class BucketPlan {
 }
 
 function logTarget({ logging }: DeclaredBucket): string | undefined {
-  const enabled = logging?.['LoggingEnabled'];
+  const enabled = isTable(logging) ? logging['LoggingEnabled'] : undefined;
   return isTable(enabled) && typeof enabled['TargetBucket'] === 'string'
     ? enabled['TargetBucket']
     : undefined;

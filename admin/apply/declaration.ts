@@ -10,6 +10,7 @@ import { parseBytes } from '../../base/text/byte_sizes.ts';
 import { expectedIfMissing } from '../../base/text/missing_field.ts';
 import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import { importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
+import { settingsInOrder } from '../../s3/settings/table.ts';
 import { oneOf, text } from '../http/route.ts';
 import {
   below,
@@ -101,7 +102,8 @@ const orShort = (expand: (value: unknown) => object | undefined, expected: strin
     .preprocess((value) => expand(value) ?? value, z.custom<Record<string, unknown>>(isTable, expected))
     .optional();
 
-const bucket = table({
+/** Settings of a bucket that can be written otherwise than as their document. */
+const ownForms = {
   versioning: orShort(
     (value) => (value === 'Enabled' || value === 'Suspended' ? { Status: value } : undefined),
     'expected "Enabled" or "Suspended"',
@@ -114,19 +116,32 @@ const bucket = table({
     (value) => (typeof value === 'string' ? { Rules: [{ ObjectOwnership: value }] } : undefined),
     'expected a name such as "BucketOwnerEnforced"',
   ),
-  public_access_block: document.optional(),
-  encryption: document.optional(),
-  lifecycle: document.optional(),
-  replication: document.optional(),
-  cors: document.optional(),
-  events: document.optional(),
-  website: document.optional(),
-  logging: document.optional(),
   policy: policy('bucket').optional(),
   tags,
   quota: table({ max_bytes: size.optional(), max_objects: count.optional() }).optional(),
+};
+
+/** In the order in which messages list them. */
+const bucketKeys = settingsInOrder(
+  [
+    'versioning',
+    'object-lock',
+    'ownership',
+    'public-access-block',
+    'encryption',
+    'lifecycle',
+    'replication',
+    'cors',
+    'notification',
+    'website',
+  ],
+  ['policy', 'tagging', 'quota'],
+).flatMap(({ apply }) => ('skipped' in apply ? [] : [apply.key]));
+
+const bucket = table({
+  ...Object.fromEntries(bucketKeys.map((one) => [one, document.optional()])),
+  ...ownForms,
 });
-export type DeclaredBucket = z.output<typeof bucket>;
 
 const name = (max: number): z.ZodString =>
   text.regex(

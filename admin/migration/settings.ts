@@ -2,20 +2,12 @@
 import type { Bucket, BucketSetting } from '../../backend/backend.ts';
 import { parseBucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { quotaText } from '../../backend/quotas/quota.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { writerOf } from '../../s3/access/ownership.ts';
 import { S3Error } from '../../s3/errors.ts';
 import type { Call } from '../../s3/exchange.ts';
-import type { Operation } from '../../s3/operation.ts';
-import { putBucketPolicy } from '../../s3/settings/policy.ts';
-import { putSetting } from '../../s3/settings/operations.ts';
-import { putBucketVersioning } from '../../s3/settings/versioning.ts';
-import { documentSettings } from '../../s3/settings/table.ts';
-import { readXml } from '../../s3/xml/read.ts';
-import { element, root } from '../../s3/xml/write.ts';
-import { fromXml, toXml } from '../../s3/xml/aws_json.ts';
-import type { Table } from '../../base/text/declaration_problems.ts';
+import type { MigrationSource } from '../../s3/settings/setting.ts';
+import { settingsInOrder } from '../../s3/settings/table.ts';
 import { rehearsal } from '../apply/rehearsal.ts';
 import { overriding, run, type BucketCall } from '../apply/s3_calls.ts';
 import { optionalSettings } from './api.ts';
@@ -23,98 +15,11 @@ import { carriedPolicy } from './policy.ts';
 import type { MigrationPorts } from './ports.ts';
 import type { SourceBucket } from './source_bucket.ts';
 
-interface Carrier {
-  readonly setting: BucketSetting;
-  readonly subresource: string;
-  /** Absent if the setting is only reported. */
-  readonly operation?: Operation;
-  /** Whether the setting protects data, so that the bucket doesn't move without it. */
-  readonly protects?: boolean;
-  /** Returns the document for this store, or undefined if there is nothing to set. Default: the same document. */
-  readonly adapt?: (text: string, note: (text: string) => void, source: SourceBucket) => string | undefined;
-}
-
-function carried(setting: BucketSetting): Carrier {
-  const document = documentSettings.find((one) => one.setting === setting);
-  if (document === undefined) throw new Error(`S3 has no document for ${setting}`);
-  return { setting, subresource: document.subresource, operation: putSetting(document) };
-}
-
-/** Returns the carrier of a setting that names destinations of the other store. */
-function reported(setting: BucketSetting, rootName: string): Carrier {
-  return {
-    setting,
-    subresource: setting,
-    adapt(text, note) {
-      if (readXml(Buffer.from(text), rootName).names.length > 0)
-        note('not carried over, because it names destinations of the source; set it again here');
-      return undefined;
-    },
-  };
-}
-
-/** Transitions name the source's tiers and classes. Rules that do nothing else are left out. */
-function withoutTransitions(text: string, note: (text: string) => void): string | undefined {
-  const name = 'LifecycleConfiguration';
-  const { Rules: theirs = [] } = fromXml(text, name) as { Rules?: Table[] };
-  if (theirs.every((rule) => (rule['Transitions'] ?? rule['NoncurrentVersionTransitions']) === undefined))
-    return text;
-  note("transitions are not carried over, because they name the source's storage classes");
-  const actions = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload'];
-  const Rules = theirs
-    .filter((rule) => actions.some((action) => action in rule))
-    .map(({ Transitions: _current, NoncurrentVersionTransitions: _noncurrent, ...rule }) => rule);
-  return Rules.length === 0 ? undefined : toXml({ Rules }, { name, place: 'lifecycle' });
-}
-
-const carriers: readonly Carrier[] = [
-  {
-    setting: 'versioning',
-    subresource: 'versioning',
-    operation: putBucketVersioning,
-    protects: true,
-    adapt(text, note) {
-      const document = readXml(Buffer.from(text), 'VersioningConfiguration');
-      if (document.text('MfaDelete') === 'Enabled') note('MFA delete is not carried over');
-      if (document.names.some((name) => name.startsWith('Exclude')))
-        note('the excluded prefixes and folders get versions here');
-      const status = document.text('Status') ?? '';
-      return status === '' ? undefined : root('VersioningConfiguration', element('Status', status));
-    },
-  },
-  { ...carried('object-lock'), protects: true },
-  { ...carried('encryption'), protects: true },
-  // SeaweedFS answers with an empty rule for a bucket that has none.
-  { ...carried('ownership'), adapt: (text) => (text.includes('<ObjectOwnership><') ? undefined : text) },
-  ...(['cors', 'website', 'tagging', 'request-payment'] as const).map(carried),
-  { ...carried('lifecycle'), adapt: withoutTransitions },
-  {
-    setting: 'policy',
-    subresource: 'policy',
-    operation: putBucketPolicy,
-    protects: true,
-    adapt: (text, note, { product, name }) => carriedPolicy(text, { product, bucket: name, note }),
-  },
-  { ...carried('public-access-block'), protects: true },
-  {
-    setting: 'acl',
-    subresource: 'acl',
-    adapt(text, note) {
-      const document = readXml(Buffer.from(text), 'AccessControlPolicy');
-      const owner = document.all('Owner')[0]?.text('ID');
-      for (const grant of document.all('AccessControlList').flatMap((list) => list.all('Grant'))) {
-        const [grantee] = grant.all('Grantee');
-        const name = grantee?.text('URI') ?? grantee?.text('EmailAddress') ?? grantee?.text('ID') ?? '';
-        if (name !== '' && name !== owner)
-          note(`${grant.requiredText('Permission')} for ${name} is not carried over; grant it by a policy`);
-      }
-      return undefined;
-    },
-  },
-  reported('notification', 'NotificationConfiguration'),
-  reported('replication', 'ReplicationConfiguration'),
-  reported('logging', 'BucketLoggingStatus'),
-];
+/** In the order in which they are read and reported. Versioning is first, because object lock needs it. */
+const inOrder = settingsInOrder(
+  ['versioning', 'object-lock', 'encryption', 'ownership', 'cors', 'website', 'tagging', 'request-payment'],
+  ['policy', 'public-access-block', 'acl', 'notification', 'replication', 'logging', 'quota'],
+);
 
 interface CarriedSettings {
   /** In the form in which they are stored, with the lifecycle rules. */
@@ -143,8 +48,8 @@ export async function carrySettings(
   const notes: string[] = [];
   const obstacles: string[] = [];
   const attempt = async (
-    { setting, protects = false }: Pick<Carrier, 'setting' | 'protects'>,
-    carry: (note: (text: string) => void) => Promise<void>,
+    { setting, protects }: { readonly setting: BucketSetting; readonly protects: boolean },
+    read: (from: MigrationSource) => Promise<string | undefined>,
   ): Promise<void> => {
     const note = (text: string): void => void notes.push(`${setting}: ${text}`);
     if (without.includes(setting)) {
@@ -152,7 +57,15 @@ export async function carrySettings(
       return;
     }
     try {
-      await carry(note);
+      const text = await read({
+        note,
+        translatePolicy: (policy) =>
+          carriedPolicy(policy, { product: source.product, bucket: source.name, note }),
+        quotaBytes: () => source.quotaBytes(),
+      });
+      if (text === undefined) return;
+      if (setting === 'encryption') checkEncryption(parseBucketEncryption(text));
+      settings.set(setting, text);
     } catch (error) {
       if (!isRefusal(error)) throw error;
       if (!protects) {
@@ -166,24 +79,24 @@ export async function carrySettings(
     }
   };
 
-  for (const carrier of carriers) {
-    const { setting, subresource, operation, adapt = (text: string): string => text } = carrier;
-    await attempt(carrier, async (note) => {
+  for (const declared of inOrder) {
+    const setting = declared.name;
+    if (!('subresource' in declared)) {
+      const { migration } = declared;
+      if (!('skipped' in migration)) await attempt({ ...migration, setting }, migration.read);
+      continue;
+    }
+    const { subresource, put: operation, migration } = declared;
+    if ('skipped' in migration) continue;
+    const { protects, adapt = (text: string): string => text } = migration;
+    await attempt({ setting, protects }, async (from) => {
       const theirs = await source.document(subresource);
-      const body = theirs === undefined ? undefined : adapt(theirs, note, source);
-      if (body === undefined || operation === undefined) return;
+      const body = theirs === undefined ? undefined : adapt(theirs, from);
+      if (body === undefined) return undefined;
       const stored = await rehearse(call, { method: 'PUT', bucket: source.name, operation, body, settings });
-      const text = stored?.get(setting);
-      if (text === undefined) return;
-      if (setting === 'encryption') checkEncryption(parseBucketEncryption(text));
-      settings.set(setting, text);
+      return stored?.get(setting);
     });
   }
-  await attempt({ setting: 'quota' }, async () => {
-    const maxBytes = await source.quotaBytes();
-    const text = maxBytes === undefined ? undefined : quotaText({ maxBytes });
-    if (text !== undefined) settings.set('quota', text);
-  });
   return { settings, notes, obstacles };
 }
 

@@ -14,8 +14,8 @@ export interface BucketInfo {
 }
 
 /**
- * Name of a bucket setting. Each setting is stored as text, which `s3/` validates. The engine reads only the settings
- * that change its behaviour, such as `versioning` and `object-lock`.
+ * Name of a bucket setting. Each setting is stored as text, which its file in `s3/settings/` validates. The engine
+ * reads only the settings that change its behaviour, such as `versioning` and `object-lock`.
  */
 export type BucketSetting =
   | 'acl'

@@ -6,10 +6,10 @@ import type { Policies } from '../../auth/policy/policies.ts';
 import { accessPolicies } from '../access/condition_keys.ts';
 import type { Exchange } from '../exchange.ts';
 import { BucketLookups } from './bucket_lookups.ts';
-import { loggingOf } from './configuration.ts';
-import { mayDeliver, type LoggedBucket } from './delivery.ts';
+import { loggingOf } from '../settings/logging.ts';
+import { mayDeliver } from '../access/log_delivery.ts';
 import { recordsOf, sourceRecord } from './exchange_records.ts';
-import { logObjectKey } from './object_key.ts';
+import { logObjectKey, type LoggedBucket } from './object_key.ts';
 import { recordDay, recordLine, type AccessRecord } from './record.ts';
 
 export interface AccessLogOptions {

@@ -3,6 +3,7 @@ import type { Bucket } from '../../backend/backend.ts';
 import type { Exchange } from '../exchange.ts';
 import type { Query } from '../http/query.ts';
 import { decodeHeaderText } from '../request/header_text.ts';
+import { servedSettings } from '../settings/table.ts';
 import type { AccessRecord } from './record.ts';
 
 /**
@@ -179,25 +180,18 @@ function operationOf(exchange: Exchange): string {
 /** Names that sub-resources have in operation names. */
 const subresources: ReadonlyMap<string, string> = new Map([
   ...[
-    ...[
-      'accelerate',
-      'acl',
-      'analytics',
-      'cors',
-      'encryption',
-      'intelligent-tiering',
-      'inventory',
-      'legal-hold',
-    ],
-    ...['lifecycle', 'location', 'metrics', 'notification', 'ownershipControls', 'policyStatus'],
-    ...['publicAccessBlock', 'replication', 'requestPayment', 'restore', 'retention', 'tagging'],
-    ...['versioning', 'website'],
-  ].map((name) => [name, name.replace(/-|(?=[A-Z])/g, '_').toUpperCase()] as const),
+    ...['accelerate', 'analytics', 'intelligent-tiering', 'inventory', 'legal-hold', 'location', 'metrics'],
+    ...['policyStatus', 'restore', 'retention'],
+  ].map((name) => [name, upperCased(name)] as const),
   ['attributes', 'OBJECT_ATTRIBUTES'],
-  ['logging', 'LOGGING_STATUS'],
-  ['object-lock', 'OBJECT_LOCK_CONFIGURATION'],
-  ['policy', 'BUCKETPOLICY'],
+  ...servedSettings.map(
+    ({ subresource, logName }) => [subresource, logName ?? upperCased(subresource)] as const,
+  ),
 ]);
+
+function upperCased(subresource: string): string {
+  return subresource.replace(/-|(?=[A-Z])/g, '_').toUpperCase();
+}
 
 function subresourceOf(query: Query | undefined): string | undefined {
   for (const [name] of query?.entries() ?? []) if (subresources.has(name)) return subresources.get(name);

@@ -1,4 +1,13 @@
-import type { LoggedBucket } from './delivery.ts';
+import type { Owner } from '../../backend/backend.ts';
+import type { LoggingTarget } from '../settings/logging.ts';
+
+/** A bucket with access logging enabled. */
+export interface LoggedBucket {
+  readonly bucket: string;
+  readonly owner: Owner;
+  readonly region: string;
+  readonly target: LoggingTarget;
+}
 
 /**
  * Returns the key of a log object in the format that the bucket's owner chose.

@@ -1,6 +1,5 @@
 import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
-import { readDocument } from '../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 
@@ -23,8 +22,8 @@ const methods: readonly string[] = ['GET', 'PUT', 'HEAD', 'POST', 'DELETE'];
  * @returns the text that is stored in the bucket's settings.
  * @throws S3Error MalformedXML, InvalidRequest
  */
-export function readCorsConfiguration(xml: Uint8Array): string {
-  const rules = readDocument(xml, 'CORSConfiguration').all('CORSRule').map(readRule);
+export function readCorsConfiguration(document: XmlElement): string {
+  const rules = document.all('CORSRule').map(readRule);
   if (rules.length === 0 || rules.length > maxRules) {
     throw malformedXml(`CORSConfiguration must have 1 to ${maxRules} CORSRules`);
   }

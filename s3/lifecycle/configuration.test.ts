@@ -1,12 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { S3Error } from '../errors.ts';
+import { lifecycle } from '../settings/lifecycle.ts';
+import { readDocument } from '../xml/documents.ts';
 import { readLifecycleConfiguration } from './read_configuration.ts';
 import { lifecycleConfigurationXml } from './write_configuration.ts';
 
 const read = (...rules: string[]): string =>
   readLifecycleConfiguration(
-    Buffer.from(
-      `<LifecycleConfiguration>${rules.map((rule) => `<Rule>${rule}</Rule>`).join('')}</LifecycleConfiguration>`,
+    readDocument(
+      Buffer.from(
+        `<LifecycleConfiguration>${rules.map((rule) => `<Rule>${rule}</Rule>`).join('')}</LifecycleConfiguration>`,
+      ),
+      lifecycle.document,
     ),
   );
 const on = '<Status>Enabled</Status><Prefix>a</Prefix>';

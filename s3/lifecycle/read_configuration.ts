@@ -11,7 +11,6 @@ import {
   type Transition,
 } from '../../backend/lifecycle/rules.ts';
 import { S3Error } from '../errors.ts';
-import { readDocument } from '../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../xml/read.ts';
 
 const maxRules = 1000;
@@ -25,8 +24,7 @@ const iso8601 = /^\d{4}-\d{2}-\d{2}(?:T\d{2}:\d{2}:\d{2}(?:\.\d{1,9})?(?:Z|[+-]\
  * @returns the text that is stored in the bucket's settings.
  * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest
  */
-export function readLifecycleConfiguration(xml: Uint8Array): string {
-  const document = readDocument(xml, 'LifecycleConfiguration');
+export function readLifecycleConfiguration(document: XmlElement): string {
   const rules = document.all('Rule').map(readRule);
   if (rules.length === 0 || rules.length > maxRules) {
     throw malformedXml(`LifecycleConfiguration must have 1 to ${maxRules} Rules`);

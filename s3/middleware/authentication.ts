@@ -4,6 +4,7 @@ import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
 import type { Caller, Exchange, S3Env, Services } from '../exchange.ts';
 import type { Query } from '../http/query.ts';
+import { servedSettings } from '../settings/table.ts';
 
 type AuthenticationOptions = Pick<Services, 'credentials' | 'region' | 'clock' | 'olderSignatures'>;
 
@@ -79,7 +80,7 @@ function olderOptions(
 }
 
 /** Sub-resources that say who has access. */
-const accessResources = ['policy', 'acl', 'publicAccessBlock', 'ownershipControls', 'replication'] as const;
+const accessResources = servedSettings.filter((of) => of.controlsAccess === true).map((of) => of.subresource);
 
 /** Returns whether the request changes who has access, so that it needs the caller's key as it is now. */
 function changesAccess({ method, query }: Exchange): boolean {

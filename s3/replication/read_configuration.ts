@@ -4,7 +4,6 @@ import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
 import { invalidArgument } from '../request/parameters.ts';
 import { maxObjectTags, readTagSet } from '../request/tags.ts';
-import { readDocument } from '../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../xml/read.ts';
 
 const maxRules = 1000;
@@ -18,8 +17,7 @@ const maxPriority = 2 ** 31 - 1;
  * Parses a `<ReplicationConfiguration>`.
  * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest, InvalidTag, NotImplemented
  */
-export function readReplicationConfiguration(xml: Uint8Array): ReplicationConfiguration {
-  const document = readDocument(xml, 'ReplicationConfiguration');
+export function readReplicationConfiguration(document: XmlElement): ReplicationConfiguration {
   const role = document.requiredText('Role').trim();
   const remote = /^arn:s3d:remote:::([\w.-]{1,63})$/.exec(role)?.[1];
   if (remote === undefined) {

@@ -2,7 +2,6 @@ import type { Tags } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import { decodeForm } from '../http/percent.ts';
-import { readDocument } from '../xml/documents.ts';
 import type { XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 
@@ -17,8 +16,8 @@ const allowed = /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u;
  * Parses a `<Tagging>` document.
  * @throws S3Error MalformedXML, InvalidTag
  */
-export function readTagging(xml: Uint8Array, options: { readonly maxTags: number }): Tags {
-  const [set, ...others] = readDocument(xml, 'Tagging').all('TagSet');
+export function readTagging(document: XmlElement, options: { readonly maxTags: number }): Tags {
+  const [set, ...others] = document.all('TagSet');
   if (set === undefined || others.length > 0) throw new S3Error('MalformedXML');
   return readTagSet(set, options);
 }

@@ -6,21 +6,38 @@ import {
 } from '../../backend/content/encryption/bucket_encryption.ts';
 import { S3Error } from '../errors.ts';
 import { invalidArgument } from '../request/parameters.ts';
-import { readDocument } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
+import { documentSetting } from './operations.ts';
 
-const documentName = 'ServerSideEncryptionConfiguration';
+export const encryption = documentSetting({
+  name: 'encryption',
+  subresource: 'encryption',
+  get: ['GetBucketEncryption', 's3:GetEncryptionConfiguration'],
+  put: ['PutBucketEncryption', 's3:PutEncryptionConfiguration'],
+  delete: ['DeleteBucketEncryption', 's3:PutEncryptionConfiguration'],
+  read: (document) => encodeBucketEncryption(readConfiguration(document)),
+  write: bucketEncryptionXml,
+  implied: (bucket) =>
+    bucket.isEncryptedAtRest === true ? encodeBucketEncryption({ type: 'AES256' }) : undefined,
+  absent: 'ServerSideEncryptionConfigurationNotFoundError',
+  document: {
+    root: 'ServerSideEncryptionConfiguration',
+    elements: {
+      Rule: {
+        ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'text', KMSMasterKeyID: 'text' },
+        BucketKeyEnabled: 'text',
+        BlockedEncryptionTypes: { 'EncryptionType*': 'text' },
+      },
+    },
+  },
+  apply: { key: 'encryption' },
+  migration: { protects: true },
+  export: { leftOut: 'default encryption', inUse: /<SSEAlgorithm>/ },
+});
 
-/**
- * Converts the document to the text that is stored in the bucket's settings. As in S3, the KMS key needn't exist yet:
- * it is looked up when an object is written.
- */
-export function readBucketEncryption(xml: Uint8Array): string {
-  return encodeBucketEncryption(readConfiguration(xml));
-}
-
-function readConfiguration(xml: Uint8Array): BucketEncryption {
-  const document = readDocument(xml, documentName);
+/** As in S3, the KMS key needn't exist yet: it is looked up when an object is written. */
+function readConfiguration(document: XmlElement): BucketEncryption {
   const [rule, ...others] = document.all('Rule');
   if (rule === undefined || others.length > 0) throw new S3Error('MalformedXML');
   const blocked = 'BlockedEncryptionTypes';
@@ -58,19 +75,19 @@ function readFlag(text: string | undefined): boolean | undefined {
   return flag === 'true';
 }
 
-export function bucketEncryptionXml(text: string): string {
-  const encryption = parseBucketEncryption(text);
-  const kms = encryption.type === 'aws:kms' ? encryption : undefined;
+function bucketEncryptionXml(text: string): string {
+  const stored = parseBucketEncryption(text);
+  const kms = stored.type === 'aws:kms' ? stored : undefined;
   return root(
-    documentName,
+    encryption.document.root,
     parent(
       'Rule',
       parent(
         'ApplyServerSideEncryptionByDefault',
-        element('SSEAlgorithm', encryption.type),
+        element('SSEAlgorithm', stored.type),
         element('KMSMasterKeyID', kms?.keyId),
       ),
-      element('BucketKeyEnabled', encryption.bucketKey === true),
+      element('BucketKeyEnabled', stored.bucketKey === true),
     ),
   );
 }

@@ -10,9 +10,11 @@ import {
 } from '../../backend/notifications/configuration.ts';
 import { S3Error } from '../errors.ts';
 import type { Services } from '../exchange.ts';
-import { readDocument } from '../xml/documents.ts';
+import type { Elements } from '../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
+import { onlyReported, withIds } from './decisions.ts';
+import { documentSetting } from './operations.ts';
 
 const maxRules = 100;
 const maxIdLength = 255;
@@ -25,15 +27,43 @@ const kinds: readonly { readonly kind: NotificationKind; readonly rule: string; 
   { kind: 'function', rule: 'CloudFunctionConfiguration', arn: 'CloudFunction' },
 ];
 
+const ruleElements: Elements = {
+  Id: 'text',
+  'Event*': 'text',
+  Filter: { S3Key: { 'FilterRule*': { Name: 'text', Value: 'text' } } },
+};
+
+export const notification = documentSetting({
+  name: 'notification',
+  subresource: 'notification',
+  get: ['GetBucketNotificationConfiguration', 's3:GetBucketNotification'],
+  put: ['PutBucketNotificationConfiguration', 's3:PutBucketNotification'],
+  digestRequired: false,
+  read: (document, call) => readNotificationConfiguration(document, call.services.notifications),
+  write: notificationXml,
+  absent: () => root('NotificationConfiguration'),
+  document: {
+    root: 'NotificationConfiguration',
+    elements: {
+      'TopicConfiguration*': { ...ruleElements, Topic: 'text' },
+      'QueueConfiguration*': { ...ruleElements, Queue: 'text' },
+      'CloudFunctionConfiguration*': { ...ruleElements, CloudFunction: 'text' },
+      EventBridgeConfiguration: {},
+    },
+  },
+  apply: { key: 'events', prepare: withIds('Id') },
+  migration: onlyReported('NotificationConfiguration'),
+  export: { leftOut: 'notifications', inUse: /<Event>/ },
+});
+
 /**
  * Parses the configuration. Returns undefined if it has no rules.
  * @throws S3Error MalformedXML, InvalidArgument, NotImplemented
  */
-export function readNotificationConfiguration(
-  xml: Uint8Array,
+function readNotificationConfiguration(
+  document: XmlElement,
   destinations: Services['notifications'],
 ): string | undefined {
-  const document = readDocument(xml, 'NotificationConfiguration');
   const eventBridge = 'EventBridgeConfiguration';
   if (document.names.includes(eventBridge)) throw new S3Error('NotImplemented', '', { Element: eventBridge });
   const rules = kinds.flatMap(({ kind, rule, arn }) =>
@@ -117,7 +147,7 @@ function readFilter(child: XmlElement): { readonly prefix: string; readonly suff
   return { prefix: found.get('prefix') ?? '', suffix: found.get('suffix') ?? '' };
 }
 
-export function notificationXml(setting: string): string {
+function notificationXml(setting: string): string {
   const rules = notificationRulesOf(setting).map((rule) => {
     const names = kinds.find(({ kind }) => kind === rule.kind) ?? kinds[0];
     const filters = (['prefix', 'suffix'] as const)

@@ -6,19 +6,41 @@ import {
 } from '../../backend/object_lock_configuration.ts';
 import { S3Error } from '../errors.ts';
 import { parseMode } from '../request/object_lock.ts';
-import { readDocument } from '../xml/documents.ts';
 import type { XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
+import { documentSetting } from './operations.ts';
 
 const units = ['Days', 'Years'] as const;
 const longest = { Days: 36_500, Years: 100 } as const;
+
+export const objectLock = documentSetting({
+  name: 'object-lock',
+  subresource: 'object-lock',
+  logName: 'OBJECT_LOCK_CONFIGURATION',
+  get: ['GetObjectLockConfiguration', 's3:GetBucketObjectLockConfiguration'],
+  put: ['PutObjectLockConfiguration', 's3:PutBucketObjectLockConfiguration'],
+  digestRequired: false,
+  maxBytes: 64 * 1024,
+  read: readLockConfiguration,
+  write: lockConfigurationXml,
+  absent: 'ObjectLockConfigurationNotFoundError',
+  document: {
+    root: 'ObjectLockConfiguration',
+    elements: {
+      ObjectLockEnabled: 'text',
+      Rule: { DefaultRetention: { Mode: 'text', Days: 'text', Years: 'text' } },
+    },
+  },
+  apply: { key: 'object_lock' },
+  migration: { protects: true },
+  export: { leftOut: 'default retention', inUse: /<DefaultRetention>/ },
+});
 
 /**
  * Converts the document with the default retention to the text that is stored in the bucket's settings. Storing this
  * text also enables object lock for the bucket, and object lock can't be disabled again.
  */
-export function readLockConfiguration(xml: Uint8Array): (bucket: Bucket) => string {
-  const configuration = readDocument(xml, 'ObjectLockConfiguration');
+function readLockConfiguration(configuration: XmlElement): (bucket: Bucket) => string {
   if (configuration.text('ObjectLockEnabled')?.trim() !== 'Enabled') throw new S3Error('MalformedXML');
   const defaultRetention = readRule(configuration.all('Rule'));
   const text = encodeLockConfiguration(defaultRetention === undefined ? {} : { defaultRetention });
@@ -33,7 +55,7 @@ export function readLockConfiguration(xml: Uint8Array): (bucket: Bucket) => stri
   };
 }
 
-export function lockConfigurationXml(text: string): string {
+function lockConfigurationXml(text: string): string {
   const { defaultRetention } = parseLockConfiguration(text);
   const rule =
     defaultRetention === undefined

@@ -2,9 +2,13 @@ import type { Bucket, BucketSetting } from '../../backend/backend.ts';
 import { S3Error, type S3ErrorCode } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { emptyReply, xmlReply } from '../http/reply.ts';
-import type { Operation } from '../operation.ts';
 import { readXmlBody } from '../request/xml_body.ts';
 import { bucketRequest } from '../request/bucket_request.ts';
+import { isTable, type Table } from '../../base/text/declaration_problems.ts';
+import { fromXml, toXml } from '../xml/aws_json.ts';
+import { readDocument, type XmlDocument } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
+import type { Applied, ServedSetting, SettingOperation, SettingRequest, Skipped } from './setting.ts';
 
 /** Default limit for the size of a configuration document. */
 const defaultMaxBytes = 256 * 1024;
@@ -19,8 +23,8 @@ type NameAndAction = readonly [name: string, action: string];
 type SettingText = string | undefined | ((bucket: Bucket) => string | undefined);
 
 /** A setting that clients replace as a whole. */
-export interface ReplacedSetting {
-  readonly setting: BucketSetting;
+interface ReplacedSetting<Body> {
+  readonly name: BucketSetting;
   readonly put: NameAndAction;
   /** Whether the request must have a Content-MD5 or a checksum, as in S3; default: true. */
   readonly digestRequired?: boolean;
@@ -29,13 +33,15 @@ export interface ReplacedSetting {
   /** Status of the answer; default: 200. */
   readonly status?: 200 | 204;
   /** Checks the document and converts it to the setting's text. Returns undefined to remove the setting. */
-  readonly read: (body: Uint8Array, call: Call) => SettingText | Promise<SettingText>;
+  readonly read: (body: Body, call: Call) => SettingText | Promise<SettingText>;
 }
 
 /** A setting that clients read and replace as one XML document. */
-export interface DocumentSetting extends ReplacedSetting {
-  /** Query parameter that selects the setting. */
-  readonly subresource: string;
+interface DocumentSetting
+  extends
+    ReplacedSetting<XmlElement>,
+    Pick<ServedSetting, 'subresource' | 'logName' | 'controlsAccess' | 'migration' | 'export'> {
+  readonly document: XmlDocument;
   readonly get: NameAndAction;
   /** Undefined if S3 has no operation that deletes the setting. */
   readonly delete?: NameAndAction;
@@ -47,13 +53,43 @@ export interface DocumentSetting extends ReplacedSetting {
   readonly implied?: (bucket: Bucket) => string | undefined;
   /** Headers of the answer with the document. */
   readonly headers?: Readonly<Record<string, string>>;
+  readonly apply: AppliedDocument | Skipped;
+}
+
+/** A setting that is declared as its document, in the JSON of aws-cli. */
+interface AppliedDocument extends Pick<Applied, 'key'>, Partial<Pick<Applied, 'show'>> {
+  /** Converts the declared value to that JSON. Default: the same value. */
+  readonly prepare?: (value: Table) => Table;
+}
+
+/** Declares a setting that clients read and replace as one XML document. */
+export function documentSetting(of: DocumentSetting): ServedSetting & { readonly document: XmlDocument } {
+  const { name, document, absent } = of;
+  const put = putSetting({ ...of, read: (body, call) => of.read(readDocument(body, document), call) });
+  const deletion = of.delete && deleteSetting(name, of.delete);
+  const applied = ({ key, prepare = (value) => value, show }: AppliedDocument): Applied => {
+    const request = (body: string): SettingRequest => ({ method: 'PUT', operation: put, body });
+    // S3 removes logging and events by an empty document.
+    const emptied = typeof absent === 'string' ? undefined : request(absent());
+    return {
+      key,
+      put: ({ [key]: value }, place) =>
+        isTable(value) ? request(toXml(prepare(value), { document, place })) : undefined,
+      remove: deletion === undefined ? emptied : { method: 'DELETE', operation: deletion },
+      show: show ?? ((text) => fromXml(of.write(text), document)),
+    };
+  };
+  const apply = 'skipped' in of.apply ? of.apply : applied(of.apply);
+  return { ...of, get: getSetting(of), put, delete: deletion, apply };
 }
 
 /** Returns the operation that reads a setting. */
-export function getSetting({ setting, get, write, absent, implied, headers }: DocumentSetting): Operation {
+function getSetting(of: DocumentSetting): SettingOperation {
+  const { name: setting, get, write, absent, implied, headers } = of;
   const [name, action] = get;
   return {
     name,
+    action,
     async handle(call) {
       const bucket = await call.services.backend.headBucket(bucketRequest(call, action));
       const text = bucket.settings.get(setting) ?? implied?.(bucket);
@@ -65,11 +101,12 @@ export function getSetting({ setting, get, write, absent, implied, headers }: Do
 }
 
 /** Returns the operation that replaces a setting. */
-export function putSetting(replaced: ReplacedSetting): Operation {
-  const { setting, put, digestRequired = true, maxBytes = defaultMaxBytes, status = 200 } = replaced;
+export function putSetting(replaced: ReplacedSetting<Uint8Array>): SettingOperation {
+  const { name: setting, put, digestRequired = true, maxBytes = defaultMaxBytes, status = 200 } = replaced;
   const [name, action] = put;
   return {
     name,
+    action,
     async handle(call) {
       // Checks the permission first, so that callers without it learn nothing about errors in the document.
       await call.services.backend.headBucket(bucketRequest(call, action));
@@ -82,9 +119,10 @@ export function putSetting(replaced: ReplacedSetting): Operation {
 }
 
 /** Returns the operation that deletes a setting. It also succeeds if the setting is missing. */
-export function deleteSetting(setting: BucketSetting, [name, action]: NameAndAction): Operation {
+export function deleteSetting(setting: BucketSetting, [name, action]: NameAndAction): SettingOperation {
   return {
     name,
+    action,
     async handle(call) {
       await change(call, { setting, action, text: undefined });
       return emptyReply(204);

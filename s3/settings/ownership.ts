@@ -2,24 +2,50 @@ import type { Bucket } from '../../backend/backend.ts';
 import { decodeAcl, isOwnersAlone, type Acl } from '../access/acl.ts';
 import { objectOwnerships, type ObjectOwnershipRule } from '../access/bucket_access.ts';
 import { S3Error } from '../errors.ts';
-import { readDocument } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
+import { documentSetting } from './operations.ts';
+
+export const ownership = documentSetting({
+  name: 'ownership',
+  subresource: 'ownershipControls',
+  controlsAccess: true,
+  get: ['GetBucketOwnershipControls', 's3:GetBucketOwnershipControls'],
+  put: ['PutBucketOwnershipControls', 's3:PutBucketOwnershipControls'],
+  delete: ['DeleteBucketOwnershipControls', 's3:PutBucketOwnershipControls'],
+  digestRequired: false,
+  maxBytes: 16 * 1024,
+  read: readOwnershipControls,
+  write: ownershipControlsXml,
+  absent: 'OwnershipControlsNotFoundError',
+  document: {
+    root: 'OwnershipControls',
+    elements: { Rule: { ObjectOwnership: 'text' } },
+  },
+  apply: { key: 'ownership' },
+  migration: {
+    protects: false,
+    // SeaweedFS answers with an empty rule for a bucket that has none.
+    adapt: (text) => (text.includes('<ObjectOwnership><') ? undefined : text),
+  },
+  export: { leftOut: 'ownership controls', inUse: /BucketOwner/ },
+});
 
 /**
  * Converts the document to the text that is stored in the bucket's settings. The returned function throws an error if
  * the bucket's ACL doesn't allow the setting.
  */
-export function readOwnershipControls(xml: Uint8Array): (bucket: Bucket) => string {
-  const [rule, ...more] = readDocument(xml, 'OwnershipControls').all('Rule');
-  const ownership = objectOwnerships.find((name) => name === rule?.text('ObjectOwnership')?.trim());
-  if (ownership === undefined || more.length > 0) throw new S3Error('MalformedXML');
+function readOwnershipControls(document: XmlElement): (bucket: Bucket) => string {
+  const [rule, ...more] = document.all('Rule');
+  const chosen = objectOwnerships.find((name) => name === rule?.text('ObjectOwnership')?.trim());
+  if (chosen === undefined || more.length > 0) throw new S3Error('MalformedXML');
   return ({ settings, owner }) => {
-    checkAclGoesWith(ownership, { acl: decodeAcl(settings.get('acl'), owner.id), ownerId: owner.id });
-    return ownership;
+    checkAclGoesWith(chosen, { acl: decodeAcl(settings.get('acl'), owner.id), ownerId: owner.id });
+    return chosen;
   };
 }
 
-export function ownershipControlsXml(rule: string): string {
+function ownershipControlsXml(rule: string): string {
   return root('OwnershipControls', parent('Rule', element('ObjectOwnership', rule)));
 }
 

@@ -9,6 +9,7 @@ import type { Operation } from '../operation.ts';
 import { element, root } from '../xml/write.ts';
 import { bucketRequest } from '../request/bucket_request.ts';
 import { deleteSetting, putSetting } from './operations.ts';
+import type { ServedSetting, SettingOperation } from './setting.ts';
 
 const setting = 'policy';
 /**
@@ -18,11 +19,12 @@ const setting = 'policy';
 const maxBodyBytes = 64 * 1024;
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketPolicy.html */
-export const getBucketPolicy: Operation = {
+const getBucketPolicy: SettingOperation = {
   name: 'GetBucketPolicy',
+  action: 's3:GetBucketPolicy',
   async handle(call) {
     const { backend } = call.services;
-    const { settings } = await backend.headBucket(bucketRequest(call, 's3:GetBucketPolicy'));
+    const { settings } = await backend.headBucket(bucketRequest(call, getBucketPolicy.action));
     const body = settings.get(setting);
     if (body === undefined) throw new S3Error('NoSuchBucketPolicy', '', { BucketName: call.bucket });
     return { status: 200, headers: { 'content-type': 'application/json' }, body };
@@ -30,8 +32,8 @@ export const getBucketPolicy: Operation = {
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketPolicy.html */
-export const putBucketPolicy: Operation = putSetting({
-  setting,
+const putBucketPolicy = putSetting({
+  name: setting,
   put: ['PutBucketPolicy', 's3:PutBucketPolicy'],
   digestRequired: false,
   maxBytes: maxBodyBytes,
@@ -47,10 +49,26 @@ export const putBucketPolicy: Operation = putSetting({
 });
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketPolicy.html */
-export const deleteBucketPolicy: Operation = deleteSetting(setting, [
-  'DeleteBucketPolicy',
-  's3:DeleteBucketPolicy',
-]);
+const deleteBucketPolicy = deleteSetting(setting, ['DeleteBucketPolicy', 's3:DeleteBucketPolicy']);
+
+export const policy: ServedSetting = {
+  name: setting,
+  subresource: 'policy',
+  logName: 'BUCKETPOLICY',
+  controlsAccess: true,
+  get: getBucketPolicy,
+  put: putBucketPolicy,
+  delete: deleteBucketPolicy,
+  apply: {
+    key: 'policy',
+    put: ({ policy: body }) =>
+      body === undefined ? undefined : { method: 'PUT', operation: putBucketPolicy, body },
+    remove: { method: 'DELETE', operation: deleteBucketPolicy },
+    show: (text) => JSON.parse(text) as unknown,
+  },
+  migration: { protects: true, adapt: (text, source) => source.translatePolicy(text) },
+  export: { leftOut: 'bucket policy', inUse: /Statement/ },
+};
 
 /**
  * Returns whether the bucket's policy or ACL makes it public. A missing policy isn't an error.

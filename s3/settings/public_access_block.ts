@@ -1,19 +1,45 @@
 import { publicAccessSwitches } from '../access/bucket_access.ts';
 import { S3Error } from '../errors.ts';
-import { readDocument } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
 import { element, root } from '../xml/write.ts';
+import { documentSetting } from './operations.ts';
 
 /** Text of the setting if all switches are off. */
 const none = 'none';
 
+export const publicAccessBlock = documentSetting({
+  name: 'public-access-block',
+  subresource: 'publicAccessBlock',
+  controlsAccess: true,
+  get: ['GetPublicAccessBlock', 's3:GetBucketPublicAccessBlock'],
+  put: ['PutPublicAccessBlock', 's3:PutBucketPublicAccessBlock'],
+  delete: ['DeletePublicAccessBlock', 's3:PutBucketPublicAccessBlock'],
+  digestRequired: false,
+  maxBytes: 16 * 1024,
+  read: readPublicAccessBlock,
+  write: publicAccessBlockXml,
+  absent: 'NoSuchPublicAccessBlockConfiguration',
+  document: {
+    root: 'PublicAccessBlockConfiguration',
+    elements: {
+      BlockPublicAcls: 'text',
+      IgnorePublicAcls: 'text',
+      BlockPublicPolicy: 'text',
+      RestrictPublicBuckets: 'text',
+    },
+  },
+  apply: { key: 'public_access_block' },
+  migration: { protects: true },
+  export: { leftOut: 'public access block', inUse: />true</ },
+});
+
 /** Converts the document to the text that is stored in the bucket's settings: the names of the switches that are on. */
-export function readPublicAccessBlock(xml: Uint8Array): string {
-  const document = readDocument(xml, 'PublicAccessBlockConfiguration');
+function readPublicAccessBlock(document: XmlElement): string {
   const on = publicAccessSwitches.filter((name) => readSwitch(document.text(name)));
   return on.length === 0 ? none : on.join(' ');
 }
 
-export function publicAccessBlockXml(text: string): string {
+function publicAccessBlockXml(text: string): string {
   const on = text.split(' ');
   const switches = publicAccessSwitches.map((name) => element(name, on.includes(name)));
   return root('PublicAccessBlockConfiguration', ...switches);

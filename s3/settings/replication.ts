@@ -3,11 +3,61 @@ import { hasOwnRight } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { readReplicationConfiguration } from '../replication/read_configuration.ts';
-import { remoteArn } from '../replication/write_configuration.ts';
+import { remoteArn, replicationConfigurationXml } from '../replication/write_configuration.ts';
+import { tags } from '../xml/documents.ts';
+import type { XmlElement } from '../xml/read.ts';
+import { onlyReported, withIds } from './decisions.ts';
+import { documentSetting } from './operations.ts';
+
+export const replication = documentSetting({
+  name: 'replication',
+  subresource: 'replication',
+  controlsAccess: true,
+  get: ['GetBucketReplication', 's3:GetReplicationConfiguration'],
+  put: ['PutBucketReplication', 's3:PutReplicationConfiguration'],
+  delete: ['DeleteBucketReplication', 's3:PutReplicationConfiguration'],
+  maxBytes: 1024 * 1024,
+  read: readBucketReplication,
+  write: replicationConfigurationXml,
+  absent: 'ReplicationConfigurationNotFoundError',
+  document: {
+    root: 'ReplicationConfiguration',
+    elements: {
+      Role: 'text',
+      'Rule*': {
+        ID: 'text',
+        Status: 'text',
+        Priority: 'text',
+        Prefix: 'text',
+        Filter: { Prefix: 'text', Tag: { Key: 'text', Value: 'text' }, And: { Prefix: 'text', ...tags } },
+        DeleteMarkerReplication: { Status: 'text' },
+        // An extension of MinIO, which its SDKs send.
+        DeleteReplication: { Status: 'text' },
+        ExistingObjectReplication: { Status: 'text' },
+        SourceSelectionCriteria: {
+          SseKmsEncryptedObjects: { Status: 'text' },
+          ReplicaModifications: { Status: 'text' },
+        },
+        Destination: {
+          Bucket: 'text',
+          StorageClass: 'text',
+          Account: 'text',
+          AccessControlTranslation: { Owner: 'text' },
+          EncryptionConfiguration: { ReplicaKmsKeyID: 'text' },
+          Metrics: { Status: 'text', EventThreshold: { Minutes: 'text' } },
+          ReplicationTime: { Status: 'text', Time: { Minutes: 'text' } },
+        },
+      },
+    },
+  },
+  apply: { key: 'replication', prepare: withIds('ID') },
+  migration: onlyReported('ReplicationConfiguration'),
+  export: { leftOut: 'replication rules', inUse: /<Rule>/ },
+});
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */
-export function readBucketReplication(xml: Uint8Array, call: Call): (bucket: Bucket) => string {
-  const configuration = readReplicationConfiguration(xml);
+function readBucketReplication(document: XmlElement, call: Call): (bucket: Bucket) => string {
+  const configuration = readReplicationConfiguration(document);
   const arn = remoteArn(configuration.remote);
   if (!mayUseRemote(call, arn)) {
     throw new S3Error(

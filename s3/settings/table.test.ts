@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type Harness, openHarness, textOf } from '../testing/harness.ts';
-import { documentSettings } from './table.ts';
+import { servedSettings } from './table.ts';
 
 const e = (name: string, ...content: (string | number | boolean)[]) =>
   `<${name}>${content.join('')}</${name}>`;
@@ -95,8 +95,10 @@ async function get(subresource: string) {
 }
 
 describe('the configuration of a bucket', () => {
-  // Rules of replication need a remote, so bucket_replication.test.ts has their round trip.
-  it.each(documentSettings.filter(({ subresource }) => subresource !== 'replication'))(
+  // Rules of replication need a remote, so replication.test.ts has their round trip.
+  // The other three have operations of their own, with their own tests.
+  const elsewhere = ['replication', 'versioning', 'acl', 'policy'];
+  it.each(servedSettings.filter(({ subresource }) => !elsewhere.includes(subresource)))(
     'comes back as it was sent: $subresource',
     async ({ subresource }) => {
       for (const document of documents[subresource]!) {

@@ -1,21 +1,29 @@
 import { PROBE_HEADER, probeAnswer } from '../../backend/replication/protocol.ts';
 import { S3Error } from '../errors.ts';
 import { emptyReply, xmlReply } from '../http/reply.ts';
-import type { Operation } from '../operation.ts';
 import { readXmlBody } from '../request/xml_body.ts';
-import { readDocument } from '../xml/documents.ts';
+import { toXml } from '../xml/aws_json.ts';
+import { readDocument, type XmlDocument } from '../xml/documents.ts';
+import { readXml } from '../xml/read.ts';
 import { element, root } from '../xml/write.ts';
 import { bucketRequest } from '../request/bucket_request.ts';
+import { isTable } from '../../base/text/declaration_problems.ts';
+import type { ServedSetting, SettingOperation } from './setting.ts';
 
+const document: XmlDocument = {
+  root: 'VersioningConfiguration',
+  elements: { Status: 'text', MfaDelete: 'text' },
+};
 const maxXmlBytes = 64 * 1024;
 const statuses: readonly string[] = ['Enabled', 'Suspended'];
 const mfaStatuses: readonly string[] = ['Enabled', 'Disabled'];
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketVersioning.html */
-export const getBucketVersioning: Operation = {
+const getBucketVersioning: SettingOperation = {
   name: 'GetBucketVersioning',
+  action: 's3:GetBucketVersioning',
   async handle(call) {
-    const request = bucketRequest(call, 's3:GetBucketVersioning');
+    const request = bucketRequest(call, getBucketVersioning.action);
     const headers: Record<string, string> = {};
     const { settings } = await call.services.backend.headBucket({
       ...request,
@@ -24,9 +32,7 @@ export const getBucketVersioning: Operation = {
         if (call.headers.has(PROBE_HEADER)) headers[PROBE_HEADER] = probeAnswer(bucket);
       },
     });
-    return xmlReply(root('VersioningConfiguration', element('Status', settings.get('versioning'))), {
-      headers,
-    });
+    return xmlReply(versioningXml(settings.get('versioning')), { headers });
   },
 };
 
@@ -34,11 +40,12 @@ export const getBucketVersioning: Operation = {
  * Enables or suspends versioning. MFA delete isn't supported, and a request for it is refused instead of ignored.
  * https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketVersioning.html
  */
-export const putBucketVersioning: Operation = {
+const putBucketVersioning: SettingOperation = {
   name: 'PutBucketVersioning',
+  action: 's3:PutBucketVersioning',
   async handle(call) {
     const bytes = await readXmlBody(call, { maxBytes: maxXmlBytes });
-    const configuration = readDocument(bytes, 'VersioningConfiguration');
+    const configuration = readDocument(bytes, document);
     const mfaDelete = configuration.text('MfaDelete')?.trim();
     if (mfaDelete !== undefined && !mfaStatuses.includes(mfaDelete)) throw new S3Error('MalformedXML');
     if (mfaDelete === 'Enabled') {
@@ -50,7 +57,7 @@ export const putBucketVersioning: Operation = {
     if (status === undefined) throw new S3Error('IllegalVersioningConfigurationException');
     if (!statuses.includes(status)) throw new S3Error('MalformedXML');
     await call.services.backend.updateBucketSettings({
-      ...bucketRequest(call, 's3:PutBucketVersioning'),
+      ...bucketRequest(call, putBucketVersioning.action),
       change: ({ settings }) => {
         if (status === 'Suspended' && settings.has('object-lock')) {
           throw new S3Error(
@@ -70,3 +77,36 @@ export const putBucketVersioning: Operation = {
     return emptyReply(200);
   },
 };
+
+export const versioning: ServedSetting = {
+  name: 'versioning',
+  subresource: 'versioning',
+  document,
+  get: getBucketVersioning,
+  put: putBucketVersioning,
+  apply: {
+    key: 'versioning',
+    // A declared object lock implies versioning.
+    put: ({ object_lock: lock, versioning: value = lock && { Status: 'Enabled' } }, place) =>
+      isTable(value)
+        ? { method: 'PUT', operation: putBucketVersioning, body: toXml(value, { document, place }) }
+        : undefined,
+    show: (text) => text,
+  },
+  migration: {
+    protects: true,
+    adapt(text, { note }) {
+      const theirs = readXml(Buffer.from(text), document.root);
+      if (theirs.text('MfaDelete') === 'Enabled') note('MFA delete is not carried over');
+      if (theirs.names.some((name) => name.startsWith('Exclude')))
+        note('the excluded prefixes and folders get versions here');
+      const status = theirs.text('Status') ?? '';
+      return status === '' ? undefined : versioningXml(status);
+    },
+  },
+  export: { leftOut: 'suspension of versioning', inUse: /Suspended/ },
+};
+
+function versioningXml(status: string | undefined): string {
+  return root(document.root, element('Status', status));
+}

@@ -1,6 +1,5 @@
 import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
-import { readDocument } from '../xml/documents.ts';
 import type { XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 
@@ -36,8 +35,7 @@ const maxKeyBytes = 1024;
  * @returns the text that is stored in the bucket's settings.
  * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest, KeyTooLongError
  */
-export function readWebsiteConfiguration(xml: Uint8Array): string {
-  const document = readDocument(xml, 'WebsiteConfiguration');
+export function readWebsiteConfiguration(document: XmlElement): string {
   const redirectAll = optionalChild(document, 'RedirectAllRequestsTo');
   if (redirectAll !== undefined) {
     if (document.names.length > 1) {

@@ -1,10 +1,8 @@
 /** Converts between S3's XML documents and the JSON in which aws-cli takes and prints them. */
-import { documents, readDocument, type Elements } from './documents.ts';
+import { readDocument, type Elements, type XmlDocument } from './documents.ts';
 import type { XmlElement } from './read.ts';
 import { element, parent } from './write.ts';
 import { below, isTable, refuse, unknownKey, type Table } from '../../base/text/declaration_problems.ts';
-
-export type DocumentName = keyof typeof documents;
 
 /** Names in JSON that are neither the element's nor, for one that may repeat, its plural. */
 const otherNames: Readonly<Record<string, string>> = {
@@ -17,10 +15,7 @@ const otherNames: Readonly<Record<string, string>> = {
   MfaDelete: 'MFADelete',
 };
 /** Documents whose only `Rule` is in a list. */
-const withListedRule: readonly Elements[] = [
-  documents.OwnershipControls,
-  documents.ServerSideEncryptionConfiguration,
-];
+const withListedRule: readonly string[] = ['OwnershipControls', 'ServerSideEncryptionConfiguration'];
 /** Elements that are a list in JSON, of the elements inside them. */
 const wrappers: ReadonlySet<string> = new Set(['RoutingRules', 'TagSet', 'TargetGrants']);
 
@@ -32,12 +27,16 @@ interface Member {
   readonly wrapper?: string;
 }
 
+function elementsOf({ root, elements }: XmlDocument): Elements {
+  return withListedRule.includes(root) ? { 'Rule*': elements['Rule'] ?? {} } : elements;
+}
+
 function membersOf(elements: Elements): Member[] {
   return Object.entries(elements).flatMap(([name, content]) => {
     if (wrappers.has(name) && content !== 'text')
       return membersOf(content).map((inner) => ({ ...inner, json: name, wrapper: name }));
     const xml = name.replace('*', '');
-    const isList = name.endsWith('*') || withListedRule.includes(elements);
+    const isList = name.endsWith('*');
     return { xml, json: otherNames[name] ?? (isList ? `${xml}s` : xml), content, isList };
   });
 }
@@ -45,9 +44,9 @@ function membersOf(elements: Elements): Member[] {
 /** @throws DeclarationError for an unknown key, or a table, list or value where another of these belongs */
 export function toXml(
   value: Table,
-  { name, place }: { readonly name: DocumentName; readonly place: string },
+  { document, place }: { readonly document: XmlDocument; readonly place: string },
 ): string {
-  return write(value, { xml: name, content: documents[name] }, place);
+  return write(value, { xml: document.root, content: elementsOf(document) }, place);
 }
 
 function write(value: unknown, { xml, content }: Pick<Member, 'xml' | 'content'>, place: string): string {
@@ -77,8 +76,8 @@ function write(value: unknown, { xml, content }: Pick<Member, 'xml' | 'content'>
   return parent(xml, children.join(''));
 }
 
-export function fromXml(xml: string, name: DocumentName): Table {
-  return read(readDocument(Buffer.from(xml), name), documents[name]);
+export function fromXml(xml: string, document: XmlDocument): Table {
+  return read(readDocument(Buffer.from(xml), document), elementsOf(document));
 }
 
 function read(from: XmlElement, elements: Elements): Table {

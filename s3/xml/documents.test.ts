@@ -1,10 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { S3Error } from '../errors.ts';
+import { lifecycle } from '../settings/lifecycle.ts';
+import { versioning } from '../settings/versioning.ts';
 import { readDocument } from './documents.ts';
 
-function refusal(name: Parameters<typeof readDocument>[1], inner: string): string {
+function refusal(kind: Parameters<typeof readDocument>[1], inner: string): string {
+  const name = typeof kind === 'string' ? kind : kind.root;
   try {
-    readDocument(Buffer.from(`<${name}>${inner}</${name}>`), name);
+    readDocument(Buffer.from(`<${name}>${inner}</${name}>`), kind);
   } catch (error) {
     if (error instanceof S3Error) return `${error.code}: ${error.message.split(': ')[1] ?? ''}`;
     throw error;
@@ -17,7 +20,7 @@ describe('readDocument', () => {
     const rule =
       '<Expiration><Days>1</Days></Expiration><Status>Enabled</Status><Filter><And><Prefix>a</Prefix>' +
       '<Tag><Value>v</Value><Key>k</Key></Tag><Tag><Key>l</Key><Value/></Tag></And></Filter>';
-    expect(refusal('LifecycleConfiguration', `<Rule>${rule}</Rule>\n<Rule>${rule}</Rule>`)).toBe('accepted');
+    expect(refusal(lifecycle.document, `<Rule>${rule}</Rule>\n<Rule>${rule}</Rule>`)).toBe('accepted');
     expect(refusal('Delete', '<Quiet>true</Quiet><Object><Key>a</Key></Object><Object/>')).toBe('accepted');
   });
 
@@ -27,9 +30,10 @@ describe('readDocument', () => {
     ['Retention', 'ObjectLockRetention', 'Mode'],
     ['LegalHold', 'ObjectLockLegalHold', 'Status'],
   ] as const)('accepts %s with the root %s, as SDKs of AWS sent it', (name, root, child) => {
+    const kind = name === 'LifecycleConfiguration' ? lifecycle.document : name;
     const xml = Buffer.from(`<${root} xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><${child}/></${root}>`);
-    expect(readDocument(xml, name).names).toEqual([child]);
-    expect(() => readDocument(Buffer.from(`<${root}><Other/></${root}>`), name)).toThrow('no element Other');
+    expect(readDocument(xml, kind).names).toEqual([child]);
+    expect(() => readDocument(Buffer.from(`<${root}><Other/></${root}>`), kind)).toThrow('no element Other');
     expect(() => readDocument(Buffer.from(`<${root}/>`), 'Tagging')).toThrow(S3Error);
   });
 
@@ -43,7 +47,7 @@ describe('readDocument', () => {
 
   it('names an element that stands too often', () => {
     const twice = '<Status>Enabled</Status><Status>Suspended</Status>';
-    expect(refusal('VersioningConfiguration', twice)).toBe(
+    expect(refusal(versioning.document!, twice)).toBe(
       'MalformedXML: VersioningConfiguration has Status more than once',
     );
   });

@@ -8,6 +8,7 @@ import { replicaRequest } from '../../replication/replica_request.ts';
 import { versionId } from '../../request/parameters.ts';
 import { maxObjectTags, readTagging, taggingXml } from '../../request/tags.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
+import { readDocument } from '../../xml/documents.ts';
 
 const maxXmlBytes = 64 * 1024;
 
@@ -30,7 +31,7 @@ export const putObjectTagging: Operation = {
   name: 'PutObjectTagging',
   async handle(call) {
     const xml = await readXmlBody(call, { maxBytes: maxXmlBytes });
-    const tags = readTagging(xml, { maxTags: maxObjectTags });
+    const tags = readTagging(readDocument(xml, 'Tagging'), { maxTags: maxObjectTags });
     return emptyReply(200, await update(call, 'Put', tags));
   },
 };

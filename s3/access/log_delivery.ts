@@ -1,18 +1,9 @@
 import { evaluatePolicy } from '../../auth/policy/evaluate.ts';
 import type { Bucket, Owner } from '../../backend/backend.ts';
-import { bucketAcl, hasAcls } from '../access/bucket_access.ts';
+import { bucketAcl, hasAcls } from './bucket_access.ts';
 import type { Policies } from '../../auth/policy/policies.ts';
-import type { LoggingTarget } from './configuration.ts';
 
 const service = 'logging.s3.amazonaws.com';
-
-/** A bucket with access logging enabled. */
-export interface LoggedBucket {
-  readonly bucket: string;
-  readonly owner: Owner;
-  readonly region: string;
-  readonly target: LoggingTarget;
-}
 
 /**
  * Returns whether the target bucket accepts the logs of another bucket. Both must belong to the same account. In
@@ -23,7 +14,7 @@ export interface LoggedBucket {
 export function mayDeliver(
   target: Bucket,
   delivery: {
-    readonly source: Pick<LoggedBucket, 'bucket' | 'owner'>;
+    readonly source: { readonly bucket: string; readonly owner: Owner };
     readonly prefix: string;
     readonly key?: string;
     readonly policies: Policies;
@@ -42,7 +33,7 @@ export function mayDeliver(
 function policyAnswer(
   target: Bucket,
   delivery: {
-    readonly source: Pick<LoggedBucket, 'bucket' | 'owner'>;
+    readonly source: { readonly bucket: string; readonly owner: Owner };
     readonly key: string;
     readonly policies: Policies;
   },

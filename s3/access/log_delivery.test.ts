@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { accessPolicies } from '../access/condition_keys.ts';
-import { mayDeliver } from './delivery.ts';
+import { accessPolicies } from './condition_keys.ts';
+import { mayDeliver } from './log_delivery.ts';
 
 const owner = { id: '111', displayName: 'ann' };
 const service = { Service: 'logging.s3.amazonaws.com' };

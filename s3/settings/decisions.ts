@@ -1,0 +1,33 @@
+/** Decisions about `apply` and migration that several settings share. */
+import { isTable, type Table } from '../../base/text/declaration_problems.ts';
+import { readXml } from '../xml/read.ts';
+import type { Migrated } from './setting.ts';
+
+/** Numbers the rules that have no ID. S3 would give them random ones, so that each run would find a difference. */
+export function withIds(idKey: string): (document: Table) => Table {
+  return (document) => {
+    let count = 0;
+    const numbered = (rule: unknown): unknown => {
+      count++;
+      return isTable(rule) && (rule[idKey] ?? '') === '' ? { ...rule, [idKey]: `declared-${count}` } : rule;
+    };
+    return Object.fromEntries(
+      Object.entries(document).map(([key, rules]) => [
+        key,
+        Array.isArray(rules) ? rules.map(numbered) : rules,
+      ]),
+    );
+  };
+}
+
+/** Returns the migration of a setting that names destinations of the other store, and so is only reported. */
+export function onlyReported(root: string): Migrated {
+  return {
+    protects: false,
+    adapt(text, { note }) {
+      if (readXml(Buffer.from(text), root).names.length > 0)
+        note('not carried over, because it names destinations of the source; set it again here');
+      return undefined;
+    },
+  };
+}

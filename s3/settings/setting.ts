@@ -1,0 +1,90 @@
+/** What each bucket setting declares. */
+import type { BucketSetting } from '../../backend/backend.ts';
+import type { Table } from '../../base/text/declaration_problems.ts';
+import type { Operation } from '../operation.ts';
+import type { XmlDocument } from '../xml/documents.ts';
+
+/** Decision that `apply`, migration or export does nothing with a setting, with the reason. */
+export interface Skipped {
+  readonly skipped: string;
+}
+
+/** Operation with the action that its caller needs permission for. */
+export interface SettingOperation extends Operation {
+  readonly action: string;
+}
+
+/** A setting that clients reach through the S3 API. */
+export interface ServedSetting {
+  readonly name: BucketSetting;
+  /** Query parameter that selects the setting. */
+  readonly subresource: string;
+  /** Name in access logs. Default: the sub-resource in upper case, with underscores between its words. */
+  readonly logName?: string;
+  /** Whether the setting says who has access, so that a change needs the caller's key as it is now. Default: false. */
+  readonly controlsAccess?: boolean;
+  /** Absent if the document isn't XML. */
+  readonly document?: XmlDocument;
+  readonly get: SettingOperation;
+  readonly put: SettingOperation;
+  /** Undefined if S3 has no operation that deletes the setting. */
+  readonly delete?: SettingOperation | undefined;
+  readonly apply: Applied | Skipped;
+  readonly migration: Migrated | Skipped;
+  /** An archive holds no settings. It names one as left out if the bucket's document matches `inUse`. */
+  readonly export: { readonly leftOut: string; readonly inUse: RegExp } | Skipped;
+}
+
+/** A setting for which S3 has no operation. */
+export interface LocalSetting {
+  readonly name: BucketSetting;
+  readonly apply: Applied | Skipped;
+  /** `read` returns the text to store, or undefined if there is nothing to set. */
+  readonly migration:
+    | { readonly protects: boolean; readonly read: (source: MigrationSource) => Promise<string | undefined> }
+    | Skipped;
+  /** Export can't read the setting, so every archive names it as left out. */
+  readonly export: { readonly leftOut: string } | Skipped;
+}
+
+/** A bucket in the file of `s3d admin apply`, after its schema has checked it. The values of other keys are tables. */
+export interface DeclaredBucket extends Readonly<Table> {
+  readonly policy?: string | undefined;
+  readonly quota?: Readonly<Partial<Record<'max_bytes' | 'max_objects', number | undefined>>> | undefined;
+}
+
+/** Request by which `apply` changes a setting. */
+export interface SettingRequest {
+  readonly method: string;
+  readonly operation: Operation;
+  readonly body?: string;
+}
+
+/** What `apply` does with a setting. */
+export interface Applied {
+  /** Key in the table of a bucket. */
+  readonly key: string;
+  /** Returns the request that makes the setting, or undefined if the bucket doesn't declare it. */
+  readonly put: (bucket: DeclaredBucket, place: string) => SettingRequest | undefined;
+  /** Undefined if the setting can't be removed. */
+  readonly remove?: SettingRequest | undefined;
+  /** Converts the stored text to the form of a declaration. */
+  readonly show: (text: string) => unknown;
+}
+
+/** What migration does with a setting: it reads the source's document and gives it to the setting's `put`. */
+export interface Migrated {
+  /** Whether the setting protects data, so that the bucket doesn't move without it. */
+  readonly protects: boolean;
+  /** Returns the document for this store, or undefined if there is nothing to set. Default: the same document. */
+  readonly adapt?: (text: string, source: MigrationSource) => string | undefined;
+}
+
+/** The bucket in another store from which a setting is migrated. */
+export interface MigrationSource {
+  /** Reports what is not carried over as it was. */
+  readonly note: (text: string) => void;
+  /** Returns the policy for the bucket here, or undefined if no statement remains. */
+  readonly translatePolicy: (text: string) => string | undefined;
+  readonly quotaBytes: () => Promise<number | undefined>;
+}

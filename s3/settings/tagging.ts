@@ -1,0 +1,25 @@
+import { maxBucketTags, readTagging, taggingXml } from '../request/tags.ts';
+import { documentNamed } from '../xml/documents.ts';
+import { documentSetting } from './operations.ts';
+
+export const tagging = documentSetting({
+  name: 'tagging',
+  subresource: 'tagging',
+  get: ['GetBucketTagging', 's3:GetBucketTagging'],
+  put: ['PutBucketTagging', 's3:PutBucketTagging'],
+  delete: ['DeleteBucketTagging', 's3:PutBucketTagging'],
+  read: (document) => {
+    const tags = readTagging(document, { maxTags: maxBucketTags });
+    return tags.size === 0 ? undefined : JSON.stringify([...tags]);
+  },
+  write: (text) => taggingXml(JSON.parse(text) as [string, string][]),
+  absent: 'NoSuchTagSet',
+  document: documentNamed('Tagging'),
+  apply: {
+    key: 'tags',
+    prepare: (tags) => ({ TagSet: Object.entries(tags).map(([Key, Value]) => ({ Key, Value })) }),
+    show: (text) => Object.fromEntries(JSON.parse(text) as [string, string][]),
+  },
+  migration: { protects: false },
+  export: { leftOut: 'bucket tags', inUse: /<Tag>/ },
+});
