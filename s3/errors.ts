@@ -1,49 +1,7 @@
 import { AuthError, StepsExceededError, type AuthErrorCode } from '../auth/errors.ts';
 import { BackendError, type BackendErrorCode } from '../backend/errors.ts';
 
-/** Codes of the S3 errors that only the HTTP layer detects. */
-type HttpErrorCode =
-  | 'AccessControlListNotSupported'
-  | 'AccessForbidden'
-  | 'BadRequest'
-  | 'EntityTooLargeXml'
-  | 'IllegalLocationConstraintException'
-  | 'IllegalVersioningConfigurationException'
-  | 'InvalidBucketAclWithObjectOwnership'
-  | 'InvalidDigest'
-  | 'InvalidEncryptionAlgorithmError'
-  | 'InvalidObjectState'
-  | 'InvalidPolicyDocument'
-  | 'InvalidRedirectLocation'
-  | 'InvalidTargetBucketForLogging'
-  | 'InvalidURI'
-  | 'MalformedACLError'
-  | 'MalformedPolicy'
-  | 'MalformedPOSTRequest'
-  | 'MalformedXML'
-  | 'MaxPostPreDataLengthExceeded'
-  | 'MetadataTooLarge'
-  | 'MissingContentLength'
-  | 'NoSuchBucketPolicy'
-  | 'NoSuchConfiguration'
-  | 'NoSuchCORSConfiguration'
-  | 'InvalidRetentionPeriod'
-  | 'InvalidTag'
-  | 'NoSuchLifecycleConfiguration'
-  | 'NoSuchObjectLockConfiguration'
-  | 'NoSuchPublicAccessBlockConfiguration'
-  | 'NoSuchTagSet'
-  | 'NoSuchWebsiteConfiguration'
-  | 'ObjectLockConfigurationNotFoundError'
-  | 'OwnershipControlsNotFoundError'
-  | 'ReplicationConfigurationNotFoundError'
-  | 'RequestHeaderSectionTooLarge'
-  | 'RequestTimeout'
-  | 'ServerSideEncryptionConfigurationNotFoundError'
-  | 'UnexpectedContent'
-  | 'UnresolvableGrantByEmailAddress';
-
-export type S3ErrorCode = BackendErrorCode | AuthErrorCode | HttpErrorCode;
+export type S3ErrorCode = keyof typeof answers;
 
 /** An error whose code, message and details are shown to the client. */
 export class S3Error extends Error {
@@ -69,10 +27,10 @@ interface ErrorAnswer {
 }
 
 /**
- * Answers for all error codes of the store. A new code without a row here doesn't compile.
+ * Answers for all error codes of the store. A code of the backend or of authentication without a row here doesn't compile.
  * https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html
  */
-export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = {
+const answers = {
   AccessControlListNotSupported: { status: 400, message: 'The bucket does not allow ACLs' },
   AccessDenied: { status: 403, message: 'Access Denied' },
   AccessForbidden: { status: 403, message: 'Access Denied' },
@@ -312,7 +270,9 @@ export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = {
     status: 400,
     message: "The provided 'x-amz-content-sha256' header does not match what was computed.",
   },
-};
+} satisfies Record<BackendErrorCode | AuthErrorCode, ErrorAnswer> & Record<string, ErrorAnswer>;
+
+export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = answers;
 
 /** An error that may be shown to the client. It comes from the HTTP layer, the backend or the authentication. */
 export type Refusal = S3Error | BackendError | AuthError;
