@@ -38,7 +38,7 @@ export const stateKeys = [
       'engine:lifecycle:bucket:{bucket ID}':
         'Pass of the lifecycle rules: their digest, the day, the row key up to which all is done, and the rows read and expected.',
       'engine:task:{job}:{slot}':
-        'Part of a shared pass of `gc` or `lifecycle`: ID of the pass, number, and the order or its result. Earlier versions ignore it.',
+        'Part of a shared pass of `gc` or `lifecycle`: ID of the pass, number, and the order or its result. The slot is one byte. Earlier versions ignore it.',
       'engine:tags:{bucket ID}':
         'Backfill of the tag index: ID of the pass, last row key, number of objects, and whether it is complete.',
       'engine:tags:{bucket ID}{tag}{object key}':
