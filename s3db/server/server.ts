@@ -2,12 +2,10 @@ import { given } from '../../base/given.ts';
 import { Registry } from 'prom-client';
 import { authenticate } from '../../auth/authenticate.ts';
 import { staticCredentials } from '../../auth/static_credentials.ts';
-import { dialPeer } from '../../transport/peer.ts';
 import { listenTransport, type ReloadableServer } from '../../transport/server.ts';
-import type { Peer, PeerId } from '../../transport/transport.ts';
+import type { PeerId } from '../../transport/transport.ts';
 import {
   firstBoot,
-  greet,
   greetingOf,
   helloHandler,
   helloMethod,
@@ -24,13 +22,11 @@ import { UnavailableError } from '../errors.ts';
 import { LockService } from '../locks/lock_service.ts';
 import { LocalDatabase } from './local_database.ts';
 import { laneHandlers } from './lane_handlers.ts';
-import { AddressBook } from '../cluster/address_book.ts';
 import { ListPublisher } from '../cluster/list_publisher.ts';
 import type { ReplicaList } from '../cluster/replica_list.ts';
 import { replicaMetrics, type ReplicaMetrics } from './metrics.ts';
 import { SlotHolders, peerIdOf, raftNotice } from '../cluster/peer_links.ts';
 import { PeerMemoryFile } from '../replica/peer_memory_file.ts';
-import { PeerSet } from '../cluster/peer_set.ts';
 import { diskContents, type LogEnd, type PeerAnswer } from '../raft/return_check.ts';
 import type { ReplicaId } from '../raft/types.ts';
 import {
@@ -50,10 +46,10 @@ import {
 } from '../replica/replica_identity.ts';
 import { listenRest, type RestListener } from './rest/listener.ts';
 import type { StatusInfo } from './database_service.ts';
-import type { DbAddress } from '../cluster/db_address.ts';
 import type { S3dbServerOptions } from './server_options.ts';
 import { noteDamage, removeOutlived } from '../replica/set_aside.ts';
 import { allAddresses, canBeRebuilt, mustJoin, otherVoters } from './configured_replicas.ts';
+import { PeerContacts } from './peer_contacts.ts';
 import { replicaStatus } from './replica_status.ts';
 import { ReplicaService } from './replica_service.ts';
 import { patientClock } from '../../base/time/patient_clock.ts';
@@ -65,11 +61,9 @@ import { patientClock } from '../../base/time/patient_clock.ts';
  */
 export class S3dbServer {
   readonly #options: S3dbServerOptions;
-  /** CA by which other replicas are verified. Each new connection to them reads it. */
-  readonly #authority: { ca: string | Buffer };
   /** Files of the replica. Replaced after a quarantine. */
   #files: ReplicaFiles;
-  readonly #peers: PeerSet;
+  readonly #contacts: PeerContacts;
   #members: SlotHolders;
   /** The latest votes and acknowledgements of the other replicas. */
   #peerMemory: PeerMemoryFile;
@@ -84,17 +78,10 @@ export class S3dbServer {
   #rest: RestListener | undefined;
   #member: ClusterReplica | undefined;
   #entering: Promise<void> | undefined;
-  /** Peers that did not answer a greeting. They are greeted again later. */
-  readonly #ungreeted = new Set<Peer>();
   /** Reason why this replica cannot take part now, while it waits for others. */
   #obstacle: string | undefined;
   #onRaftNotice: ((from: PeerId, payload: Uint8Array) => void) | undefined;
-  readonly #book: AddressBook;
   #publisher: ListPublisher | undefined;
-  /** Connections on which a replica of this cluster has answered. */
-  readonly #confirmed = new WeakSet<Peer>();
-  /** Version of the replica list that was last sent to the peers. */
-  #spreadVersion = 0;
   #maintenanceTimer: NodeJS.Timeout | undefined;
   #maintaining: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
@@ -102,16 +89,19 @@ export class S3dbServer {
 
   private constructor(options: S3dbServerOptions, files: ReplicaFiles, peerMemory: PeerMemoryFile) {
     this.#options = options;
-    this.#authority = { ca: options.tls.ca };
     this.#files = files;
     this.#peerMemory = peerMemory;
     this.#identity = files.identity;
     this.#members = new SlotHolders(files.identity.members);
     this.#members.set(files.identity);
-    this.#book = new AddressBook({
-      configured: allAddresses(options),
-      hints: options.discovery?.hints ?? [],
+    this.#contacts = new PeerContacts(options, {
+      signal: this.#closing.signal,
       clusterId: () => this.#identity.cluster?.id,
+      members: () => this.#members,
+      member: () => this.#member,
+      greeting: () => this.#greeting(),
+      onGreeting: (greeting) => this.#heard(greeting),
+      onFailure: (error) => this.#service.fail(error),
     });
     const registry = options.registry ?? new Registry();
     // Only `ready` awaits this promise; `onFatal` reports the failure to everyone else. So it must not count as
@@ -123,15 +113,13 @@ export class S3dbServer {
       metrics: this.#metrics,
       status: (failure) => this.#status(failure),
       self: options,
-      addressOf: (slot) => this.#peers.addressOf(slot),
+      addressOf: (slot) => this.#contacts.peers.addressOf(slot),
       members: () => this.#members,
       member: () => this.#member,
-      book: this.#book,
+      book: this.#contacts.book,
       publishList: async () => this.#publisher?.publish({ afterChange: true }),
       onFatal: (error) => this.#fatal(error),
     });
-    const { id, host, port, raftPort } = options;
-    this.#peers = new PeerSet({ id, host, port, raftPort }, (address) => this.#dial(address));
   }
 
   /**
@@ -211,11 +199,11 @@ export class S3dbServer {
 
   /** Takes a replica list from outside the log, if it is a newer one of this replica's cluster. */
   learn(list: ReplicaList): void {
-    if (this.#book.hear(list)) this.#connectPeers();
+    this.#contacts.learn(list);
   }
 
   async reloadCertificates(tls: S3dbServerOptions['tls']): Promise<void> {
-    this.#authority.ca = tls.ca;
+    this.#contacts.trust(tls.ca);
     this.#rest?.reloadCertificates(tls);
     await this.#transport?.reloadCertificates(tls);
   }
@@ -245,13 +233,13 @@ export class S3dbServer {
       startedMs: this.#startedMs,
       nowMs: performance.now(),
       files: this.#files,
-      peers: this.#peers,
+      peers: this.#contacts.peers,
       members: this.#members,
       member: this.#member,
       failure,
       obstacle: this.#obstacle,
       list: this.#ownList(),
-      isReadReplica: (slot) => this.#book.isReadReplica(slot),
+      isReadReplica: (slot) => this.#contacts.book.isReadReplica(slot),
     });
   }
 
@@ -286,14 +274,14 @@ export class S3dbServer {
         notices: { [raftNotice]: (from, payload) => this.#onRaftNotice?.(from, payload) },
       },
     });
-    this.#connectPeers();
+    this.#contacts.connect();
     const { region, credentials } = this.#options;
     const store = staticCredentials([
       { ...credentials, accountId: '', displayName: 's3db', admin: false, policy: [] },
     ]);
     const { start } = this.#files;
     if (start === undefined) this.#entering = this.#enter();
-    else if (this.#peers.bySlot.size > 0 || mustJoin(this.#options) !== undefined)
+    else if (this.#contacts.peers.bySlot.size > 0 || mustJoin(this.#options) !== undefined)
       this.#entering = this.#return(start);
     else await this.#run(this.#identity, start);
     const locks = new LockService({ database: this.database(), logger });
@@ -337,10 +325,10 @@ export class S3dbServer {
         identity: this.#identity,
         configurationDigest: this.#configurationDigest(),
         commands: this.#files.state.newestCommandVersion,
-        peers: this.#peers.bySlot,
+        peers: this.#contacts.peers.bySlot,
         cofounders: otherVoters(this.#options),
         mustJoin: mustJoin(this.#options),
-        nameOf: (slot) => this.#peers.nameOf(slot),
+        nameOf: (slot) => this.#contacts.peers.nameOf(slot),
         onGreeting: (greeting) => this.#heard(greeting),
         signal: this.#closing.signal,
         logger: this.#options.logger,
@@ -368,17 +356,17 @@ export class S3dbServer {
     const { replicaId, cluster } = this.#identity;
     try {
       if (cluster === undefined) throw new Error('a log without a cluster');
-      await this.#book.read(this.#files.state);
-      this.#connectPeers();
+      await this.#contacts.book.read(this.#files.state);
+      this.#contacts.connect();
       const own = diskContents(replicaId, start);
       const slotOf = (id: ReplicaId): number | undefined => this.#members.slotOf(id);
       const verdict = await returnToCluster({
         own,
         slotOf,
-        nameOf: (slot) => this.#peers.nameOf(slot),
+        nameOf: (slot) => this.#contacts.peers.nameOf(slot),
         clusterId: cluster.id,
         self: () => this.#greeting(),
-        peers: this.#peers.bySlot,
+        peers: this.#contacts.peers.bySlot,
         onGreeting: (greeting) => this.#heard(greeting),
         onObstacle: (obstacle) => (this.#obstacle = obstacle),
         patienceMs: patienceMs(timing),
@@ -420,8 +408,8 @@ export class S3dbServer {
     const transport = this.#transport;
     const { cluster } = identity;
     if (transport === undefined || cluster === undefined) throw new Error('not in a cluster yet');
-    await this.#book.read(this.#files.state);
-    this.#connectPeers();
+    await this.#contacts.book.read(this.#files.state);
+    this.#contacts.connect();
     const member = ClusterReplica.start({
       identity: { replicaId: identity.replicaId, slot: identity.slot },
       clusterId: new Uint8Array(Buffer.from(cluster.id, 'hex')),
@@ -430,9 +418,9 @@ export class S3dbServer {
       logToMatch,
       onMessage: (message) => this.#peerMemory.observe(message),
       directory: options.directory,
-      peers: this.#peers,
+      peers: this.#contacts.peers,
       members: this.#members,
-      book: this.#book,
+      book: this.#contacts.book,
       readReplica: options.readReplica === true,
       onMember: (news) => this.#heard(news),
       logger: options.logger,
@@ -458,7 +446,7 @@ export class S3dbServer {
     if (options.discovery !== undefined) this.#publisher = this.#openPublisher(member, cluster);
     this.#service.entered();
     // The other replicas may have new IDs since this one was stopped.
-    for (const peer of this.#peers.bySlot.values()) this.#greet(peer);
+    this.#contacts.greetAll();
     this.#maintenanceTimer = setInterval(() => {
       this.#maintaining ??= this.#maintain().finally(() => (this.#maintaining = undefined));
       this.#peerMemory.saveNowAndThen((id) => this.#members.currentSlotOf(id) !== undefined);
@@ -467,21 +455,14 @@ export class S3dbServer {
   }
 
   #openPublisher({ replica, state }: ClusterReplica, cluster: ClusterIdentity): ListPublisher {
-    const { id: self, logger } = this.#options;
-    const isConfirmed = ({ id, host, raftPort }: DbAddress): boolean => {
-      const dialed = this.#peers.addressOf(id);
-      if (dialed?.host !== host || dialed.raftPort !== raftPort) return false;
-      const peer = this.#peers.bySlot.get(id);
-      return id === self || (peer !== undefined && this.#confirmed.has(peer));
-    };
     return new ListPublisher({
       replica,
       state,
       cluster,
-      book: this.#book,
+      book: this.#contacts.book,
       members: this.#members,
-      isConfirmed,
-      logger,
+      isConfirmed: (address) => this.#contacts.isConfirmed(address),
+      logger: this.#options.logger,
     });
   }
 
@@ -496,101 +477,24 @@ export class S3dbServer {
     });
   }
 
-  /**
-   * Connects to the replicas of the address book; each new connection begins with a greeting. Disconnects from the
-   * others, unless they are still members.
-   */
-  #connectPeers(): void {
-    if (this.#closing.signal.aborted || this.#hasLeft()) return;
-    const known = this.#book.addresses();
-    for (const address of known.values()) this.#peers.set(address);
-    for (const slot of [...this.#peers.bySlot.keys()]) {
-      if (!known.has(slot) && !this.#isMember(slot)) this.#peers.remove(slot);
-    }
-  }
-
-  /**
-   * Whether this replica was removed while it ran. It then seeks no contact: a greeting would be refused and end the
-   * process, which may also run a gateway.
-   */
-  #hasLeft(): boolean {
-    return this.#member !== undefined && this.#book.list?.left.includes(this.#options.id) === true;
-  }
-
   /** Returns the replica list to pass on to others. */
   #ownList(): ReplicaList | undefined {
-    return this.#identity.cluster === undefined ? undefined : this.#book.list;
-  }
-
-  /** Learns the slots of members that this replica has never met. The leader also tells its peers about a new list. */
-  #followList(list: ReplicaList): void {
-    const removed = this.#member?.driver.status().configuration.removed ?? [];
-    for (const { id: slot, incarnation } of list.replicas) {
-      if (incarnation !== null) this.#members.learn({ slot, replicaId: BigInt(incarnation) }, removed);
-    }
-    const leads = this.#member?.driver.status().role === 'leader';
-    if (!leads || list.version === this.#spreadVersion) return;
-    this.#spreadVersion = list.version;
-    for (const peer of this.#peers.bySlot.values()) this.#ungreeted.add(peer);
-  }
-
-  #isMember(slot: number): boolean {
-    const configuration = this.#member?.driver.status().configuration;
-    const holder = this.#members.holderOf(slot);
-    if (configuration === undefined || holder === undefined) return false;
-    return [...configuration.voters, ...configuration.learners].includes(holder);
+    return this.#identity.cluster === undefined ? undefined : this.#contacts.book.list;
   }
 
   /** Follows announcements of replicas, and runs periodic tasks. */
   async #maintain(): Promise<void> {
     try {
-      await this.#book.read(this.#files.state);
-      this.#connectPeers();
-      const { list } = this.#book;
-      if (list !== undefined) this.#followList(list);
-      const ungreeted = new Set(this.#ungreeted);
-      this.#ungreeted.clear();
-      for (const slot of this.#member?.maintain() ?? []) {
-        const peer = this.#peers.bySlot.get(slot);
-        if (peer !== undefined) ungreeted.add(peer);
-      }
-      for (const peer of ungreeted) if (peer.state === 'up') this.#greet(peer);
+      await this.#contacts.book.read(this.#files.state);
+      this.#contacts.connect();
+      const { list } = this.#contacts.book;
+      if (list !== undefined) this.#contacts.follow(list);
+      this.#contacts.greetAgain(this.#member?.maintain() ?? []);
       await this.#publisher?.publish();
       if (list !== undefined) await this.#options.discovery?.remember?.(list);
     } catch (error) {
       if (!this.#closing.signal.aborted) this.#service.fail(error);
     }
-  }
-
-  #greet(peer: Peer): void {
-    greet(peer, this.#greeting(), this.#closing.signal).then(
-      (greeting) => {
-        if (greeting?.cluster?.id === this.#identity.cluster?.id) this.#confirmed.add(peer);
-        if (greeting !== undefined) this.#heard(greeting);
-        else this.#ungreeted.add(peer);
-      },
-      (error: unknown) => this.#service.fail(error),
-    );
-  }
-
-  #dial(address: DbAddress): ReturnType<typeof dialPeer> {
-    const { id, transport, logger } = this.#options;
-    return dialPeer({
-      ...transport,
-      self: peerIdOf(id),
-      peer: peerIdOf(address.id),
-      host: address.host,
-      port: address.raftPort,
-      tls: this.#authority,
-      logger,
-      onState: (state) => {
-        if (state === 'down') this.#member?.peerDown(address.id);
-        const peer = this.#peers.bySlot.get(address.id);
-        // The new connection may lead to a new process, with another replica ID or another version.
-        if (state === 'up' && peer !== undefined && this.#member !== undefined && !this.#hasLeft())
-          this.#greet(peer);
-      },
-    });
   }
 
   #heard(member: SlotHolder | Greeting): void {
@@ -714,7 +618,7 @@ export class S3dbServer {
   }
 
   async #leaveNetwork(): Promise<void> {
-    await this.#peers.close();
+    await this.#contacts.peers.close();
     await this.#transport?.close();
   }
 }
