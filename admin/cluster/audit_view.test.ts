@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { encodeReport } from '../../backend/state/audit_report.ts';
+import { auditReportRow } from '../../backend/state/audit_report.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
-import { auditHaltedKey, auditReportKey } from '../../backend/state/lineage.ts';
+import { auditHaltedKey } from '../../backend/state/lineage.ts';
 import { auditWarnings, readWarnings, refuseWhileHalted, viewAudit } from './audit_view.ts';
 
 describe('what an operator reads of the audit', () => {
@@ -10,7 +10,7 @@ describe('what an operator reads of the audit', () => {
     expect(auditWarnings(await viewAudit(state), { hasNodes: true })).toEqual([]);
     const awaitingApproval = [{ node: 0, orphans: 3, shards: 20 }];
     const report = { finishedMs: 5, shards: 40, orphans: 4, deleted: 1, awaitingApproval };
-    await state.set('state', auditReportKey, encodeReport(report));
+    await auditReportRow.write(state, report);
     const view = await viewAudit(state);
     expect(view).toEqual({ halted: false, finishedMs: 5, orphans: 4, deleted: 1, awaitingApproval });
     expect(auditWarnings(view, { hasNodes: true })[0]).toMatch(/^node 0: 3 of 20 shards are named by no/);

@@ -1,8 +1,8 @@
 import { messageOf } from '../../base/text/error_causes.ts';
 import { missedBackup, readBackups } from '../../backend/state/backup_rows.ts';
-import { decodeReport } from '../../backend/state/audit_report.ts';
+import { auditReportRow } from '../../backend/state/audit_report.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import { auditHaltedKey, auditReportKey } from '../../backend/state/lineage.ts';
+import { auditHaltedKey } from '../../backend/state/lineage.ts';
 import { ControlRefusedError } from '../http/refused_error.ts';
 import type { AuditView } from './cluster_view.ts';
 
@@ -13,13 +13,13 @@ const readMs = 2000;
 export async function viewAudit(state: GlobalState): Promise<AuditView> {
   const [halted, report] = await Promise.all([
     state.get('state', auditHaltedKey, { deadlineMs: readMs }),
-    state.get('state', auditReportKey, { deadlineMs: readMs }),
+    auditReportRow.read(state, { deadlineMs: readMs }),
   ]);
   const reason = halted === undefined ? {} : { reason: reasonOf(halted) };
   if (report === undefined) {
     return { halted: halted !== undefined, ...reason, orphans: 0, deleted: 0, awaitingApproval: [] };
   }
-  const { finishedMs, orphans, deleted, awaitingApproval } = decodeReport(report);
+  const { finishedMs, orphans, deleted, awaitingApproval } = report;
   return { halted: halted !== undefined, ...reason, finishedMs, orphans, deleted, awaitingApproval };
 }
 

@@ -7,9 +7,11 @@ import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { decodeMembers, membersKey } from './members/members.ts';
+import { uint64Bytes } from '../state/fields.ts';
+import { stateKey } from '../state/keys.ts';
+import { putRow, tryBatch, unchanged } from '../state/state_rows.ts';
 
 const version = 2;
-const prefixText = 'epoch/';
 const maxMintAttempts = 8;
 const defaultLeaseMs = 30 * 60_000;
 /**
@@ -19,7 +21,7 @@ const defaultLeaseMs = 30 * 60_000;
 const confirmEveryMs = 1000;
 
 /** Key prefix of the epoch rows in table `state`. FORMAT.md describes key and value. */
-export const epochPrefix: Uint8Array = Buffer.from(prefixText);
+export const epochPrefix: Uint8Array = stateKey('epoch/');
 
 /** Decoded epoch row. While the row exists, no audit deletes shards of the epoch. */
 interface EpochRow {
@@ -239,16 +241,12 @@ export class Epochs {
       if (members === undefined) continue;
       const { membersVersion, conditions } = members;
       const value = this.#value({ startedMs, renewals: 0, membersVersion });
-      try {
-        await this.#options.state.batch({
-          conditions: [essential, { table: 'state', key, exists: false }, ...conditions],
-          operations: [{ type: 'put', table: 'state', key, value }],
-        });
-      } catch (error) {
-        // Another process uses the same number, or the members have just changed.
-        if (error instanceof ConditionFailedError) continue;
-        throw error;
-      }
+      const isStarted = await tryBatch(this.#options.state, {
+        conditions: [essential, unchanged(key, undefined), ...conditions],
+        operations: [putRow(key, value)],
+      });
+      // Another process uses the same number, or the members have just changed.
+      if (!isStarted) continue;
       const epoch = {
         id,
         key,
@@ -284,7 +282,7 @@ export class Epochs {
       await refreshMembers?.();
       return undefined;
     }
-    return { membersVersion: version, conditions: [{ table: 'state', key: membersKey, equals: row }] };
+    return { membersVersion: version, conditions: [unchanged(membersKey, row)] };
   }
 
   async #renew(epoch: Epoch): Promise<void> {
@@ -294,7 +292,7 @@ export class Epochs {
     try {
       await this.#options.state.batch({
         conditions: [essential, { table: 'state', key: epoch.key, exists: true }],
-        operations: [{ type: 'put', table: 'state', key: epoch.key, value }],
+        operations: [putRow(epoch.key, value)],
       });
       epoch.leasedUntilMs = sinceMs + this.#leaseMs;
     } catch (error) {
@@ -339,9 +337,7 @@ export class Epochs {
 
 /** Returns the key of an epoch's row. */
 export function epochKey(epoch: bigint): Uint8Array {
-  const id = Buffer.alloc(8);
-  id.writeBigUInt64BE(epoch);
-  return Buffer.concat([epochPrefix, id]);
+  return stateKey('epoch/', uint64Bytes(epoch));
 }
 
 /** @throws Error when the bytes are not an epoch row that this version can read */

@@ -17,7 +17,7 @@ import {
   type MemberSet,
 } from './members/members.ts';
 import { changeErasureSet } from './members/set_changes.ts';
-import { decodeRebalanceRow, rebalanceKey, type RebalanceRow } from './rebalance/rebalance_row.ts';
+import { rebalanceRow, type RebalanceRow } from './rebalance/rebalance_row.ts';
 import { Rebalancer } from './rebalance/rebalancer.ts';
 import { chunks, get, openCluster, type TestCluster } from './testing/cluster.ts';
 import { MemoryNode } from './testing/memory_node.ts';
@@ -81,7 +81,7 @@ async function open(first = seedMembers(range(0, 10).map(address), 5)): Promise<
 afterEach(() => cluster.store.close());
 
 const node = (id: number): MemoryNode => cluster.nodes.find((candidate) => candidate.id === id)!;
-const progress = async () => decodeRebalanceRow((await cluster.state.get('state', rebalanceKey))!);
+const progress = async () => (await rebalanceRow.read(cluster.state))!;
 const turn = () => rebalancer.turn({ signal, keep: async () => true, turnMs: 10_000 });
 const settle = () => expect.poll(turn, { interval: 20 }).toBe('settled');
 

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { ContentDamagedError, ContentMissingError } from '../data_store.ts';
 import { decodeLocator } from './locator.ts';
-import { decodeRepairRow } from './transfer/repair_rows.ts';
+import { repairRows } from './transfer/repair_rows.ts';
 import { shardLength } from './stripes.ts';
 import { chunks, openCluster, quickTiming } from './testing/cluster.ts';
 import type { TestCluster } from './testing/cluster.ts';
@@ -116,7 +116,7 @@ it(
             }
             const layout = decodeLocator(written.locator);
             const missing = written.operations.flatMap((operation) =>
-              operation.type === 'put' ? decodeRepairRow(operation.value).missing : [],
+              operation.type === 'put' ? repairRows.decode(operation.value).missing : [],
             );
             expect(data + parity - missing.length).toBeGreaterThanOrEqual(data + 1);
             expect(new Set(layout.placement).size).toBe(data + parity);

@@ -11,6 +11,7 @@ import { RepairQueue, type RepairProgress, type RepairQueueOptions } from './rep
 import { rereadPauseMs } from './transfer/repair_rows.ts';
 import type { RepairScanner } from './repair/repair_scanner.ts';
 import type { Spreader } from './rebalance/spreader.ts';
+import { stateKey } from '../state/keys.ts';
 
 export interface RepairWorkerOptions extends RepairQueueOptions {
   /** Regularly searches for missing shards that nobody has noticed. */
@@ -44,7 +45,6 @@ const spreadMs = 2000;
 /** Number of polls after a change of the nodes at which a process looks whether the leader asks for help. */
 const eagerPolls = 12;
 const defaultIdleMs = 5000;
-const leaseKey = Buffer.from('repair-lease');
 
 /**
  * Processes the repair queue, most endangered content first. The holder of a lease leads, and the others may help.
@@ -90,7 +90,7 @@ export class RepairWorker {
     this.#repairs = new LeasedLoop({
       jobs,
       state: options.state,
-      key: leaseKey,
+      key: stateKey('repair-lease'),
       leaseMs: options.leaseMs ?? 30_000,
       holder: options.holder,
       clock: options.clock,

@@ -17,7 +17,7 @@ import {
 } from '../../tests/contract/requests.ts';
 import { given } from '../../base/given.ts';
 import type { Preconditions } from '../backend.ts';
-import { backupPrefix, recordBackup } from '../state/backup_rows.ts';
+import { backupRows, recordBackup } from '../state/backup_rows.ts';
 import { ContentMissingError } from '../data_store.ts';
 import type { Engine } from './engine.ts';
 import { currentKey, deletedPrefix } from './rows/row_keys.ts';
@@ -543,7 +543,7 @@ describe('garbage', () => {
 
     /** Records a backup at the current time. */
     async function backUp(): Promise<void> {
-      const keys = await fixture.state.inner.scan({ table: 'state', prefix: backupPrefix, limit: 100 });
+      const keys = await fixture.state.inner.scan({ table: 'state', prefix: backupRows.key, limit: 100 });
       const operations = recordBackup(
         { createdMs: nowMs, index: 1 },
         keys.items.map(({ key }) => key),

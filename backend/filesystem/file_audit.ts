@@ -3,14 +3,14 @@ import type { Logger } from '../../base/logger.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import {
   auditApprovedKey,
-  encodeReport,
+  auditReportRow,
   isLikeCrash,
   isSuspicious,
   type AuditReport,
 } from '../state/audit_report.ts';
 import type { DataStore } from '../data_store.ts';
 import type { GlobalState } from '../state/global_state.ts';
-import { auditReportKey, type Lineage, type MarkedStore } from '../state/lineage.ts';
+import { type Lineage, type MarkedStore } from '../state/lineage.ts';
 import { isAbsenceCertain } from '../state/state_rows.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import type { FileDataStore, StoredContent } from './file_data_store.ts';
@@ -132,7 +132,7 @@ export class FileAudit {
     const asks = needsApproval && !isLikeCrash(counts, { isMarked: standings.get(storeId) === 'known' });
     const awaitingApproval = asks ? [{ node: storeId, ...counts }] : [];
     const report = { finishedMs: clock(), ...counts, deleted, awaitingApproval };
-    await state.set('state', auditReportKey, encodeReport(report));
+    await auditReportRow.write(state, report);
     // If there are too many orphans for one pass, the approval stays valid for the next ones.
     const isMore = deleted === found.orphans.length && deleted < found.count;
     if (approved && isMore) this.#isDue = true;

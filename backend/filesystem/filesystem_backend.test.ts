@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { anyone, get, newBucket, patternOf, put, region } from '../../tests/contract/requests.ts';
 import type { Engine } from '../engine/engine.ts';
-import { decodeReport, type AuditReport } from '../state/audit_report.ts';
-import { auditHaltedKey, auditReportKey } from '../state/lineage.ts';
+import { auditReportRow, type AuditReport } from '../state/audit_report.ts';
+import { auditHaltedKey } from '../state/lineage.ts';
 import { openAuditedBackend } from './filesystem_backend.ts';
 import { LocalState } from './local_state.ts';
 
@@ -31,8 +31,8 @@ async function restart(meanwhile: () => Promise<void> = () => Promise.resolve())
 /** Returns the report of this start's audit. */
 async function report(): Promise<AuditReport> {
   const read = async (): Promise<AuditReport | undefined> => {
-    const row = await opened.state.get('state', auditReportKey);
-    return row === undefined ? undefined : decodeReport(row);
+    const row = await opened.state.get('state', auditReportRow.key);
+    return row === undefined ? undefined : auditReportRow.decode(row);
   };
   // The previous start's audit can end in the same millisecond in which the backend is opened again.
   await expect.poll(async () => (await read())?.finishedMs).toBeGreaterThan(openedMs);

@@ -7,10 +7,10 @@ import { PowerLoss } from '../../base/files/testing/power_loss.ts';
 import { LevelPowerLoss } from '../../base/level/testing/level_power_loss.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { alice, anyone, bodyOf, put } from '../../tests/contract/requests.ts';
-import { auditReportKey } from '../state/lineage.ts';
 import { FileDataStore } from './file_data_store.ts';
 import { openAuditedBackend } from './filesystem_backend.ts';
 import { LocalState } from './local_state.ts';
+import { auditReportRow } from '../state/audit_report.ts';
 
 let base: string;
 
@@ -99,7 +99,7 @@ it('a power loss after the first writes of a new store takes none of its directo
   const basePath = join(disk, 'srv/s3d');
   const { engine, state } = await openAuditedBackend({ basePath, region: 'eu-test-1', logger: quietLogger });
   // The first audit renames a file. PowerLoss walks the tree at each sync, and fails if a file vanishes meanwhile.
-  await expect.poll(() => state.exists('state', auditReportKey), { interval: 5 }).toBe(true);
+  await expect.poll(() => state.exists('state', auditReportRow.key), { interval: 5 }).toBe(true);
   const users = await LocalState.open(join(basePath, 'users'));
   try {
     await engine.createBucket({ bucket: 'bucket', owner: alice, region: 'eu-test-1' });

@@ -1,12 +1,12 @@
 /** Rows with which operators pause and start background jobs. Earlier versions don't read them. */
-import { encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { essential } from '../../s3db/database.ts';
 import type { GlobalState } from '../state/global_state.ts';
+import { startsWith } from '../../s3db/key_bytes.ts';
+import { text } from '../state/fields.ts';
+import { defineRow } from '../state/row.ts';
 
-const version = 1;
-const prefix = 'job/';
-const pausedPrefix = `${prefix}paused/`;
-const requestPrefix = `${prefix}request/`;
+const pauses = defineRow({ key: 'job/paused/', kind: 'job pause', version: 1, fields: {} });
+const requests = defineRow({ key: 'job/request/', kind: 'job request', version: 1, fields: { id: text } });
 const readMs = 2000;
 /** Far more than two rows for each job. */
 const maxRows = 1000;
@@ -19,32 +19,28 @@ export interface JobOrders {
 }
 
 export async function readJobOrders(state: GlobalState): Promise<JobOrders> {
-  const request = { table: 'state', prefix: Buffer.from(prefix), limit: maxRows } as const;
-  const paused = new Set<string>();
-  const requests = new Map<string, string>();
-  for (const row of (await state.scan(request, { deadlineMs: readMs })).items) {
-    const key = Buffer.from(row.key).toString();
-    if (key.startsWith(pausedPrefix)) paused.add(key.slice(pausedPrefix.length));
-    if (key.startsWith(requestPrefix))
-      requests.set(key.slice(requestPrefix.length), Buffer.from(row.value).toString('hex'));
-  }
-  return { paused, requests };
+  const request = { table: 'state', prefix: Buffer.from('job/'), limit: maxRows } as const;
+  const { items } = await state.scan(request, { deadlineMs: readMs });
+  // No value is decoded, so an order of a later version counts too.
+  const byJob = (prefix: Uint8Array): Map<string, string> =>
+    new Map(
+      items
+        .filter(({ key }) => startsWith(key, prefix))
+        .map(({ key, value }) => [
+          Buffer.from(key.subarray(prefix.length)).toString(),
+          Buffer.from(value).toString('hex'),
+        ]),
+    );
+  return { paused: new Set(byJob(pauses.key).keys()), requests: byJob(requests.key) };
 }
 
+/** Writes or deletes the row, also on a full disk: garbage collection must be resumed then. */
 export function writeJobPause(state: GlobalState, name: string, isPaused: boolean): Promise<void> {
-  return writeRow(state, pausedPrefix + name, isPaused ? encodeRecord(version, {}) : undefined);
+  const row = pauses.at(name);
+  return state.batch({ conditions: [essential], operations: [isPaused ? row.put({}) : row.delete()] });
 }
 
 /** @param id differs from that of the request before */
 export function writeJobRequest(state: GlobalState, name: string, id: string): Promise<void> {
-  return writeRow(state, requestPrefix + name, encodeRecord(version, { id }));
-}
-
-/** Writes or deletes a row, also on a full disk: garbage collection must be resumed then. */
-function writeRow(state: GlobalState, key: string, value: Uint8Array | undefined): Promise<void> {
-  const row = { table: 'state', key: Buffer.from(key) };
-  return state.batch({
-    conditions: [essential],
-    operations: [value === undefined ? { type: 'delete', ...row } : { type: 'put', ...row, value }],
-  });
+  return requests.at(name).write(state, { id });
 }

@@ -4,7 +4,7 @@ import { decode, encode } from 'cborg';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import { systemClock, type Clock } from '../../base/time/clock.ts';
 import type { GlobalState } from '../state/global_state.ts';
-import { removeUnchanged } from '../state/state_rows.ts';
+import { putRow, removeUnchanged, unchanged } from '../state/state_rows.ts';
 
 const version = 1;
 
@@ -99,15 +99,7 @@ export class Lease {
     const asks = this.#wantsHelp;
     const value = encode([version, this.#holder, this.#renewals, ...(asks ? [true] : [])]);
     try {
-      await state.batch({
-        conditions: [
-          essential,
-          found === undefined
-            ? { table: 'state', key, exists: false }
-            : { table: 'state', key, equals: found },
-        ],
-        operations: [{ type: 'put', table: 'state', key, value }],
-      });
+      await state.batch({ conditions: [essential, unchanged(key, found)], operations: [putRow(key, value)] });
     } catch (error) {
       this.#mine = undefined;
       if (error instanceof ConditionFailedError) return false;

@@ -1,5 +1,6 @@
 import { systemClock, type Clock } from '../../base/time/clock.ts';
 import { Lease, type LeasedRun, type LeaseOptions } from './lease.ts';
+import type { KeyStart } from '../state/keys.ts';
 
 /** Number of partitions of the content IDs, and so the most processes that share one job. Stored progress depends on it. */
 export const partitionCount = 64;
@@ -8,7 +9,7 @@ const firstBytesPerPartition = 256 / partitionCount;
 const boundBytes = 64;
 export const defaultLeaseMs = 15_000;
 /** Beginning of the keys of all leases on partitions. The job's name follows. */
-export const partitionLeasePrefix = 'partition-lease/';
+export const partitionLeasePrefix: KeyStart = 'partition-lease/';
 /** Maximum number of partitions that are remembered as held by others. */
 const maxWatched = 1024;
 

@@ -4,6 +4,7 @@ import type { ChangeObserver, ChangeRows, ObjectChange } from '../object_changes
 import { quotaOf, type Quota } from './quota.ts';
 import { readUsage } from '../state/read_usage.ts';
 import { deltaKey, encodeUsage, gateKey, sumOf, type Usage } from '../state/usage_rows.ts';
+import { putRow, unchanged } from '../state/state_rows.ts';
 
 /** Time for which a bucket's usage is cached. */
 const believedMs = 1000;
@@ -56,12 +57,10 @@ export class QuotaObserver {
   readonly observe: ChangeObserver = async (change) => {
     const { growth, bucket } = change;
     if (growth.bytes === 0 && growth.versions === 0) return { operations: [] };
-    const delta = {
-      type: 'put' as const,
-      table: 'state',
-      key: deltaKey(bucket.id, this.#options.randomBytes(8)),
-      value: encodeUsage({ bucket: bucket.name, ...growth }),
-    };
+    const delta = putRow(
+      deltaKey(bucket.id, this.#options.randomBytes(8)),
+      encodeUsage({ bucket: bucket.name, ...growth }),
+    );
     // What a migration brings was stored before. Refusing it would keep clients from reading and deleting it.
     const setting = change.foreign === 'import' ? undefined : bucket.settings.get('quota');
     const gate = setting === undefined ? undefined : await this.#admit(change, quotaOf(setting));
@@ -91,12 +90,7 @@ export class QuotaObserver {
     known.readMs = nowMs;
     if (passesFreely(known, { usage, added, quota, nowMs, shares })) return { operations: [] };
     refuseBeyond(sumOf(usage, added), quota, growth);
-    return {
-      conditions: [
-        gate === undefined ? { table: 'state', key, exists: false } : { table: 'state', key, equals: gate },
-      ],
-      operations: [{ type: 'put', table: 'state', key, value: this.#options.randomBytes(8) }],
-    };
+    return { conditions: [unchanged(key, gate)], operations: [putRow(key, this.#options.randomBytes(8))] };
   }
 
   #remembered(id: string): Remembered {

@@ -1,10 +1,9 @@
 import { Job } from '../../base/async/job.ts';
 import { essential } from '../../s3db/database.ts';
-import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { EnginePorts, EngineWorker } from '../engine/engine.ts';
 import type { LeasedRun } from '../jobs/lease.ts';
 import { LeasedLoop } from '../jobs/leased_loop.ts';
-import { scanPages, type Row } from '../state/state_rows.ts';
+import { deleteRow, putRow, scanPages, tryBatch, unchanged, type Row } from '../state/state_rows.ts';
 import {
   bucketIdOfUsage,
   decodeUsage,
@@ -13,10 +12,10 @@ import {
   kindOfUsage,
   sumOf,
   totalKey,
-  USAGE_LEASE_KEY,
   usagePrefix,
   type Usage,
 } from '../state/usage_rows.ts';
+import { stateKey } from '../state/keys.ts';
 
 const rowsPerPage = 2000;
 
@@ -50,7 +49,7 @@ export class UsageWorker implements EngineWorker {
       heldElsewhereMs: Math.max(intervalMs, leaseMs / 3),
       failure: 'updating the usage totals of buckets failed; will retry',
       state: options.state,
-      key: USAGE_LEASE_KEY,
+      key: stateKey('engine:usage:lease'),
       leaseMs,
       holder: options.holder,
       logger: options.logger,
@@ -100,30 +99,19 @@ export class UsageWorker implements EngineWorker {
       .map((row) => decodeUsage(row.value))
       .reduce(sumOf, before === undefined ? none : decodeUsage(before));
     const empty = total.bytes === 0 && total.versions === 0;
-    try {
-      await state.batch({
-        conditions: [
-          essential,
-          before === undefined
-            ? { table: 'state', key, exists: false }
-            : { table: 'state', key, equals: before },
-          // If another lease holder has already added a row, it must not count twice.
-          ...rows.map((row) => ({ table: 'state', key: row.key, exists: true })),
-        ],
-        operations: [
-          ...(empty
-            ? [
-                { type: 'delete' as const, table: 'state', key },
-                { type: 'delete' as const, table: 'state', key: gateKey(bucketId) },
-              ]
-            : [{ type: 'put' as const, table: 'state', key, value: encodeUsage(total) }]),
-          ...rows.map((row) => ({ type: 'delete' as const, table: 'state', key: row.key })),
-        ],
-      });
-      this.job.did(rows.length);
-    } catch (error) {
-      // The rows have changed. The next pass reads them again.
-      if (!(error instanceof ConditionFailedError)) throw error;
-    }
+    const isFolded = await tryBatch(state, {
+      conditions: [
+        essential,
+        unchanged(key, before),
+        // If another lease holder has already added a row, it must not count twice.
+        ...rows.map((row) => ({ table: 'state', key: row.key, exists: true })),
+      ],
+      operations: [
+        ...(empty ? [deleteRow(key), deleteRow(gateKey(bucketId))] : [putRow(key, encodeUsage(total))]),
+        ...rows.map((row) => deleteRow(row.key)),
+      ],
+    });
+    // Otherwise the rows have changed. The next pass reads them again.
+    if (isFolded) this.job.did(rows.length);
   }
 }

@@ -1,28 +1,32 @@
-import { encode } from 'cborg';
-import { decodeList } from '../../base/bytes/cbor_record.ts';
+import { stateKey } from './keys.ts';
+import { arrayOf, listOf, number, withDefault } from './fields.ts';
+import { defineRow, type ValueOf } from './row.ts';
 
 /**
  * Key of the row in table `state` by which an operator approves the deletion of all orphans, however many there are.
  * The audit removes the row when it has deleted them.
  */
-export const auditApprovedKey: Uint8Array = Buffer.from('audit-approved');
+export const auditApprovedKey: Uint8Array = stateKey('audit-approved');
 
 /** Result of the last audit: the search for stored content that no metadata references. For operators. */
-export interface AuditReport {
-  readonly finishedMs: number;
-  /** Number of shards checked, or of content files in the filesystem backend. */
-  readonly shards: number;
-  readonly orphans: number;
-  readonly deleted: number;
-  /** Stores with suspiciously many orphans. These orphans are kept until an operator approves their deletion. */
-  readonly awaitingApproval: readonly {
-    readonly node: number;
-    readonly orphans: number;
-    readonly shards: number;
-  }[];
-}
+export const auditReportRow = defineRow({
+  key: 'audit-report',
+  kind: 'audit report',
+  version: 1,
+  format: 'list',
+  fields: {
+    finishedMs: number,
+    /** Number of shards checked, or of content files in the filesystem backend. */
+    shards: number,
+    orphans: number,
+    deleted: number,
+    /** Stores with suspiciously many orphans. These orphans are kept until an operator approves their deletion. */
+    awaitingApproval: withDefault(arrayOf(listOf({ node: number, orphans: number, shards: number })), []),
+  },
+});
 
-const version = 1;
+export type AuditReport = ValueOf<typeof auditReportRow>;
+
 /** Maximum share of orphans that is normal. A larger one suggests that metadata was lost. */
 const suspiciousShare = 0.01;
 /** Crashes explain fewer orphans than this, in a store of any size. Each upload under way can leave one. */
@@ -48,32 +52,4 @@ export function isLikeCrash(
   { isMarked }: { readonly isMarked: boolean },
 ): boolean {
   return isMarked && orphans < orphansOfCrashes && orphans < shards / 2;
-}
-
-export function encodeReport(report: AuditReport): Uint8Array {
-  const awaitingApproval = report.awaitingApproval.map((entry) => [entry.node, entry.orphans, entry.shards]);
-  return encode([
-    version,
-    report.finishedMs,
-    report.shards,
-    report.orphans,
-    report.deleted,
-    awaitingApproval,
-  ]);
-}
-
-/** @throws Error when the bytes are not a report that this version can read */
-export function decodeReport(value: Uint8Array): AuditReport {
-  const fields = decodeList(value, { kind: 'audit report' });
-  return {
-    finishedMs: fields.number(),
-    shards: fields.number(),
-    orphans: fields.number(),
-    deleted: fields.number(),
-    awaitingApproval: fields.lists((store) => ({
-      node: store.number(),
-      orphans: store.number(),
-      shards: store.number(),
-    })),
-  };
 }

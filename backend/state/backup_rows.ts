@@ -1,8 +1,8 @@
-import { encode } from 'cborg';
-import { decodeList } from '../../base/bytes/cbor_record.ts';
-
 import type { Operation } from '../../s3db/database.ts';
 import type { GlobalState } from './global_state.ts';
+import { number, uint64Bytes } from './fields.ts';
+import { defineRow } from './row.ts';
+import { deleteRow } from './state_rows.ts';
 
 /** Metadata backup that was written, read back and found complete. */
 export interface BackupRecord {
@@ -12,7 +12,6 @@ export interface BackupRecord {
   readonly index: number;
 }
 
-const version = 1;
 /** Number of backups whose records are kept, enough to see how regularly backups are made. */
 const maxRecords = 8;
 const leastRegular = 3;
@@ -22,36 +21,34 @@ const leastRegular = 3;
  */
 const shortestIntervalMs = 3_600_000;
 
-/**
- * Key prefix of the records of the newest backups in table `state`. `distributed/FORMAT.md` describes key and value.
- */
-export const backupPrefix: Uint8Array = Buffer.from('metadata-backup/');
+/** Records of the newest backups, by their time. */
+export const backupRows = defineRow({
+  key: 'metadata-backup/',
+  kind: 'backup record',
+  version: 1,
+  format: 'list',
+  fields: { index: number },
+});
 
 /**
  * Returns the operations that record a backup and delete the oldest records. `keys` are the keys of the existing
  * records.
  */
 export function recordBackup(backup: BackupRecord, keys: readonly Uint8Array[]): readonly Operation[] {
-  const time = Buffer.alloc(8);
-  time.writeBigUInt64BE(BigInt(backup.createdMs));
-  const key = Buffer.concat([backupPrefix, time]);
+  const put = backupRows.at(uint64Bytes(BigInt(backup.createdMs))).put(backup);
   const others = keys
-    .filter((other) => Buffer.compare(other, key) !== 0)
+    .filter((other) => Buffer.compare(other, put.key) !== 0)
     .sort((a, b) => Buffer.compare(a, b));
   const surplus = others.slice(0, Math.max(others.length - (maxRecords - 1), 0));
-  return [
-    { type: 'put', table: 'state', key, value: encode([version, backup.index]) },
-    ...surplus.map((old): Operation => ({ type: 'delete', table: 'state', key: old })),
-  ];
+  return [put, ...surplus.map(deleteRow)];
 }
 
 /** Returns the records of the last backups, from oldest to newest. Empty if no backup was ever made. */
-export async function readBackups(state: GlobalState): Promise<readonly BackupRecord[]> {
-  const page = await state.scan({ table: 'state', prefix: backupPrefix, limit: 100 });
-  return page.items.map(({ key, value }) => {
-    if (key.length !== backupPrefix.length + 8) throw new Error('the key of a backup record is damaged');
-    const index = decodeList(value, { kind: 'backup record' }).number();
-    return { createdMs: Number(Buffer.from(key).readBigUInt64BE(backupPrefix.length)), index };
+export function readBackups(state: GlobalState): Promise<readonly BackupRecord[]> {
+  return Array.fromAsync(backupRows.scan(state), ({ key, row }) => {
+    const time = Buffer.from(key.subarray(backupRows.key.length));
+    if (time.length !== 8) throw new Error('the key of a backup record is damaged');
+    return { createdMs: Number(time.readBigUInt64BE()), index: row.index };
   });
 }
 

@@ -34,6 +34,18 @@ export const integer: Field<number> = plain((stored): stored is number => Number
 export const boolean: Field<boolean> = plain((stored) => typeof stored === 'boolean');
 export const bytes: Field<Uint8Array> = plain((stored) => stored instanceof Uint8Array);
 
+/** A number of 64 bits, such as an epoch, in eight bytes with the most significant first. */
+export const uint64: Field<bigint> = converted(bytes, {
+  read: (stored) => Buffer.from(stored).readBigUInt64BE(),
+  write: uint64Bytes,
+});
+
+export function uint64Bytes(value: bigint): Uint8Array {
+  const stored = Buffer.alloc(8);
+  stored.writeBigUInt64BE(value);
+  return stored;
+}
+
 export function oneOf<const Word extends string>(words: readonly Word[]): Field<Word> {
   return plain((stored): stored is Word => words.some((word) => word === stored));
 }

@@ -1,23 +1,22 @@
 import type { Logger } from '../../base/logger.ts';
 import { decode, encode } from 'cborg';
-import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
-import { essential, type Condition, type Operation } from '../../s3db/database.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
+import { essential, type Operation } from '../../s3db/database.ts';
 import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
-import { auditApprovedKey } from './audit_report.ts';
+import { auditApprovedKey, auditReportRow } from './audit_report.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import type { GlobalState } from './global_state.ts';
-import { isAbsenceCertain } from './state_rows.ts';
+import { deleteRow, isAbsenceCertain, putRow, tryBatch, unchanged } from './state_rows.ts';
+import { stateKey } from './keys.ts';
 
 /** Key of the lineage row in table `state`. LINEAGE.md explains lineages and describes the row. */
-const lineageKey: Uint8Array = Buffer.from('cluster:lineage');
+const lineageKey: Uint8Array = stateKey('cluster:lineage');
 /**
  * Key of the row in table `state` that stops all deletion of stored content, because content that the metadata doesn't
  * reference may still be needed. Its value is a text for operators. A restore writes it too; `s3d admin audit resume`
  * removes it.
  */
-export const auditHaltedKey: Uint8Array = Buffer.from('cluster:audit:halted');
-/** Key of the last audit's report in table `state`. */
-export const auditReportKey: Uint8Array = Buffer.from('audit-report');
+export const auditHaltedKey: Uint8Array = stateKey('cluster:audit:halted');
 
 /**
  * Store of content, with a mark of the metadata that describes this content. It is a shard node, or the content
@@ -163,11 +162,7 @@ export class Lineage {
       const next = { lineage: hexOf(randomBytes(16)), former, points: new Map() };
       // Delete the report, so that the next audit starts at once, and the approval, which was given for the old
       // findings.
-      const more = [auditHaltedKey, auditReportKey, auditApprovedKey].map((key): Operation => ({
-        type: 'delete',
-        table: 'state',
-        key,
-      }));
+      const more = [auditHaltedKey, auditReportRow.key, auditApprovedKey].map(deleteRow);
       if (await this.#write(found, next, more)) return;
     }
     throw new UnavailableError('the lineage row is being changed by others; try again');
@@ -248,8 +243,7 @@ export class Lineage {
    */
   async #halt(found: FoundRow, strangers: readonly Look[]): Promise<boolean> {
     const reason = strangers.map((look) => describe(found.row, look)).join('; ');
-    const value = Buffer.from(reason);
-    const put: Operation = { type: 'put', table: 'state', key: auditHaltedKey, value };
+    const put = putRow(auditHaltedKey, Buffer.from(reason));
     if (!(await this.#write(found, found.row, [put]))) return false;
     this.#options.logger.error(
       { reason },
@@ -258,20 +252,11 @@ export class Lineage {
     return true;
   }
 
-  async #write(found: FoundRow, row: LineageRow, more: readonly Operation[] = []): Promise<boolean> {
-    const place = { table: 'state', key: lineageKey };
-    const condition: Condition =
-      found.bytes === undefined ? { ...place, exists: false } : { ...place, equals: found.bytes };
-    try {
-      await this.#options.state.batch({
-        conditions: [essential, condition],
-        operations: [{ type: 'put', ...place, value: encodeRow(row) }, ...more],
-      });
-      return true;
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return false;
-      throw error;
-    }
+  #write(found: FoundRow, row: LineageRow, more: readonly Operation[] = []): Promise<boolean> {
+    return tryBatch(this.#options.state, {
+      conditions: [essential, unchanged(lineageKey, found.bytes)],
+      operations: [putRow(lineageKey, encodeRow(row)), ...more],
+    });
   }
 
   /**

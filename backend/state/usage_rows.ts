@@ -1,13 +1,12 @@
 import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
+import { stateKey } from './keys.ts';
 
 const VERSION = 1;
-const PREFIX = Buffer.from('usage:');
+const PREFIX = stateKey('usage:');
 const BUCKET_ID_BYTES = 16;
 const TOTAL = Buffer.of(0);
 const DELTA = Buffer.of(1);
 const GATE = Buffer.of(2);
-
-export const USAGE_LEASE_KEY: Uint8Array = Buffer.from('engine:usage:lease');
 
 /** Usage of a bucket, or the difference that a change makes. All versions count, delete markers don't. */
 export interface Usage {

@@ -9,7 +9,7 @@ import {
   setRebalanceStopped,
   writeScrubOrder,
 } from '../../backend/distributed/repair/operator_rows.ts';
-import { decodeRebalanceRow, rebalanceKey } from '../../backend/distributed/rebalance/rebalance_row.ts';
+import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import { hasRepairs } from '../../backend/distributed/transfer/repair_rows.ts';
 import { scanProgress, scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -85,11 +85,7 @@ export function clusterMaintenance(context: ProcessContext, parts: MaintenancePa
         request: order === 'start' ? randomUUID() : undefined,
       }),
     rebalance: async () => {
-      const [isStopped, found] = await Promise.all([
-        isRebalanceStopped(state),
-        state.get('state', rebalanceKey),
-      ]);
-      const row = found && decodeRebalanceRow(found);
+      const [isStopped, row] = await Promise.all([isRebalanceStopped(state), rebalanceRow.read(state)]);
       const isBehind = (row?.membersVersion ?? Infinity) < registry.current.version;
       return { isStopped, isPending: row === undefined || row.at !== undefined || isBehind };
     },

@@ -8,7 +8,7 @@ import {
   seedMembers,
   type MemberSet,
 } from '../../backend/distributed/members/members.ts';
-import { encodeRebalanceRow, rebalanceKey } from '../../backend/distributed/rebalance/rebalance_row.ts';
+import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import { chunks } from '../../backend/distributed/testing/cluster.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -66,13 +66,13 @@ describe('the ring in /cluster', () => {
       { from: 2, to: 5, shards: 7 },
       { from: null, to: 1, shards: 1 },
     ];
-    const row = encodeRebalanceRow({
+    const row = rebalanceRow.encode({
       ...{ goal: 'g', reasons: leaving, fenced: true, at: new Uint8Array(32).fill(64, 0, 1) },
       ...{ startedMs: 0, finishedMs: 0, passStartedMs: 0, waiting: 0 },
       ...{ passMoved: 0, passMovedBytes: 0, movedObjects: 0, movedBytes: 0 },
       ahead: { objects: 8, bytes: 800, until: undefined, transfers },
     });
-    await sources.state.set('state', rebalanceKey, row);
+    await sources.state.set('state', rebalanceRow.key, row);
     const view = distributedView(sources);
     expect(describePlacement(view, await view.repair())).toEqual({
       ring: {

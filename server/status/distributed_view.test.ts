@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { encodeLocator } from '../../backend/distributed/locator.ts';
 import type { MemberSet } from '../../backend/distributed/members/members.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
-import { encodeRebalanceRow, rebalanceKey } from '../../backend/distributed/rebalance/rebalance_row.ts';
+import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import { repairOperation } from '../../backend/distributed/transfer/repair_rows.ts';
 import { scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
@@ -77,7 +77,7 @@ test('what a drain has left is counted, not called nothing', async () => {
     movedBytes: 300,
     ahead: { objects: 28, bytes: 2800, until: undefined },
   };
-  await state.set('state', rebalanceKey, encodeRebalanceRow(row));
+  await rebalanceRow.write(state, row);
   const { rebalance } = await viewOf(state, members).repair();
   expect(rebalance).toMatchObject({ counting: false, objectsLeft: 28, bytesLeft: 2800, movedObjects: 3 });
   expect(rebalance.etaSeconds).toBeGreaterThanOrEqual(28);

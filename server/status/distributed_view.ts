@@ -5,9 +5,8 @@ import { withTimeout } from '../../base/async/waiting.ts';
 import { isEmptying } from '../../backend/distributed/members/members.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import {
-  decodeRebalanceRow,
-  rebalanceKey,
   rebalanceLeft,
+  rebalanceRow,
   type RebalanceRow,
 } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import { isRebalanceStopped } from '../../backend/distributed/repair/operator_rows.ts';
@@ -160,13 +159,12 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
     }
   }
   const objects = bySpare.map(Math.round);
-  const [found, stopped, fullNodes, audit] = await Promise.all([
-    sources.state.get('state', rebalanceKey),
+  const [row, stopped, fullNodes, audit] = await Promise.all([
+    rebalanceRow.read(sources.state),
     isRebalanceStopped(sources.state),
     fullNodesInTheWay(sources.state),
     viewAudit(sources.state),
   ]);
-  const row = found === undefined ? undefined : decodeRebalanceRow(found);
   const reasons = [
     ...[...shortOn].map(([id, count]) => reasonOf(sources, id, Math.round(count))),
     ...(shortOn.size > 0 && sources.isRepairPaused?.() === true

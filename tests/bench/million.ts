@@ -7,20 +7,14 @@ import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import { defaultTiming } from '../../backend/distributed/ports.ts';
-import { decodeRebalanceRow, rebalanceKey } from '../../backend/distributed/rebalance/rebalance_row.ts';
+import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import { RepairScanner } from '../../backend/distributed/repair/repair_scanner.ts';
-import {
-  cursorKey,
-  decodeCursor,
-  encodeCursor,
-  notBegun,
-} from '../../backend/distributed/repair/scan_cursor.ts';
+import { cursorRow, notBegun } from '../../backend/distributed/repair/scan_cursor.ts';
 import { openEngine } from '../../backend/engine/engine.ts';
 import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { LocalState } from '../../backend/filesystem/local_state.ts';
 import { encodeLifecycle } from '../../backend/lifecycle/rules.ts';
-import { auditReportKey } from '../../backend/state/lineage.ts';
 import { QuotaObserver } from '../../backend/quotas/quota_observer.ts';
 import { UsageWorker } from '../../backend/quotas/usage_worker.ts';
 import { systemClock } from '../../base/time/clock.ts';
@@ -31,6 +25,7 @@ import { ShardStore } from '../../shards/store/shard_store.ts';
 import { alice, anyone, patternOf, put, region } from '../contract/requests.ts';
 import { BulkNode } from './million/bulk_node.ts';
 import { BulkObjects } from './million/bulk_objects.ts';
+import { auditReportRow } from '../../backend/state/audit_report.ts';
 
 /**
  * `make bench-million`: measures background work beside a million objects and 100,000 deleted ones, with the metadata and
@@ -137,11 +132,11 @@ function startJobs(): Shutdown {
 
 async function hasSettled(): Promise<boolean> {
   const [scan, rebalance, audit] = await Promise.all(
-    [cursorKey, rebalanceKey, auditReportKey].map((key) => state.get('state', key)),
+    [cursorRow.key, rebalanceRow.key, auditReportRow.key].map((key) => state.get('state', key)),
   );
   if (scan === undefined || rebalance === undefined || audit === undefined) return false;
-  const { at, finishedMs } = decodeCursor(scan);
-  return at === undefined && finishedMs > 0 && decodeRebalanceRow(rebalance).at === undefined;
+  const { at, finishedMs } = cursorRow.decode(scan);
+  return at === undefined && finishedMs > 0 && rebalanceRow.decode(rebalance).at === undefined;
 }
 
 async function writeObjects(): Promise<BulkObjects> {
@@ -224,7 +219,7 @@ async function loseShards(): Promise<number> {
     logger: quietLogger,
     floorPerSecond: Infinity,
   });
-  await state.set('state', cursorKey, encodeCursor({ ...notBegun, at: bulk.id(first) }));
+  await cursorRow.write(state, { ...notBegun, at: bulk.id(first) });
   const before = process.cpuUsage();
   await scanner.scanIfDue({ signal: new AbortController().signal, keep: async () => true });
   const { user, system } = process.cpuUsage(before);

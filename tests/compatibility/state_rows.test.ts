@@ -9,20 +9,12 @@ import type { Declaration } from '../../admin/apply/declaration.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import type { Checksums } from '../../backend/content/checksums/checksums.ts';
 import { KeyRegister } from '../../backend/content/encryption/key_register.ts';
-import {
-  auditProgressKey,
-  decodeProgress,
-  encodeProgress,
-} from '../../backend/distributed/audit/audit_progress.ts';
+import { auditProgressRow } from '../../backend/distributed/audit/audit_progress.ts';
 import { removalOperation } from '../../backend/distributed/audit/removal_queue.ts';
 import { decodeEpochRow, Epochs } from '../../backend/distributed/epochs.ts';
 import type { ContentLayout } from '../../backend/distributed/locator.ts';
 import { decodeMembers, encodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
-import {
-  decodeRebalanceRow,
-  encodeRebalanceRow,
-  rebalanceKey,
-} from '../../backend/distributed/rebalance/rebalance_row.ts';
+import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import {
   decodePosition,
   encodePosition,
@@ -36,22 +28,20 @@ import {
 } from '../../backend/distributed/repair/operator_rows.ts';
 import { roundRow } from '../../backend/distributed/repair/repair_round.ts';
 import {
-  cursorKey,
-  decodeCursor,
+  cursorRow,
   decodeWanted,
-  encodeCursor,
   notBegun,
   scanWanted,
 } from '../../backend/distributed/repair/scan_cursor.ts';
 import { fullNodesInTheWay, Room } from '../../backend/distributed/transfer/full_nodes.ts';
 import {
   crowdedOperation,
-  decodeRepairRow,
   repairOperation,
+  repairRows,
 } from '../../backend/distributed/transfer/repair_rows.ts';
 import {
   decodeRetiredKey,
-  decodeRetiredRow,
+  retiredRows,
   retireOperation,
 } from '../../backend/distributed/transfer/retired_rows.ts';
 import { FactsCache } from '../../backend/filesystem/served_directory/file_facts.ts';
@@ -76,9 +66,9 @@ import {
   remoteKey,
   sharersKey,
 } from '../../backend/remotes/remote_rows.ts';
-import { decodeReport, encodeReport } from '../../backend/state/audit_report.ts';
+import { auditReportRow } from '../../backend/state/audit_report.ts';
 import { readBackups, recordBackup } from '../../backend/state/backup_rows.ts';
-import { auditReportKey, Lineage } from '../../backend/state/lineage.ts';
+import { Lineage } from '../../backend/state/lineage.ts';
 import type { Row } from '../../backend/state/state_rows.ts';
 import { decodeUsage, deltaKey, encodeUsage, totalKey } from '../../backend/state/usage_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -166,16 +156,13 @@ function testCodec<T>(
 
 describe('rows of the whole store', () => {
   const report = { finishedMs: timeMs, shards: 900, orphans: 30, deleted: 2 };
-  testCodec(
-    { key: auditReportKey, encode: encodeReport, decode: decodeReport },
-    {
-      'audit report': { ...report, awaitingApproval: [] },
-      'audit report that awaits approval': {
-        ...report,
-        awaitingApproval: [{ node: 3, orphans: 28, shards: 300 }],
-      },
+  testCodec(auditReportRow, {
+    'audit report': { ...report, awaitingApproval: [] },
+    'audit report that awaits approval': {
+      ...report,
+      awaitingApproval: [{ node: 3, orphans: 28, shards: 300 }],
     },
-  );
+  });
   testCodec(
     { key: totalKey(filled(16)), encode: encodeUsage, decode: decodeUsage },
     { 'usage total': { bucket: 'photos', bytes: 2 ** 40, versions: 7 } },
@@ -333,37 +320,31 @@ describe('rows of shard nodes', () => {
     deleted: 1,
   };
   const nodes = [{ node: 1, since: epoch, fullMs: timeMs }];
-  testCodec(
-    { key: auditProgressKey, encode: encodeProgress, decode: decodeProgress },
-    {
-      'audit progress': {
-        nodes,
-        audits: [
-          { ...audit, mode: 'usual', stage: 'counting', at: undefined },
-          { ...audit, mode: 'approved', stage: 'deleting', at: { contentId: id, index: 2 } },
-        ],
-      },
+  testCodec(auditProgressRow, {
+    'audit progress': {
+      nodes,
+      audits: [
+        { ...audit, mode: 'usual', stage: 'counting', at: undefined },
+        { ...audit, mode: 'approved', stage: 'deleting', at: { contentId: id, index: 2 } },
+      ],
     },
-  );
+  });
 
   const request = { node: 3, why: 'w', isMissed: false };
-  testCodec(
-    { key: cursorKey, encode: encodeCursor, decode: decodeCursor },
-    {
-      'scan that has not begun': notBegun,
-      'narrow scan': { ...notBegun, at: id, narrow: { resumeAt: undefined } },
-      'scan with all fields': {
-        finishedMs: timeMs,
-        at: id,
-        again: filled(33),
-        until: filled(34),
-        requests: [request, { ...request, isMissed: true, isLoss: true }],
-        domains: { name: 'n', isCovered: true },
-        begunMs: timeMs + 1,
-        narrow: { resumeAt: filled(35) },
-      },
+  testCodec(cursorRow, {
+    'scan that has not begun': notBegun,
+    'narrow scan': { ...notBegun, at: id, narrow: { resumeAt: undefined } },
+    'scan with all fields': {
+      finishedMs: timeMs,
+      at: id,
+      again: filled(33),
+      until: filled(34),
+      requests: [request, { ...request, isMissed: true, isLoss: true }],
+      domains: { name: 'n', isCovered: true },
+      begunMs: timeMs + 1,
+      narrow: { resumeAt: filled(35) },
     },
-  );
+  });
 
   const pass = {
     goal: 'g',
@@ -380,41 +361,38 @@ describe('rows of shard nodes', () => {
     movedBytes: 8,
     passedOver: [],
   };
-  testCodec(
-    { key: rebalanceKey, encode: encodeRebalanceRow, decode: decodeRebalanceRow },
-    {
-      'ended rebalancing': pass,
-      'rebalancing with an estimate': { ...pass, at: id, ahead: { objects: 1, bytes: 2, until: filled(33) } },
-      'rebalancing with all fields': {
-        ...pass,
-        reasons: [{ node: 3, why: 'down' }],
-        membersVersion: 9,
-        fenced: true,
-        at: id,
-        holding: 10,
-        passedOver: [{ node: 2, shardBytes: 11 }],
-        ahead: {
-          objects: 12,
-          bytes: 13,
-          until: undefined,
-          transfers: [
-            { from: null, to: 1, shards: 14 },
-            { from: 0, to: 1, shards: 15 },
-          ],
-        },
-        lap: {
-          id: 'l',
-          number: 1,
-          next: 2,
-          cursors: [id, undefined],
-          down: [3],
-          awaited: [2],
-          found: { objects: 16, bytes: 17 },
-          later: { objects: 18, bytes: 19 },
-        },
+  testCodec(rebalanceRow, {
+    'ended rebalancing': pass,
+    'rebalancing with an estimate': { ...pass, at: id, ahead: { objects: 1, bytes: 2, until: filled(33) } },
+    'rebalancing with all fields': {
+      ...pass,
+      reasons: [{ node: 3, why: 'down' }],
+      membersVersion: 9,
+      fenced: true,
+      at: id,
+      holding: 10,
+      passedOver: [{ node: 2, shardBytes: 11 }],
+      ahead: {
+        objects: 12,
+        bytes: 13,
+        until: undefined,
+        transfers: [
+          { from: null, to: 1, shards: 14 },
+          { from: 0, to: 1, shards: 15 },
+        ],
+      },
+      lap: {
+        id: 'l',
+        number: 1,
+        next: 2,
+        cursors: [id, undefined],
+        down: [3],
+        awaited: [2],
+        found: { objects: 16, bytes: 17 },
+        later: { objects: 18, bytes: 19 },
       },
     },
-  );
+  });
 
   test('epoch', async () => {
     const state = new MemoryState();
@@ -441,7 +419,7 @@ describe('rows of shard nodes', () => {
       repairOperation(content, { locator, missing: [4, 1] }),
       crowdedOperation(content, locator),
     ]);
-    expect(rowsOf('repairs').map(({ value }) => decodeRepairRow(value))).toEqual([
+    expect(rowsOf('repairs').map(({ value }) => repairRows.decode(value))).toEqual([
       { locator, missing: [1, 4] },
       { locator, missing: [] },
     ]);
@@ -496,7 +474,7 @@ describe('rows of shard nodes', () => {
       'retired shards',
       values.map((value) => retireOperation(shard, value)),
     );
-    expect(rowsOf('retired shards').map(({ value }) => decodeRetiredRow(value))).toEqual(values);
+    expect(rowsOf('retired shards').map(({ value }) => retiredRows.decode(value))).toEqual(values);
     expect(decodeRetiredKey(rowOf('retired shards').key)).toEqual(shard);
     await expectRows('removal', [removalOperation(shard)]);
   });
@@ -520,17 +498,17 @@ describe('rows of shard nodes', () => {
       leaseMs: 1_800_000,
       membersVersion: 0,
     });
-    expect(decodeProgress(rowOf('early audit progress').value)).toEqual({ nodes, audits: [] });
-    expect(decodeReport(rowOf('early audit report').value)).toMatchObject({
+    expect(auditProgressRow.decode(rowOf('early audit progress').value)).toEqual({ nodes, audits: [] });
+    expect(auditReportRow.decode(rowOf('early audit report').value)).toMatchObject({
       deleted: 2,
       awaitingApproval: [],
     });
-    expect(rowsOf('early scans').map(({ value }) => decodeCursor(value))).toEqual([
+    expect(rowsOf('early scans').map(({ value }) => cursorRow.decode(value))).toEqual([
       { ...notBegun, finishedMs: timeMs, at: id },
       { ...notBegun, finishedMs: timeMs, requests: [request] },
     ]);
     expect(decodeWanted(rowOf('early request for a scan'))).toEqual({ ...request, why: 'it asked for it' });
-    expect(decodeRebalanceRow(rowOf('early rebalancing').value)).toEqual(pass);
+    expect(rebalanceRow.decode(rowOf('early rebalancing').value)).toEqual(pass);
   });
 });
 

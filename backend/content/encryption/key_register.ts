@@ -1,10 +1,12 @@
-import type { Condition } from '../../../s3db/database.ts';
-import { ConditionFailedError, UnavailableError } from '../../../s3db/errors.ts';
+import { UnavailableError } from '../../../s3db/errors.ts';
 import { CorruptRecordError, decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import { scanPages } from '../../state/state_rows.ts';
+import { putRow, scanPages, tryBatch, unchanged } from '../../state/state_rows.ts';
 import { KeyRetiredError } from './errors.ts';
 import type { KeyName } from './keyring.ts';
+import { stateKey } from '../../state/keys.ts';
+import { arrayOf, bytes, listOf, oneOf, text, withDefault } from '../../state/fields.ts';
+import { defineRow, type ReadRow } from '../../state/row.ts';
 
 /** Format version of the rows of master keys that may be used to encrypt. */
 const usableVersion = 1;
@@ -13,17 +15,22 @@ const usableVersion = 1;
  * with the key, to rotate keys and to start.
  */
 const retiredVersion = 2;
-const historyVersion = 1;
 const tokenBytes = 16;
 const fingerprintBytes = 8;
 const maxAttempts = 16;
 const rowsPerPage = 500;
-const keyPrefix = Buffer.from('encryption/key/');
+const keyUse = oneOf(['rest', 'kms']);
+const keyPrefix = stateKey('encryption/key/');
 /**
- * Row key of the history: the list of master keys in the order in which they came into use. It must not start with
+ * The history: the list of master keys in the order in which they came into use. Its key must not start with
  * `keyPrefix`, because older versions of s3d read all rows with this prefix as master keys.
  */
-const historyKey = Buffer.from('encryption/history');
+const historyRow = defineRow({
+  key: 'encryption/history',
+  kind: 'history of encryption keys',
+  version: 1,
+  fields: { keys: withDefault(arrayOf(listOf<UsedKey>({ use: keyUse, id: text, fingerprint: bytes })), []) },
+});
 
 /** Use of a key: `rest` for encryption at rest and SSE-S3, `kms` for SSE-KMS. */
 export type KeyUse = 'rest' | 'kms';
@@ -144,7 +151,7 @@ export class KeyRegister {
       const { records, history } = await this.#readAll();
       const extended = records.extended(current);
       if (extended === undefined) return records;
-      await this.#swap({ key: historyKey, value: history }, encodeHistory(extended));
+      await historyRow.replace(this.#state, { from: history, to: { keys: extended } });
     }
     throw new UnavailableError(
       'could not record the keys in use, because other processes keep changing them; try again',
@@ -189,11 +196,14 @@ export class KeyRegister {
     return this.#swap(row, this.#encode(row, 'retired'));
   }
 
-  async #readAll(): Promise<{ readonly records: KeyRecords; readonly history: Uint8Array | undefined }> {
+  async #readAll(): Promise<{
+    readonly records: KeyRecords;
+    readonly history: ReadRow<unknown> | undefined;
+  }> {
     const rows: DecodedRow[] = [];
     // Read the history first. If a key is added between the two reads, it is only missing in the history, so `replaced`
     // doesn't return it.
-    const history = await this.#state.get('state', historyKey);
+    const history = await historyRow.find(this.#state);
     for await (const page of scanPages(this.#state, {
       table: 'state',
       prefix: keyPrefix,
@@ -201,24 +211,18 @@ export class KeyRegister {
     })) {
       rows.push(...page.items.map(({ key, value }) => decodeKeyRow(key, value)));
     }
-    return { records: new KeyRecords(rows, history === undefined ? [] : decodeHistory(history)), history };
+    return { records: new KeyRecords(rows, history?.row.keys ?? []), history };
   }
 
   /**
    * Replaces the row's value if it is still `row.value`, or creates the row if `row.value` is undefined and the row is
    * still absent.
    */
-  async #swap(row: Pick<KeyRow, 'key' | 'value'>, value: Uint8Array): Promise<boolean> {
-    const at = { table: 'state', key: row.key };
-    const condition: Condition =
-      row.value === undefined ? { ...at, exists: false } : { ...at, equals: row.value };
-    try {
-      await this.#state.batch({ conditions: [condition], operations: [{ ...at, type: 'put', value }] });
-      return true;
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return false;
-      throw error;
-    }
+  #swap(row: Pick<KeyRow, 'key' | 'value'>, value: Uint8Array): Promise<boolean> {
+    return tryBatch(this.#state, {
+      conditions: [unchanged(row.key, row.value)],
+      operations: [putRow(row.key, value)],
+    });
   }
 
   /**
@@ -279,32 +283,9 @@ function decodeKeyRow(key: Uint8Array, value: Uint8Array): DecodedRow {
     value,
     id: fields.text('id'),
     fingerprint: fields.bytes('fingerprint'),
-    use: useOf(fields.text('use')),
+    use: keyUse.read(fields.text('use'), { kind: 'encryption key', name: 'use' }),
     standing: fields.version === retiredVersion ? 'retired' : retiring ? 'retiring' : 'usable',
   };
-}
-
-function encodeHistory(keys: readonly UsedKey[]): Uint8Array {
-  return encodeRecord(historyVersion, {
-    keys: keys.map(({ use, id, fingerprint }) => [use, id, fingerprint]),
-  });
-}
-
-/** @throws CorruptRecordError */
-function decodeHistory(bytes: Uint8Array): UsedKey[] {
-  const fields = decodeRecord(bytes, { kind: 'history of encryption keys', newest: historyVersion });
-  return (fields.optionalArray('keys') ?? []).map((entry) => {
-    const [use, id, fingerprint] = Array.isArray(entry) ? (entry as readonly unknown[]) : [];
-    if (typeof use !== 'string' || typeof id !== 'string' || !(fingerprint instanceof Uint8Array)) {
-      throw new CorruptRecordError('history of encryption keys has a wrong entry');
-    }
-    return { use: useOf(use), id, fingerprint };
-  });
-}
-
-function useOf(text: string): KeyUse {
-  if (text === 'rest' || text === 'kms') return text;
-  throw new CorruptRecordError(`no use of an encryption key is called ${text}`);
 }
 
 function nameOf(key: UsedKey): string {

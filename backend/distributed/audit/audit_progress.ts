@@ -1,13 +1,20 @@
-import { encode } from 'cborg';
-import { CorruptRecordError, decodeList, type ListFields } from '../../../base/bytes/cbor_record.ts';
 import type { ShardKey } from '../../../shards/shard_storage.ts';
+import {
+  arrayOf,
+  bytes,
+  converted,
+  listOf,
+  nullable,
+  number,
+  oneOf,
+  text,
+  uint64,
+  withDefault,
+} from '../../state/fields.ts';
+import { defineRow } from '../../state/row.ts';
 
-const version = 1;
 const modes = ['usual', 'approved', 'unmarked'] as const;
 const stages = ['counting', 'deleting', 'done', 'suspicious'] as const;
-
-/** Key of the row in table `state` with the progress of the orphan audit. */
-export const auditProgressKey: Uint8Array = Buffer.from('audit-progress');
 
 /** What the audit has already checked on one node. */
 export interface NodeProgress {
@@ -38,64 +45,39 @@ export interface NodeAudit {
   deleted: number;
 }
 
-export interface AuditProgress {
-  readonly nodes: readonly NodeProgress[];
-  /** Audits of all shards that are under way. Earlier versions drop them, so that they begin again. */
-  readonly audits: readonly NodeAudit[];
-}
+const shard = converted(bytes, {
+  read: (key): ShardKey => ({ contentId: key.subarray(0, -1), index: key.at(-1) ?? 0 }),
+  write: ({ contentId, index }) => Buffer.concat([contentId, Buffer.of(index)]),
+});
 
-export function encodeProgress({ nodes, audits }: AuditProgress): Uint8Array {
-  return encode([
-    version,
-    nodes.map(({ node, since, fullMs }) => [node, epochBytes(since), fullMs]),
-    audits.map((audit) => [
-      ...[audit.node, audit.startedMs, epochBytes(audit.since), audit.decision, audit.mode, audit.stage],
-      audit.at === undefined ? null : Buffer.concat([audit.at.contentId, Buffer.of(audit.at.index)]),
-      ...[audit.shards, audit.orphans, 0, audit.deleted],
-    ]),
-  ]);
-}
+const storedAudit = listOf({
+  node: number,
+  startedMs: number,
+  since: uint64,
+  decision: text,
+  mode: oneOf(modes),
+  stage: oneOf(stages),
+  at: nullable(shard),
+  shards: number,
+  orphans: number,
+  /** Only version 0.6.0 uses this number. */
+  unused: number,
+  deleted: number,
+});
 
-/** @throws Error when the bytes are not a row that this version can read */
-export function decodeProgress(value: Uint8Array): AuditProgress {
-  const fields = decodeList(value, { kind: 'audit progress' });
-  return {
-    nodes: fields.lists((node) => ({ node: node.number(), since: epochOf(node), fullMs: node.number() })),
-    audits: fields.lists((audit) => ({
-      node: audit.number(),
-      startedMs: audit.number(),
-      since: epochOf(audit),
-      decision: audit.text(),
-      mode: oneOf(modes, audit.text()),
-      stage: oneOf(stages, audit.text()),
-      at: shardOf(audit.optionalBytes()),
-      ...countsOf(audit),
-    })),
-  };
-}
+const audit = converted(storedAudit, {
+  read: ({ unused: _, ...rest }): NodeAudit => rest,
+  write: (rest) => ({ ...rest, unused: 0 }),
+});
 
-function countsOf(fields: ListFields): Pick<NodeAudit, 'shards' | 'orphans' | 'deleted'> {
-  // Only version 0.6.0 uses the third number.
-  const [shards, orphans, , deleted] = [fields.number(), fields.number(), fields.number(), fields.number()];
-  return { shards, orphans, deleted };
-}
-
-function epochBytes(epoch: bigint): Buffer {
-  const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(epoch);
-  return bytes;
-}
-
-function epochOf(fields: ListFields): bigint {
-  return Buffer.from(fields.bytes()).readBigUInt64BE();
-}
-
-function shardOf(key: Uint8Array | undefined): ShardKey | undefined {
-  return key && { contentId: key.subarray(0, -1), index: key.at(-1) ?? 0 };
-}
-
-function oneOf<Word extends string>(words: readonly Word[], text: string): Word {
-  const word = words.find((known) => known === text);
-  if (word === undefined) throw new CorruptRecordError(`audit progress row has the unknown word ${text}`);
-  return word;
-}
+export const auditProgressRow = defineRow({
+  key: 'audit-progress',
+  kind: 'audit progress',
+  version: 1,
+  format: 'list',
+  fields: {
+    nodes: withDefault(arrayOf(listOf<NodeProgress>({ node: number, since: uint64, fullMs: number })), []),
+    /** Audits of all shards that are under way. Earlier versions drop them, so that they begin again. */
+    audits: withDefault(arrayOf(audit), []),
+  },
+});

@@ -8,6 +8,7 @@ import type { NodeLineage } from './node_lineage.ts';
 import type { OrphanAudit } from './orphan_audit.ts';
 import type { RemovalQueue } from './removal_queue.ts';
 import type { RetiredSweep } from './retired_sweep.ts';
+import { stateKey } from '../../state/keys.ts';
 
 export interface AuditWorkerOptions {
   readonly audit: Pick<OrphanAudit, 'auditIfDue' | 'job'>;
@@ -28,7 +29,6 @@ export interface AuditWorkerOptions {
   readonly onJob?: ((job: Job) => void) | undefined;
 }
 
-const leaseKey = Buffer.from('audit-lease');
 const turnMs = 5000;
 
 /**
@@ -49,7 +49,7 @@ export class AuditWorker {
       ...options,
       jobs,
       name: 'the audit worker',
-      key: leaseKey,
+      key: stateKey('audit-lease'),
       leaseMs,
       pauseMs: () => (this.#hasMore ? 0 : intervalMs),
       heldElsewhereMs: intervalMs,

@@ -4,15 +4,15 @@ import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 import { UnavailableError } from '../../../s3db/errors.ts';
-import { auditApprovedKey, decodeReport, type AuditReport } from '../../state/audit_report.ts';
+import { auditApprovedKey, auditReportRow, type AuditReport } from '../../state/audit_report.ts';
 import { systemClock } from '../../../base/time/clock.ts';
 import { encodeContent } from '../../engine/rows/content_row.ts';
-import { auditHaltedKey, auditReportKey, Lineage } from '../../state/lineage.ts';
+import { auditHaltedKey, Lineage } from '../../state/lineage.ts';
 import { EngineContentIndex } from '../content_index.ts';
 import { epochKey, epochPrefix, Epochs } from '../epochs.ts';
 import { decodeLocator, encodeLocator } from '../locator.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { auditProgressKey, decodeProgress, encodeProgress } from './audit_progress.ts';
+import { auditProgressRow } from './audit_progress.ts';
 import { NodeLineage } from './node_lineage.ts';
 import { OrphanAudit, type OrphanAuditOptions } from './orphan_audit.ts';
 import { retireOperation } from '../transfer/retired_rows.ts';
@@ -114,7 +114,7 @@ async function endEpochs(): Promise<void> {
 }
 
 async function report(): Promise<AuditReport> {
-  return decodeReport((await cluster.state.get('state', auditReportKey))!);
+  return (await auditReportRow.read(cluster.state))!;
 }
 
 /** Returns a run that ends after so many steps. */
@@ -454,7 +454,7 @@ describe('an audit that takes many turns', () => {
       await store(0, idOf(count * (from + ((1 - from) * i) / orphans)).fill(2 + from * 10, 4));
     }
   };
-  const audits = async () => decodeProgress((await cluster.state.get('state', auditProgressKey))!).audits;
+  const audits = async () => (await auditProgressRow.read(cluster.state))!.audits;
   /** Has each step done by a new process. */
   const finishByOthers = async (): Promise<void> => {
     for (let turns = 0; turns === 0 || (await audits()).length > 0; turns += 1) {
@@ -471,7 +471,7 @@ describe('an audit that takes many turns', () => {
   it('reads each row once for all nodes, also when another process continues', async () => {
     const list = vi.spyOn(contents, 'list');
     await openAudit().auditIfDue(turnOf(2));
-    expect(await cluster.state.exists('state', auditReportKey)).toBe(false);
+    expect(await cluster.state.exists('state', auditReportRow.key)).toBe(false);
     await openAudit().auditIfDue(run);
     expect(await report()).toMatchObject({ shards: 2 * count, orphans: 0 });
     expect(list).toHaveBeenCalledTimes(count / 1000);
@@ -577,7 +577,7 @@ describe('an audit that takes many turns', () => {
     expect(left).toBeLessThan(2 * count + 300);
     await cluster.state.delete('state', auditApprovedKey);
     await audit.auditIfDue(turnOf(5));
-    await cluster.state.set('state', auditProgressKey, encodeProgress({ nodes: [], audits: [] }));
+    await auditProgressRow.write(cluster.state, { nodes: [], audits: [] });
     await openAudit().auditIfDue(run);
     expect((await report()).awaitingApproval).toMatchObject([{ node: 0, orphans: left - 2 * count }]);
     expect(shardCount(cluster)).toBe(left);

@@ -1,25 +1,13 @@
 import { Job } from '../../../base/async/job.ts';
 import { essential, type Operation } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
-import {
-  auditApprovedKey,
-  decodeReport,
-  encodeReport,
-  isLikeCrash,
-  type AuditReport,
-} from '../../state/audit_report.ts';
+import { auditApprovedKey, auditReportRow, isLikeCrash, type AuditReport } from '../../state/audit_report.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { leasedRound } from '../../jobs/leased_loop.ts';
-import { auditHaltedKey, auditReportKey, type Standing } from '../../state/lineage.ts';
+import { auditHaltedKey, type Standing } from '../../state/lineage.ts';
 import { AuditPass, type AuditPorts } from './audit_pass.ts';
-import {
-  auditProgressKey,
-  decodeProgress,
-  encodeProgress,
-  type NodeAudit,
-  type NodeProgress,
-} from './audit_progress.ts';
+import { auditProgressRow, type NodeAudit, type NodeProgress } from './audit_progress.ts';
 import { EpochWatch } from './epoch_watch.ts';
+import { deleteRow, putRow, tryBatch, unchanged } from '../../state/state_rows.ts';
 
 // Exported again for code outside this folder that halts the audit.
 export { auditHaltedKey };
@@ -111,7 +99,7 @@ export class OrphanAudit {
       this.#checked.clear();
       return;
     }
-    const report = await this.#readReport();
+    const report = await auditReportRow.read(this.#options.state);
     const approved = await state.exists('state', auditApprovedKey);
     await this.#load();
     if (!this.#full.hasWork && this.#isOverdue(report)) this.#isDue = true;
@@ -140,9 +128,9 @@ export class OrphanAudit {
 
   /** Takes over the stored progress, if another process has changed it. */
   async #load(): Promise<void> {
-    const row = await this.#options.state.get('state', auditProgressKey);
+    const row = await this.#options.state.get('state', auditProgressRow.key);
     if (isSame(row, this.#row)) return;
-    const { nodes, audits } = row === undefined ? { nodes: [], audits: [] } : decodeProgress(row);
+    const { nodes, audits } = row === undefined ? { nodes: [], audits: [] } : auditProgressRow.decode(row);
     this.#row = row;
     this.#progress = new Map(nodes.map((done) => [done.node, done]));
     this.#checked.clear();
@@ -245,12 +233,12 @@ export class OrphanAudit {
       results.includes(audit) || (audit.mode === 'approved' ? isApprovalUsed : suspicious.has(audit.node));
     const progress = this.#progressAfter({ full, recent });
     const audits = this.#full.audits.filter((audit) => !isOver(audit));
-    const row = encodeProgress({ nodes: [...progress.values()], audits });
+    const row = auditProgressRow.encode({ nodes: [...progress.values()], audits });
     const isIdle = !this.#full.hasWork && !this.#recent.hasWork;
     const report = results.length > 0 || (hasBegun && isIdle) ? await this.#reportOf(results) : undefined;
     const more: Operation[] = [];
-    if (report) more.push({ type: 'put', table: 'state', key: auditReportKey, value: encodeReport(report) });
-    if (isApprovalUsed) more.push({ type: 'delete', table: 'state', key: auditApprovedKey });
+    if (report) more.push(auditReportRow.put(report));
+    if (isApprovalUsed) more.push(deleteRow(auditApprovedKey));
     if (!(await this.#write(row, more))) return undefined;
     this.#progress = progress;
     for (const { node, orphans, deleted, startedMs } of recent) {
@@ -294,7 +282,7 @@ export class OrphanAudit {
       results.reduce((total, audit) => total + audit[count], 0);
     // A warning stays until its node has been audited again.
     const up = this.#nodesUp();
-    const earlier = ((await this.#readReport())?.awaitingApproval ?? []).filter(
+    const earlier = ((await auditReportRow.read(this.#options.state))?.awaitingApproval ?? []).filter(
       ({ node }) => up.includes(node) && !results.some((audit) => audit.node === node),
     );
     const found = results.flatMap(({ stage, mode, node, orphans, shards }) =>
@@ -314,18 +302,13 @@ export class OrphanAudit {
   /** Writes the progress. Resolves with false if another process has written it since it was read. */
   async #write(row: Uint8Array, more: readonly Operation[]): Promise<boolean> {
     if (more.length === 0 && isSame(row, this.#row)) return true;
-    const place = { table: 'state', key: auditProgressKey };
-    try {
-      await this.#options.state.batch({
-        conditions: [essential, this.#row ? { ...place, equals: this.#row } : { ...place, exists: false }],
-        operations: [{ type: 'put', ...place, value: row }, ...more],
-      });
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return false;
-      throw error;
-    }
-    this.#row = row;
-    return true;
+    const { key } = auditProgressRow;
+    const isWritten = await tryBatch(this.#options.state, {
+      conditions: [essential, unchanged(key, this.#row)],
+      operations: [putRow(key, row), ...more],
+    });
+    if (isWritten) this.#row = row;
+    return isWritten;
   }
 
   #log({ deleted, shards, awaitingApproval }: AuditReport): void {
@@ -336,11 +319,6 @@ export class OrphanAudit {
       { nodes: awaitingApproval },
       "no metadata references more than 1% of a node's shards: nothing is deleted there until an operator runs 's3d admin audit approve'",
     );
-  }
-
-  async #readReport(): Promise<AuditReport | undefined> {
-    const row = await this.#options.state.get('state', auditReportKey);
-    return row && decodeReport(row);
   }
 
   #nodesUp(): number[] {

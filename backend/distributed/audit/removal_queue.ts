@@ -1,4 +1,3 @@
-import { encode } from 'cborg';
 import { Job } from '../../../base/async/job.ts';
 import { given } from '../../../base/given.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
@@ -6,17 +5,18 @@ import type { Operation } from '../../../s3db/database.ts';
 import type { ContentId } from '../../data_store.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
-import type { Row } from '../../state/state_rows.ts';
+import { deleteRow, type Row } from '../../state/state_rows.ts';
 import { withDeadline } from '../waiting.ts';
 import type { ShardNode } from '../ports.ts';
 import type { NodeLineage } from './node_lineage.ts';
 import type { RepairPorts } from '../transfer/repair_ports.ts';
+import { defineRow } from '../../state/row.ts';
 
-const version = 1;
 const contentIdBytes = 32;
 const rowsPerPage = 1000;
 const deletionsAtOnce = 64;
-const prefix = Buffer.from('removal/');
+const removals = defineRow({ key: 'removal/', kind: 'removal', version: 1, format: 'list', fields: {} });
+const prefix = removals.key;
 const afterAllShards = Buffer.alloc(contentIdBytes + 2, 255);
 
 interface DeletedShard {
@@ -30,8 +30,7 @@ interface DeletedShard {
  * deletes the content's row. Content IDs are never used again, so nothing can need the shard later.
  */
 export function removalOperation({ node, contentId, index }: DeletedShard): Operation {
-  const key = Buffer.concat([prefixOf(node), contentId, Buffer.of(index)]);
-  return { type: 'put', table: 'state', key, value: encode([version]) };
+  return removals.withKey(prefixOf(node)).at(contentId, Buffer.of(index)).put({});
 }
 
 function prefixOf(node: number): Uint8Array {
@@ -123,9 +122,6 @@ export class RemovalQueue {
 
   async #drop(rows: readonly Row[]): Promise<void> {
     if (rows.length === 0) return;
-    await this.#options.state.batch({
-      conditions: [],
-      operations: rows.map(({ key }) => ({ type: 'delete', table: 'state', key })),
-    });
+    await this.#options.state.batch({ conditions: [], operations: rows.map(({ key }) => deleteRow(key)) });
   }
 }

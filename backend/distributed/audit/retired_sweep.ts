@@ -8,7 +8,7 @@ import type { RepairPorts } from '../transfer/repair_ports.ts';
 import { decodeLocator } from '../locator.ts';
 import type { NodeLineage } from './node_lineage.ts';
 import type { ShardNode } from '../ports.ts';
-import { decodeRetiredKey, decodeRetiredRow, retiredPrefix } from '../transfer/retired_rows.ts';
+import { decodeRetiredKey, retiredPrefix, retiredRows } from '../transfer/retired_rows.ts';
 import { withDeadline } from '../waiting.ts';
 
 interface RetiredSweepOptions extends RepairPorts {
@@ -102,7 +102,7 @@ export class RetiredSweep {
   async #freePage(rows: readonly Row[], pass: Pass): Promise<readonly Row[]> {
     const members = new Map(this.#options.nodes().map((node) => [node.id, node]));
     const isDue = ({ value }: Row): boolean => {
-      const { retiredMs } = decodeRetiredRow(value);
+      const { retiredMs } = retiredRows.decode(value);
       if (this.#isDue(retiredMs)) return true;
       pass.oldestMs = Math.min(pass.oldestMs, retiredMs);
       return false;
@@ -169,7 +169,7 @@ export class RetiredSweep {
     const { contentId, index } = decodeRetiredKey(row.key);
     const key = { contentId, index };
     const ms = timing.callMs;
-    let { epoch } = decodeRetiredRow(row.value);
+    let { epoch } = retiredRows.decode(row.value);
     if (epoch === undefined) {
       epoch = (await withDeadline(node.storage.stat(key), { clock, ms }))?.epoch;
       if (epoch === undefined) return true;

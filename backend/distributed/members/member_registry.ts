@@ -3,6 +3,7 @@ import { ConditionFailedError, UnavailableError } from '../../../s3db/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { decodeMembers, encodeMembers, membersKey, type MemberSet } from './members.ts';
+import { putRow, tryBatch, unchanged } from '../../state/state_rows.ts';
 
 interface MemberRegistryOptions {
   readonly state: GlobalState;
@@ -87,16 +88,11 @@ export class MemberRegistry {
         this.#take(current);
         return current;
       }
-      const value = encodeMembers(next);
-      try {
-        await state.batch({
-          conditions: [{ table: 'state', key: membersKey, equals: before ?? encodeMembers(current) }],
-          operations: [{ type: 'put', table: 'state', key: membersKey, value }],
-        });
-      } catch (error) {
-        if (error instanceof ConditionFailedError) continue;
-        throw error;
-      }
+      const isChanged = await tryBatch(state, {
+        conditions: [unchanged(membersKey, before ?? encodeMembers(current))],
+        operations: [putRow(membersKey, encodeMembers(next))],
+      });
+      if (!isChanged) continue;
       this.#take(next);
       return next;
     }
@@ -137,7 +133,7 @@ export class MemberRegistry {
     try {
       await state.batch({
         conditions: [{ table: 'state', key: membersKey, exists: false }],
-        operations: [{ type: 'put', table: 'state', key: membersKey, value: encodeMembers(seeds) }],
+        operations: [putRow(membersKey, encodeMembers(seeds))],
       });
       this.#take(seeds);
       return seeds;

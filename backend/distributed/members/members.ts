@@ -3,6 +3,7 @@ import { CorruptRecordError, decodeList, type ListFields } from '../../../base/b
 import { given } from '../../../base/given.ts';
 import { groupBySet } from '../placement/erasure_sets.ts';
 import { assignSets } from '../placement/set_assignment.ts';
+import { stateKey } from '../../state/keys.ts';
 
 /**
  * State of a member. `active`: accepts new shards. `draining`: its shards are being moved to other nodes. `drained`: no
@@ -49,7 +50,7 @@ export interface MemberSet {
 }
 
 /** Key of the members row in table `state`. backend/distributed/FORMAT.md describes its value. */
-export const membersKey: Uint8Array = Buffer.from('members');
+export const membersKey: Uint8Array = stateKey('members');
 
 const ringRowVersion = 1;
 /**

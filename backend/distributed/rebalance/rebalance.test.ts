@@ -23,7 +23,7 @@ import {
 import { Pace } from '../../../base/async/pace.ts';
 import { defaultTiming } from '../ports.ts';
 import { setRebalanceStopped } from '../repair/operator_rows.ts';
-import { decodeRebalanceRow, rebalanceKey, rebalanceLeft } from './rebalance_row.ts';
+import { rebalanceLeft, rebalanceRow } from './rebalance_row.ts';
 import { Rebalancer, type RebalancerOptions } from './rebalancer.ts';
 import { retiredPrefix, retireOperation } from '../transfer/retired_rows.ts';
 import { RetiredSweep } from '../audit/retired_sweep.ts';
@@ -189,7 +189,7 @@ describe('a node that joins', () => {
     });
     // The process dies after each run.
     expect(await rebalancer({ mover: spy }).turn({ signal, keep, turnMs: 0 })).toBe('more');
-    const row = decodeRebalanceRow((await cluster.state.get('state', rebalanceKey))!);
+    const row = (await rebalanceRow.read(cluster.state))!;
     expect(rebalanceLeft(row, clock.nowMs()).objects).toBeGreaterThan(0);
     await expect.poll(() => rebalancer({ mover: spy }).turn({ signal, keep, turnMs: 0 })).toBe('settled');
     // No content was moved twice: each was processed once, in order.
@@ -205,7 +205,7 @@ describe('a node that is drained', () => {
     follow(emptyMember(members, { id: 2, remove: false, shards: 5 }));
     const left: number[] = [];
     const spy = oneByOne(async (contentId, options) => {
-      const row = decodeRebalanceRow((await cluster.state.get('state', rebalanceKey))!);
+      const row = (await rebalanceRow.read(cluster.state))!;
       left.push(rebalanceLeft(row, clock.nowMs()).objects);
       return mover.place(contentId, options);
     });
@@ -397,7 +397,7 @@ describe('rebalancing that is stopped', () => {
     for (const [at, id] of ids.entries()) {
       if (before[at]?.includes(1) === false) expect(await placementOf(id)).toEqual(before[at]);
     }
-    const row = async () => decodeRebalanceRow((await cluster.state.get('state', rebalanceKey))!);
+    const row = async () => (await rebalanceRow.read(cluster.state))!;
     await expect
       .poll(() => worker.turn(run).then(row))
       .toMatchObject({ fenced: true, at: undefined, waiting: 0 });

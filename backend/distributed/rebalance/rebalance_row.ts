@@ -1,20 +1,17 @@
 import { encode } from 'cborg';
 import { decodeList, type ListFields, type RecordFields } from '../../../base/bytes/cbor_record.ts';
 import { essential } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { positionOf } from '../repair/repair_sample.ts';
 import type { Transfer } from '../transfer/transfers.ts';
+import { defineRow, type ReadRow } from '../../state/row.ts';
 
 const version = 1;
 /** Stands for the source of shards that had no node. */
 const noNode = -1;
 
-/**
- * Key of the row in table `state` that records the progress of rebalancing. backend/distributed/FORMAT.md describes its
- * value.
- */
-export const rebalanceKey: Uint8Array = Buffer.from('rebalance');
+/** Progress of rebalancing. */
+export const rebalanceRow = defineRow({ key: 'rebalance', encode: encodeRow, decode: decodeRow });
 
 /**
  * Node that all shards must leave, and the reason. Rebalancing for another cause, such as a new node, has no such
@@ -92,7 +89,7 @@ export interface RebalanceAhead extends Amount {
   readonly transfers?: readonly Transfer[] | undefined;
 }
 
-export function encodeRebalanceRow(row: RebalanceRow): Uint8Array {
+function encodeRow(row: RebalanceRow): Uint8Array {
   const { at, reasons, ahead, lap, passedOver = [], ...rest } = row;
   return encode([
     version,
@@ -122,7 +119,7 @@ export function encodeRebalanceRow(row: RebalanceRow): Uint8Array {
 }
 
 /** @throws Error when the bytes are not a rebalancing row that this version can read */
-export function decodeRebalanceRow(value: Uint8Array): RebalanceRow {
+function decodeRow(value: Uint8Array): RebalanceRow {
   const fields = decodeList(value, { kind: 'rebalance' }).map();
   return {
     goal: fields.text('goal'),
@@ -154,33 +151,12 @@ export function decodeRebalanceRow(value: Uint8Array): RebalanceRow {
   };
 }
 
-/** Reads the row. `stored` are its bytes, for `replaceRebalanceRow`. */
-export async function readRebalanceRow(
-  state: Pick<GlobalState, 'get'>,
-): Promise<{ readonly row: RebalanceRow | undefined; readonly stored: Uint8Array | undefined }> {
-  const stored = await state.get('state', rebalanceKey);
-  return { row: stored && decodeRebalanceRow(stored), stored };
-}
-
 /** Writes the row if it is still as it was read. Resolves with whether it was. */
-export async function replaceRebalanceRow(
+export function replaceRebalanceRow(
   state: Pick<GlobalState, 'batch'>,
-  { stored, row }: { readonly stored: Uint8Array | undefined; readonly row: RebalanceRow },
+  { stored, row }: { readonly stored: ReadRow<RebalanceRow> | undefined; readonly row: RebalanceRow },
 ): Promise<boolean> {
-  const place = { table: 'state', key: rebalanceKey } as const;
-  try {
-    await state.batch({
-      conditions: [
-        essential,
-        stored === undefined ? { ...place, exists: false } : { ...place, equals: stored },
-      ],
-      operations: [{ type: 'put', ...place, value: encodeRebalanceRow(row) }],
-    });
-    return true;
-  } catch (error) {
-    if (error instanceof ConditionFailedError) return false;
-    throw error;
-  }
+  return rebalanceRow.replace(state, { from: stored, to: row, conditions: [essential] });
 }
 
 function readLap(fields: RecordFields): RebalanceLap {

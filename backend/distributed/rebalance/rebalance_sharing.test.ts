@@ -9,7 +9,7 @@ import { defaultLeaseMs, partitionOf } from '../../jobs/partitions.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../locator.ts';
 import { NodeRings } from '../placement/node_rings.ts';
 import { passedShare } from './rebalance_lap.ts';
-import { encodeRebalanceRow, readRebalanceRow, rebalanceKey, rebalanceLeft } from './rebalance_row.ts';
+import { rebalanceLeft, rebalanceRow } from './rebalance_row.ts';
 import { sharedFromContents } from './rebalance_walk.ts';
 import type { Rebalancer, RebalancerOptions } from './rebalancer.ts';
 import { RepairWorker } from '../repair_worker.ts';
@@ -84,7 +84,7 @@ function stalling(): { rebalancer: Rebalancer; stalled: Promise<Uint8Array>; goO
   return { rebalancer, stalled: stalled.promise, goOn: () => released.resolve(undefined) };
 }
 
-const row = async () => (await readRebalanceRow(cluster.state)).row!;
+const row = async () => (await rebalanceRow.read(cluster.state))!;
 
 async function holding(node: number): Promise<ContentLayout[]> {
   const { contents } = await cluster.contents.list({ startAfter: undefined, limit: 10_000 });
@@ -199,11 +199,11 @@ it('does not let a slow process report its partition to a later pass with the sa
   const helping = slow.rebalancer.help(run);
   await slow.stalled;
   const before = await row();
-  const later = encodeRebalanceRow({ ...before, lap: { ...before.lap!, id: 'later' } });
-  await cluster.state.set('state', rebalanceKey, later);
+  const later = rebalanceRow.encode({ ...before, lap: { ...before.lap!, id: 'later' } });
+  await cluster.state.set('state', rebalanceRow.key, later);
   slow.goOn();
   await helping;
-  expect(await cluster.state.get('state', rebalanceKey)).toEqual(later);
+  expect(await cluster.state.get('state', rebalanceRow.key)).toEqual(later);
 });
 
 it('declares no member empty while content in the partition of a helper holds it', async () => {
@@ -230,7 +230,7 @@ it.each([0, 1])(
       expect(now?.number).toBe(lap);
       expect((await holding(0)).filter(({ contentId }) => Buffer.compare(contentId, at!) <= 0)).toEqual([]);
     } while (passedShare((await row()).lap!.cursors) < 0.7);
-    await cluster.state.set('state', rebalanceKey, encodeRebalanceRow({ ...(await row()), lap: undefined }));
+    await rebalanceRow.write(cluster.state, { ...(await row()), lap: undefined });
     expect(await gateway().help(run)).toBe(false);
     expect([await gateway().turn(run), cluster.emptied, await holding(0)]).toEqual(['settled', [0], []]);
   },

@@ -19,7 +19,7 @@ import {
   type RunningRow,
 } from './rebalance_lap.ts';
 import { noteWaiting, type ListedContent, type PlannedMove, type RebalanceMoves } from './rebalance_moves.ts';
-import { readRebalanceRow, replaceRebalanceRow, type Amount } from './rebalance_row.ts';
+import { rebalanceRow, replaceRebalanceRow, type Amount } from './rebalance_row.ts';
 import { positionOf } from '../repair/repair_sample.ts';
 import { largestTransfers } from '../transfer/transfers.ts';
 import { lastLap, rebuilds, urgencyOf, type Outage } from './urgency.ts';
@@ -100,7 +100,7 @@ export class RebalanceWalk {
    * @returns the row as it is afterwards; undefined if the walk was interrupted or overtaken
    */
   static async run(options: WalkOptions): Promise<RunningRow | undefined> {
-    const { row } = await readRebalanceRow(options.state);
+    const row = await rebalanceRow.read(options.state);
     if (!isRunning(row) || row.lap.id !== options.lapId) return undefined;
     if (isShared(row.lap) !== (options.partition !== undefined)) return undefined;
     const walk = new RebalanceWalk(row, options);
@@ -251,7 +251,8 @@ export class RebalanceWalk {
     const { state, clock } = this.#options;
     const { id, cursors } = this.#row.lap;
     for (let conflicts = 0; conflicts < maxConflicts; conflicts += 1) {
-      const { row, stored } = await readRebalanceRow(state);
+      const stored = await rebalanceRow.find(state);
+      const row = stored?.row;
       if (!isRunning(row) || row.lap.id !== id || row.lap.cursors.length !== cursors.length) return false;
       const [now, mine] = [row.lap.cursors[this.#part], cursors[this.#part]];
       if (now === undefined || mine === undefined || Buffer.compare(now, mine) !== 0) return false;

@@ -12,15 +12,11 @@ import { isRebalanceStopped } from '../repair/operator_rows.ts';
 import { goalOf, repairOnly, type Goal } from './rebalance_goal.ts';
 import { isRunning, isShared, nothing, type RunningRow } from './rebalance_lap.ts';
 import { RebalanceMoves, type MovesOptions } from './rebalance_moves.ts';
-import {
-  readRebalanceRow,
-  replaceRebalanceRow,
-  type RebalanceLap,
-  type RebalanceRow,
-} from './rebalance_row.ts';
+import { rebalanceRow, replaceRebalanceRow, type RebalanceLap, type RebalanceRow } from './rebalance_row.ts';
 import { RebalanceWalk } from './rebalance_walk.ts';
 import { Room } from '../transfer/full_nodes.ts';
 import { firstLap, lastLap, rebuilds, type Outage } from './urgency.ts';
+import type { ReadRow } from '../../state/row.ts';
 
 export interface RebalancerOptions extends MovesOptions {
   readonly contents: ContentIndex;
@@ -136,7 +132,7 @@ export class Rebalancer {
   /** Works for about `turnMs` milliseconds on a lap that another process leads. Resolves with whether there was work. */
   async help(run: Turn): Promise<boolean> {
     const { state, clock } = this.#options;
-    const { row } = await readRebalanceRow(state);
+    const row = await rebalanceRow.read(state);
     if (!isRunning(row) || !isShared(row.lap)) return false;
     // A process that can't reach a node would leave the content of its partitions to another pass.
     const reachesAll = (): boolean => this.#downNodes().every((id) => row.lap.down.includes(id));
@@ -160,7 +156,8 @@ export class Rebalancer {
     const { clock, state } = this.#options;
     const endMs = clock.monotonicMs() + run.turnMs;
     let goal = this.#goal();
-    const { row, stored } = await readRebalanceRow(state);
+    const stored = await rebalanceRow.find(state);
+    const row = stored?.row;
     const isSettled = row?.goal === goal.name && row.at === undefined && isDone(row);
     if (isSettled && !(await this.#hasRoomAgain(row))) return this.#settled({ row, stored }, goal);
     const isStopped = await isRebalanceStopped(state);
@@ -193,7 +190,8 @@ export class Rebalancer {
   async #lead(work: Work): Promise<RebalanceOutcome> {
     const { state, clock } = this.#options;
     for (let hasWorked = false; ;) {
-      const { row, stored } = await readRebalanceRow(state);
+      const stored = await rebalanceRow.find(state);
+      const row = stored?.row;
       if (!isRunning(row) || row.goal !== work.goal.name) return 'more';
       const { lap } = row;
       this.#lap = lap;
@@ -277,7 +275,7 @@ export class Rebalancer {
 
   /** Records that the current members need no moves, for those who wait for that. */
   async #settled(
-    { row, stored }: { readonly row: RebalanceRow; readonly stored: Uint8Array | undefined },
+    { row, stored }: { readonly row: RebalanceRow; readonly stored: ReadRow<RebalanceRow> | undefined },
     { membersVersion }: Goal,
   ): Promise<RebalanceOutcome> {
     // The report at the end of the pass may have failed, or its process may have ended before it.

@@ -4,14 +4,7 @@ import { setRebalanceStopped } from '../repair/operator_rows.ts';
 import { hasRepairs } from '../transfer/repair_rows.ts';
 import { sampleCrowded, sampleRepairs } from '../repair/repair_sample.ts';
 import { fullNodesInTheWay } from '../transfer/full_nodes.ts';
-import {
-  arePlacementsChecked,
-  cursorKey,
-  decodeCursor,
-  encodeCursor,
-  notBegun,
-  scanWanted,
-} from '../repair/scan_cursor.ts';
+import { arePlacementsChecked, cursorRow, notBegun, scanWanted } from '../repair/scan_cursor.ts';
 import { Spreader } from './spreader.ts';
 import { downMs, RepairCluster, run } from '../testing/repair_cluster.ts';
 
@@ -134,11 +127,7 @@ describe('a comparison', () => {
     await cluster.write(10);
     const wellPlaced = await cluster.placements();
     await writeCrowded(10);
-    await cluster.state.set(
-      'state',
-      cursorKey,
-      encodeCursor({ ...notBegun, finishedMs: cluster.clock.nowMs() }),
-    );
+    await cursorRow.write(cluster.state, { ...notBegun, finishedMs: cluster.clock.nowMs() });
     expect(await arePlacementsChecked(cluster.state, cluster.nodes)).toBe(false);
     await cluster.scanner().scanIfDue(run);
     expect([await crowded(), await arePlacementsChecked(cluster.state, cluster.nodes)]).toEqual([10, true]);
@@ -153,11 +142,7 @@ describe('a comparison', () => {
   it('judges the content again that an earlier version has passed', async () => {
     await open();
     await writeCrowded(10);
-    await cluster.state.set(
-      'state',
-      cursorKey,
-      encodeCursor({ ...notBegun, at: new Uint8Array(32).fill(200) }),
-    );
+    await cursorRow.write(cluster.state, { ...notBegun, at: new Uint8Array(32).fill(200) });
     await cluster.scanner().scanIfDue(run);
     expect(await crowded()).toBe(10);
   });
@@ -184,7 +169,7 @@ describe('a comparison', () => {
       await open(hosts);
       expect(await arePlacementsChecked(cluster.state, cluster.nodes)).toBe(true);
       await cluster.scanner().scanIfDue(run);
-      expect(decodeCursor((await cluster.state.get('state', cursorKey))!).domains).toBeUndefined();
+      expect((await cursorRow.read(cluster.state))!.domains).toBeUndefined();
     },
   );
 });

@@ -15,7 +15,7 @@ import { isCrowded, isWeaker } from '../transfer/crowding.ts';
 import { LimitedLog } from '../transfer/limited_log.ts';
 import { BatchSizer, moveLimits } from '../transfer/batch_sizer.ts';
 import type { RepairPorts } from '../transfer/repair_ports.ts';
-import { crowdedPrefix, decodeRepairRow, rereadPauseMs } from '../transfer/repair_rows.ts';
+import { crowdedPrefix, repairRows, rereadPauseMs } from '../transfer/repair_rows.ts';
 import { findRetiredOfMany, type IsRetired } from '../transfer/retired_rows.ts';
 import { Room } from '../transfer/full_nodes.ts';
 import type { ShardMover } from '../transfer/shard_mover.ts';
@@ -149,7 +149,7 @@ export class Spreader {
   async #check(row: Row, { members, signal }: Handling): Promise<Crowded | 'done' | 'waits'> {
     const { contents, state } = this.#options;
     try {
-      const queued = decodeLocator(decodeRepairRow(row.value).locator);
+      const queued = decodeLocator(repairRows.decode(row.value).locator);
       // While a domain is away, its rows cost no request.
       if (isCrowded(members, queued) && this.#goal(queued, { members }) === undefined) return 'waits';
       const locator = await contents.find(queued.contentId);

@@ -1,5 +1,6 @@
 import { encode } from 'cborg';
 import { decodeList } from '../../../base/bytes/cbor_record.ts';
+import { stateKey } from '../../state/keys.ts';
 
 /** Position in a node's log. */
 interface LogPlace {
@@ -27,7 +28,7 @@ const version = 1;
 
 /** Key of a node's position row in table `state`. backend/distributed/FORMAT.md describes its value. */
 export function positionKey(node: number): Uint8Array {
-  return Buffer.from(`node-position/${node}`);
+  return stateKey('node-position/', String(node));
 }
 
 export function encodePosition({ logId, end, isStopped, starts }: NodePosition): Uint8Array {

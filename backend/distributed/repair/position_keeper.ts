@@ -13,6 +13,7 @@ import {
   type NodePosition,
 } from './node_position.ts';
 import { scanWanted } from './scan_cursor.ts';
+import { putRow, unchanged } from '../../state/state_rows.ts';
 
 interface PositionKeeperOptions {
   readonly node: number;
@@ -101,13 +102,8 @@ export class PositionKeeper {
     const value = encodePosition({ ...written, ...disk(), isStopped: true });
     // The condition fails if this write arrives only after the next start. The row must not say that the node has
     // stopped while it is running again.
-    await state.batch(
-      {
-        conditions: [{ table: 'state', key, equals: encodePosition(written) }],
-        operations: [{ type: 'put', table: 'state', key, value }],
-      },
-      { deadlineMs: stopMs },
-    );
+    const conditions = [unchanged(key, encodePosition(written))];
+    await state.batch({ conditions, operations: [putRow(key, value)] }, { deadlineMs: stopMs });
   }
 
   async #record(): Promise<void> {
@@ -125,7 +121,7 @@ export class PositionKeeper {
     await state.batch({
       conditions: [essential],
       operations: [
-        { type: 'put', table: 'state', key: positionKey(node), value },
+        putRow(positionKey(node), value),
         ...(why === undefined ? [] : [scanWanted({ node, why, isLoss, nonce: randomBytes(8) })]),
       ],
     });

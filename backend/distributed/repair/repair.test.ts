@@ -13,12 +13,12 @@ import { decodeLocator, encodeLocator } from '../locator.ts';
 import { Pace } from '../../../base/async/pace.ts';
 import { defaultTiming } from '../ports.ts';
 import { RepairCleanup } from './repair_cleanup.ts';
-import { decodeRepairRow, repairOperation, repairPrefix } from '../transfer/repair_rows.ts';
+import { repairOperation, repairPrefix, repairRows } from '../transfer/repair_rows.ts';
 import { RepairScanner } from './repair_scanner.ts';
 import { RepairWorker } from '../repair_worker.ts';
 import type { RepairWorkerOptions } from '../repair_worker.ts';
 import type { Repairer } from './repairer.ts';
-import { cursorKey, encodeCursor, notBegun, pendingComparisons, scanWanted } from './scan_cursor.ts';
+import { cursorRow, notBegun, pendingComparisons, scanWanted } from './scan_cursor.ts';
 import { get, holder, openCluster, put, quickTiming, repairs, shardCount } from '../testing/cluster.ts';
 import type { TestCluster } from '../testing/cluster.ts';
 import { MemoryNode } from '../testing/memory_node.ts';
@@ -273,7 +273,7 @@ describe('RepairCleanup', () => {
     });
     const queued = async (): Promise<string[]> => {
       const { items } = await cluster.state.scan({ table: 'state', prefix: repairPrefix, limit: 10 });
-      return items.map(({ value }) => idOf(decodeLocator(decodeRepairRow(value).locator).contentId));
+      return items.map(({ value }) => idOf(decodeLocator(repairRows.decode(value).locator).contentId));
     };
     await expect.poll(queued).toEqual([idOf(kept!)]);
     // A later run finds content that is deleted after this one.
@@ -543,7 +543,7 @@ describe('RepairScanner', () => {
   it('scans although the last scan ended in the future, by a clock that was wrong', async () => {
     await commit(randomBytes(10));
     const finishedMs = Date.now() + 10 * 365 * 86_400_000;
-    await cluster.state.set('state', cursorKey, encodeCursor({ ...notBegun, finishedMs }));
+    await cursorRow.write(cluster.state, { ...notBegun, finishedMs });
     cluster.nodes[2]!.shards.clear();
     await scanner().scanIfDue({ signal, keep: () => Promise.resolve(true) });
     expect((await repairs(cluster.state)).length).toBe(1);

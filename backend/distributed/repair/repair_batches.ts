@@ -6,7 +6,7 @@ import { removeAllUnchanged, type Row } from '../../state/state_rows.ts';
 import { decodeLocator } from '../locator.ts';
 import { BatchSizer, repairLimits } from '../transfer/batch_sizer.ts';
 import { LimitedLog } from '../transfer/limited_log.ts';
-import { decodeRepairRow, levelOf, repairPrefix } from '../transfer/repair_rows.ts';
+import { levelOf, repairPrefix, repairRows } from '../transfer/repair_rows.ts';
 import type { Repairer, RepairRequest } from './repairer.ts';
 
 export interface RepairBatchesOptions {
@@ -66,7 +66,7 @@ export class RepairBatches {
   dueOf(rows: readonly Row[]): DueRepair[] {
     return rows.flatMap((row) => {
       try {
-        const repair = decodeRepairRow(row.value);
+        const repair = repairRows.decode(row.value);
         const spare = this.#options.repairer.spareShards(repair);
         if (spare === undefined) return [];
         const { contentId, sizeBytes } = decodeLocator(repair.locator);

@@ -1,12 +1,12 @@
 import { Job } from '../../../base/async/job.ts';
 import { essential } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
-import { scanPages, type Row } from '../../state/state_rows.ts';
+import { deleteRow, scanPages, type Row } from '../../state/state_rows.ts';
 import { decodeLocator } from '../locator.ts';
 import type { RepairPorts } from '../transfer/repair_ports.ts';
-import { decodeRepairRow, encodeRepairRow, queuePrefixes } from '../transfer/repair_rows.ts';
+import { queuePrefixes, repairRows } from '../transfer/repair_rows.ts';
+import { stateKey } from '../../state/keys.ts';
 
 interface RepairCleanupOptions extends Pick<RepairPorts, 'contents' | 'state' | 'clock' | 'logger'> {
   readonly randomBytes: (count: number) => Uint8Array;
@@ -22,7 +22,6 @@ const rowsPerPage = 500;
 const maxRows = 10_000;
 /** The pause after a run that removed little is this many times as long as its work, so that a long queue costs 1% of a core. */
 const pausePerRun = 100;
-const leaseKey = Buffer.from('repair-cleanup-lease');
 
 /**
  * Removes repairs of deleted content from the repair queue. Otherwise, they would count as objects with missing shards
@@ -42,7 +41,7 @@ export class RepairCleanup {
     this.#loop = new LeasedLoop({
       ...options,
       name: 'the cleanup of the repair queue',
-      key: leaseKey,
+      key: stateKey('repair-cleanup-lease'),
       leaseMs: 30_000,
       takesLeaseItself: true,
       pauseMs: (runMs) => {
@@ -86,10 +85,7 @@ export class RepairCleanup {
       // No condition is needed: content IDs are never used again, so deleted content never needs a repair.
       if (deleted.length > 0) {
         this.#run.removed += deleted.length;
-        await state.batch({
-          conditions: [],
-          operations: deleted.map(({ key }) => ({ type: 'delete', table: 'state', key })),
-        });
+        await state.batch({ conditions: [], operations: deleted.map(({ key }) => deleteRow(key)) });
       }
       rows += items.length;
       this.#run.rows += items.length;
@@ -104,19 +100,13 @@ export class RepairCleanup {
    */
   async #update({ key, value }: Row): Promise<boolean> {
     const { contents, state } = this.#options;
-    const row = decodeRepairRow(value);
+    const row = repairRows.decode(value);
     const locator = await contents.find(decodeLocator(row.locator).contentId);
     if (locator === undefined) return true;
     if (Buffer.compare(locator, row.locator) === 0) return false;
-    try {
-      await state.batch({
-        conditions: [essential, { table: 'state', key, equals: value }],
-        operations: [{ type: 'put', table: 'state', key, value: encodeRepairRow({ ...row, locator }) }],
-      });
-    } catch (error) {
-      // The row was removed or written again meanwhile.
-      if (!(error instanceof ConditionFailedError)) throw error;
-    }
+    // If the row was removed or written again meanwhile, it stays so.
+    const change = { from: { bytes: value }, to: { ...row, locator }, conditions: [essential] };
+    await repairRows.withKey(key).replace(state, change);
     return false;
   }
 }

@@ -7,10 +7,10 @@ import {
   afterPartition,
   contentIdOfRow,
   crowdedPrefix,
-  decodeRepairRow,
   levelOf,
   readPartition,
   repairPrefix,
+  repairRows,
   type RepairRow,
 } from '../transfer/repair_rows.ts';
 
@@ -41,7 +41,7 @@ export async function sampleRepairs(state: Pick<GlobalState, 'scan'>): Promise<r
     const whole = rows.filter(({ key }) => levelOf(key) !== longLevel).map((row) => ({ row, weight: 1 }));
     const sampled = longLevel === undefined ? [] : await sampleLevel(state, longLevel);
     for (const { row, weight } of [...whole, ...sampled]) {
-      const { locator, missing } = decodeRepairRow(row.value);
+      const { locator, missing } = repairRows.decode(row.value);
       const content = decodeLocator(locator);
       const name = Buffer.from(content.contentId).toString('base64');
       // Content may have several rows. The first one is the most urgent.
@@ -122,7 +122,7 @@ export async function sampleCrowded(
   let covered = 1;
   const request = { table: 'state', prefix: crowdedPrefix, limit: Math.min(rowsPerPage, limit) } as const;
   for await (const { items, next } of scanPages(state, request)) {
-    contents.push(...items.map(({ value }) => decodeLocator(decodeRepairRow(value).locator)));
+    contents.push(...items.map(({ value }) => decodeLocator(repairRows.decode(value).locator)));
     if (next === undefined || contents.length < limit) continue;
     covered = positionOf(next.subarray(crowdedPrefix.length));
     break;

@@ -9,15 +9,7 @@ import { defaultTiming } from '../ports.ts';
 import { repairs } from '../testing/cluster.ts';
 import { MemoryNode } from '../testing/memory_node.ts';
 import { RepairScanner } from './repair_scanner.ts';
-import {
-  cursorKey,
-  decodeCursor,
-  encodeCursor,
-  nodesWithLosses,
-  notBegun,
-  pendingComparisons,
-  scanWanted,
-} from './scan_cursor.ts';
+import { cursorRow, nodesWithLosses, notBegun, pendingComparisons, scanWanted } from './scan_cursor.ts';
 
 const contentId = new Uint8Array(32).fill(7);
 const request = { why: 'its disk was empty', isMissed: false };
@@ -49,12 +41,12 @@ async function ask(node: number, nonce = 0): Promise<void> {
 }
 
 async function askingNodes(): Promise<readonly number[]> {
-  return decodeCursor((await state.get('state', cursorKey))!).requests.map(({ node }) => node);
+  return (await cursorRow.read(state))!.requests.map(({ node }) => node);
 }
 
 it('compares everything once more when a node asks in the middle of a scan', async () => {
   const at = new Uint8Array(32).fill(200);
-  await state.set('state', cursorKey, encodeCursor({ ...notBegun, at }));
+  await cursorRow.write(state, { ...notBegun, at });
   await ask(1);
   expect(await scanner().scanIfDue(run)).toBe(false);
   expect(await repairs(state)).toEqual([[0]]);
@@ -63,7 +55,7 @@ it('compares everything once more when a node asks in the middle of a scan', asy
 
 it('keeps one request of each member that has asked', async () => {
   const requests = [1, 2, 99].map((node) => ({ node, ...request }));
-  await state.set('state', cursorKey, encodeCursor({ ...notBegun, at: contentId, requests }));
+  await cursorRow.write(state, { ...notBegun, at: contentId, requests });
   await ask(2);
   await ask(3);
   await scanner().scanIfDue({ ...run, turnMs: 0 });

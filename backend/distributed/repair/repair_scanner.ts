@@ -1,8 +1,7 @@
 import { CorruptRecordError } from '../../../base/bytes/cbor_record.ts';
 import { Job } from '../../../base/async/job.ts';
 import { PassPace } from '../../../base/async/pass_pace.ts';
-import { essential, type Condition, type Operation } from '../../../s3db/database.ts';
-import { ConditionFailedError } from '../../../s3db/errors.ts';
+import { essential, type Operation } from '../../../s3db/database.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { leasedRound } from '../../jobs/leased_loop.ts';
 import type { ContentPage } from '../content_index.ts';
@@ -15,10 +14,8 @@ import { nodesInQueue } from './repair_sample.ts';
 import {
   advanced,
   allWantedPrefix,
-  cursorKey,
-  decodeCursor,
+  cursorRow,
   decodeWanted,
-  encodeCursor,
   isAwaited,
   isForLater,
   leftOf,
@@ -29,6 +26,7 @@ import {
   withNarrowLap,
   type ScanCursor,
 } from './scan_cursor.ts';
+import { deleteRow, putRow, tryBatch, unchanged } from '../../state/state_rows.ts';
 
 interface RepairScannerOptions extends RepairPorts {
   /** Time between the starts of two regular scans (default 12 hours). */
@@ -174,8 +172,8 @@ export class RepairScanner {
   async #plan({ mayBegin }: { readonly mayBegin: boolean }): Promise<StoredCursor> {
     const { state, nodes, clock } = this.#options;
     const { items } = await state.scan({ table: 'state', prefix: allWantedPrefix, limit: 1000 });
-    const row = await state.get('state', cursorKey);
-    const stored = row === undefined ? notBegun : decodeCursor(row);
+    const row = await state.get('state', cursorRow.key);
+    const stored = row === undefined ? notBegun : cursorRow.decode(row);
     const members = nodes();
     const isUp = new Map(members.map((node) => [node.id, node.state() === 'up']));
     const wanted = items.filter((item) => !isForLater(item) || isUp.get(decodeWanted(item).node) !== false);
@@ -192,17 +190,14 @@ export class RepairScanner {
     cursor = withDomains(cursor, members);
     if (cursor === stored) return { cursor, row };
     if (cursor.narrow === undefined) cursor = { ...cursor, begunMs: clock.nowMs() };
-    const value = encodeCursor(cursor);
+    const value = cursorRow.encode(cursor);
     await state.batch({
       conditions: [
         essential,
-        cursorIs(row),
-        ...wanted.map(({ key, value }) => ({ table: 'state', key, equals: value })),
+        unchanged(cursorRow.key, row),
+        ...wanted.map((one) => unchanged(one.key, one.value)),
       ],
-      operations: [
-        { type: 'put', table: 'state', key: cursorKey, value },
-        ...wanted.map(({ key }): Operation => ({ type: 'delete', table: 'state', key })),
-      ],
+      operations: [putRow(cursorRow.key, value), ...wanted.map(({ key }) => deleteRow(key))],
     });
     return { cursor, row: value };
   }
@@ -235,21 +230,11 @@ export class RepairScanner {
   }
 
   /** Stores the cursor and the findings. Resolves with false if the cursor's row is no longer the one that was read. */
-  async #commit({ cursor, row }: StoredCursor, findings: readonly Operation[]): Promise<boolean> {
-    const unchanged = cursorIs(row);
-    try {
-      await this.#options.state.batch({
-        conditions: [essential, unchanged],
-        operations: [
-          { type: 'put', table: 'state', key: cursorKey, value: encodeCursor(cursor) },
-          ...findings,
-        ],
-      });
-      return true;
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return false;
-      throw error;
-    }
+  #commit({ cursor, row }: StoredCursor, findings: readonly Operation[]): Promise<boolean> {
+    return tryBatch(this.#options.state, {
+      conditions: [essential, unchanged(cursorRow.key, row)],
+      operations: [cursorRow.put(cursor), ...findings],
+    });
   }
 
   async #nodesInQueue(): Promise<ReadonlySet<number>> {
@@ -309,9 +294,4 @@ export class RepairScanner {
     const isDeleted = await contents.areDeleted(ids);
     return found.map((content, i) => (isDeleted[i] === true ? undefined : listed.get(content)));
   }
-}
-
-function cursorIs(row: Uint8Array | undefined): Condition {
-  const place = { table: 'state', key: cursorKey };
-  return row === undefined ? { ...place, exists: false } : { ...place, equals: row };
 }

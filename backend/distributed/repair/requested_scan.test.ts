@@ -12,14 +12,7 @@ import { defaultTiming } from '../ports.ts';
 import { MemoryNode } from '../testing/memory_node.ts';
 import { sampleRepairs } from './repair_sample.ts';
 import { RepairScanner } from './repair_scanner.ts';
-import {
-  cursorKey,
-  decodeCursor,
-  encodeCursor,
-  notBegun,
-  pendingComparisons,
-  scanWanted,
-} from './scan_cursor.ts';
+import { cursorRow, notBegun, pendingComparisons, scanWanted } from './scan_cursor.ts';
 import { sampleUnqueued } from './unqueued_repairs.ts';
 
 const run = { signal: new AbortController().signal, keep: () => Promise.resolve(true) };
@@ -31,7 +24,7 @@ let clock: ManualClock;
 let nodes: MemoryNode[];
 
 const ports = () => ({ state, clock, contents: new EngineContentIndex(state), nodes: () => nodes });
-const cursor = async () => decodeCursor((await state.get('state', cursorKey))!);
+const cursor = async () => (await cursorRow.read(state))!;
 const queued = async (): Promise<number> =>
   Math.round((await sampleRepairs(state)).reduce((sum, { weight }) => sum + weight, 0));
 
@@ -53,7 +46,7 @@ beforeEach(async () => {
       });
     });
   }
-  await state.set('state', cursorKey, encodeCursor({ ...notBegun, finishedMs: clock.nowMs() }));
+  await cursorRow.write(state, { ...notBegun, finishedMs: clock.nowMs() });
 });
 
 function scanner(options: { readonly everyMs?: number } = {}): RepairScanner {
@@ -104,7 +97,7 @@ it('finds exactly the missing and wrong shards among many that no row refers to'
 
 it('sets the regular scan aside, which then goes on where it was, also in another process', async () => {
   const regular = { ...notBegun, at: new Uint8Array(32).fill(200), finishedMs: 7, begunMs: 8 };
-  await state.set('state', cursorKey, encodeCursor(regular));
+  await cursorRow.write(state, regular);
   await lose(0);
   await scanner().scanIfDue(forPages(1));
   await scanner().scanIfDue({ ...run, onlyUrgent: true });

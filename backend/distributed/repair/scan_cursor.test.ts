@@ -5,9 +5,7 @@ import { describe, expect, it } from 'vitest';
 
 import {
   advanced,
-  cursorKey,
-  decodeCursor,
-  encodeCursor,
+  cursorRow,
   notBegun,
   pendingComparisons,
   scanWanted,
@@ -67,14 +65,14 @@ describe('the cursor of a scan', () => {
       ],
     });
     const passed = advanced(begun, { next: id(40), silent: [2], nowMs });
-    const { end } = finish(decodeCursor(encodeCursor(passed)));
+    const { end } = finish(cursorRow.decode(cursorRow.encode(passed)));
     expect(end.requests.map(({ node }) => node)).toEqual([2]);
     expect(finish(withLap(end)).end.requests).toEqual([]);
   });
 
   it('is read as earlier versions wrote it', () => {
-    expect(decodeCursor(encode([1, 7, id(3)]))).toEqual({ ...notBegun, finishedMs: 7, at: id(3) });
-    expect(decodeCursor(encode([1, 7, null]))).toEqual({ ...notBegun, finishedMs: 7 });
+    expect(cursorRow.decode(encode([1, 7, id(3)]))).toEqual({ ...notBegun, finishedMs: 7, at: id(3) });
+    expect(cursorRow.decode(encode([1, 7, null]))).toEqual({ ...notBegun, finishedMs: 7 });
   });
 });
 
@@ -92,9 +90,9 @@ describe('pendingComparisons', () => {
     expect((await pendingComparisons(state))[0]).toBe('node 3: it asked for it');
     await state.delete('state', Buffer.from('scan-wanted/3'));
     const requests = [{ node: 3, why, isMissed: false }];
-    await state.set('state', cursorKey, encodeCursor({ ...notBegun, at: id(64), requests }));
+    await cursorRow.write(state, { ...notBegun, at: id(64), requests });
     expect(await pendingComparisons(state)).toEqual([`node 3: ${why}`, left(75)]);
-    await state.set('state', cursorKey, encodeCursor(notBegun));
+    await cursorRow.write(state, notBegun);
     expect(await pendingComparisons(state)).toEqual([]);
   });
 });

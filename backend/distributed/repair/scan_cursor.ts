@@ -1,11 +1,25 @@
 import { decode, encode } from 'cborg';
-import { decodeList } from '../../../base/bytes/cbor_record.ts';
 
 import type { Operation } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import type { Row } from '../../state/state_rows.ts';
+import { putRow, type Row } from '../../state/state_rows.ts';
 import type { DomainNode } from '../placement/failure_domains.ts';
 import { domainsName } from '../transfer/crowding.ts';
+import { stateKey } from '../../state/keys.ts';
+import {
+  arrayOf,
+  boolean,
+  bytes,
+  converted,
+  listOf,
+  nullable,
+  number,
+  optional,
+  text,
+  withDefault,
+  type Field,
+} from '../../state/fields.ts';
+import { defineRow } from '../../state/row.ts';
 
 /** Request of a node for a scan, because the node may have less data than it acknowledged. */
 interface ScanRequest {
@@ -50,14 +64,46 @@ export interface ScanCursor {
   readonly domains?: { readonly name: string; readonly isCovered: boolean } | undefined;
 }
 
-const version = 1;
+/** A field that is stored as a list with one element or none. Earlier versions don't write it. */
+function zeroOrOne<T>(field: Field<T>): Field<T | undefined> {
+  return converted(withDefault(arrayOf(field), []), {
+    read: ([only]): T | undefined => only,
+    write: (only) => (only === undefined ? [] : [only]),
+  });
+}
 
-/** Key of the cursor row in table `state`. backend/distributed/FORMAT.md describes its value. */
-export const cursorKey: Uint8Array = Buffer.from('repair-scan');
+const storedRequest = listOf<ScanRequest>({
+  node: number,
+  why: text,
+  isMissed: withDefault(boolean, false),
+  isLoss: converted(optional(boolean), {
+    read: (isLoss) => isLoss === true || undefined,
+    write: (isLoss) => isLoss,
+  }),
+});
+
+export const cursorRow = defineRow<ScanCursor>({
+  key: 'repair-scan',
+  kind: 'scan cursor',
+  version: 1,
+  format: 'list',
+  fields: {
+    finishedMs: number,
+    at: nullable(bytes),
+    again: nullable(bytes),
+    until: nullable(bytes),
+    requests: withDefault(arrayOf(storedRequest), []),
+    domains: zeroOrOne(listOf({ name: text, isCovered: boolean })),
+    begunMs: zeroOrOne(converted(listOf({ ms: number }), { read: ({ ms }) => ms, write: (ms) => ({ ms }) })),
+    narrow: zeroOrOne(listOf({ resumeAt: nullable(bytes) })),
+  },
+});
+
+const wantedVersion = 1;
 /** Key prefix in table `state` of the rows with which nodes request a scan. */
-const wantedPrefix = Buffer.from('scan-wanted/');
+const wantedPrefix = stateKey('scan-wanted/');
 /** Key prefix of requests that count only when their node is up. Earlier versions don't see them. */
-const laterPrefix = Buffer.from('scan-wanted-later/');
+const laterPrefix = stateKey('scan-wanted-later/');
 /** Key prefix of both kinds of requests. */
 export const allWantedPrefix: Uint8Array = Buffer.from('scan-wanted');
 const lossSuffix = '.0';
@@ -88,7 +134,7 @@ export function scanWanted(request: {
     request.isForLater === true ? laterPrefix : wantedPrefix,
     Buffer.from(`${request.node}${request.isLoss === true ? lossSuffix : ''}`),
   ]);
-  return { type: 'put', table: 'state', key, value: encode([version, request.why, request.nonce]) };
+  return putRow(key, encode([wantedVersion, request.why, request.nonce]));
 }
 
 export function isForLater({ key }: Row): boolean {
@@ -193,8 +239,7 @@ export async function arePlacementsChecked(
 ): Promise<boolean> {
   const name = domainsName(members);
   if (name === undefined) return true;
-  const row = await state.get('state', cursorKey);
-  const domains = row && decodeCursor(row).domains;
+  const domains = (await cursorRow.read(state))?.domains;
   return domains?.name === name && domains.isCovered;
 }
 
@@ -229,8 +274,7 @@ interface RequestedScan {
 export async function readRequests(state: GlobalState): Promise<RequestedScan> {
   // Read the requests first, because the scanner moves them from their own rows to the cursor row. So none is missed.
   const wanted = await state.scan({ table: 'state', prefix: wantedPrefix, limit: 1000 });
-  const row = await state.get('state', cursorKey);
-  const cursor = row === undefined ? notBegun : decodeCursor(row);
+  const cursor = (await cursorRow.read(state)) ?? notBegun;
   const hasBegun = wanted.items.length === 0 && isAwaited(cursor);
   return {
     requests: onePerNode([...cursor.requests, ...wanted.items.map(decodeWanted)]),
@@ -250,8 +294,7 @@ export async function scanProgress(
 ): Promise<{ readonly left: number | undefined; readonly finishedMs: number | undefined }> {
   const { items } = await state.scan({ table: 'state', prefix: allWantedPrefix, limit: 1000 });
   const isWanted = items.some((item) => !isForLater(item) || up.includes(decodeWanted(item).node));
-  const row = await state.get('state', cursorKey);
-  const cursor = row === undefined ? notBegun : decodeCursor(row);
+  const cursor = (await cursorRow.read(state)) ?? notBegun;
   const isDue = cursor.at !== undefined || cursor.requests.length > 0;
   const left = isDue ? leftOf(cursor) : undefined;
   return {
@@ -271,40 +314,4 @@ export function leftOf({ at, again, until }: ScanCursor): number {
 
 function placeOf(contentId: Uint8Array | undefined): number {
   return contentId === undefined ? 1 : Buffer.from(contentId).readUInt32BE(0) / 2 ** 32;
-}
-
-export function encodeCursor(cursor: ScanCursor): Uint8Array {
-  const { finishedMs, at, again, until, requests, domains, begunMs, narrow } = cursor;
-  return encode([
-    version,
-    finishedMs,
-    at ?? null,
-    again ?? null,
-    until ?? null,
-    requests.map(({ node, why, isMissed, isLoss }) => [node, why, isMissed, ...(isLoss ? [true] : [])]),
-    domains === undefined ? [] : [[domains.name, domains.isCovered]],
-    begunMs === undefined ? [] : [[begunMs]],
-    narrow === undefined ? [] : [[narrow.resumeAt ?? null]],
-  ]);
-}
-
-/** @throws Error when the bytes are not a cursor that this version can read */
-export function decodeCursor(row: Uint8Array): ScanCursor {
-  const fields = decodeList(row, { kind: 'scan cursor' });
-  return {
-    finishedMs: fields.number(),
-    at: fields.optionalBytes(),
-    // Earlier versions don't write the following fields.
-    again: fields.optionalBytes(),
-    until: fields.optionalBytes(),
-    requests: fields.lists((request) => ({
-      node: request.number(),
-      why: request.text(),
-      isMissed: request.optionalBoolean() ?? false,
-      ...(request.optionalBoolean() === true ? { isLoss: true } : {}),
-    })),
-    domains: fields.lists((domains) => ({ name: domains.text(), isCovered: domains.boolean() }))[0],
-    begunMs: fields.lists((begun) => begun.number())[0],
-    narrow: fields.lists((narrow) => ({ resumeAt: narrow.optionalBytes() }))[0],
-  };
 }

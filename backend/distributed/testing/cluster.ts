@@ -6,7 +6,7 @@ import { DistributedDataStore } from '../data_store.ts';
 import type { DistributedDataStoreOptions } from '../data_store.ts';
 import { decodeLocator } from '../locator.ts';
 import type { Timing } from '../ports.ts';
-import { decodeRepairRow, repairPrefix } from '../transfer/repair_rows.ts';
+import { repairPrefix, repairRows } from '../transfer/repair_rows.ts';
 import { MemoryNode } from './memory_node.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
 
@@ -91,7 +91,7 @@ export function holder(cluster: TestCluster, locator: Uint8Array, index: number)
 /** Returns the missing shards of all repair rows, most endangered content first. */
 export async function repairs(state: MemoryState): Promise<(readonly number[])[]> {
   const page = await state.scan({ table: 'state', prefix: repairPrefix, limit: 1000 });
-  return page.items.map((item) => decodeRepairRow(item.value).missing);
+  return page.items.map((item) => repairRows.decode(item.value).missing);
 }
 
 /** Returns the total number of shards on all nodes. */

@@ -1,5 +1,3 @@
-import { encode } from 'cborg';
-import { decodeList } from '../../../base/bytes/cbor_record.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import type { StorageUsage } from '../../../shards/shard_storage.ts';
 import { RESERVE_BYTES } from '../../../shards/store/shard_store.ts';
@@ -8,9 +6,16 @@ import { defaultTiming, type ShardNode } from '../ports.ts';
 import { withDeadline } from '../waiting.ts';
 import { LimitedLog } from './limited_log.ts';
 import type { RepairPorts } from './repair_ports.ts';
+import { arrayOf, number } from '../../state/fields.ts';
+import { defineRow } from '../../state/row.ts';
 
-const version = 1;
-const noRoomPrefix = Buffer.from('no-room/');
+const noRoomRows = defineRow({
+  key: 'no-room/',
+  kind: 'no room',
+  version: 1,
+  format: 'list',
+  fields: { nodes: arrayOf(number) },
+});
 /** Time after which a job reads its row again, because another process may have had the lease. */
 const rereadMs = 60_000;
 /** Free space above the reserve from which a node has ample room: this share of its disk, and at least this much. */
@@ -93,11 +98,10 @@ export class Room {
   /** Records for `fullNodesInTheWay` what the job waits for. Only a pass that is over shows that a wait has ended. */
   async publish({ isPassOver }: { readonly isPassOver: boolean }): Promise<void> {
     const { state, clock } = this.#options;
-    const key = Buffer.concat([noRoomPrefix, Buffer.from(this.#job)]);
+    const row = noRoomRows.at(this.#job);
     const nowMs = clock.monotonicMs();
     if (this.#stored === undefined || nowMs - this.#stored.readMs >= rereadMs) {
-      const value = await state.get('state', key);
-      this.#stored = { nodes: value === undefined ? [] : decodeNodes(value), readMs: nowMs };
+      this.#stored = { nodes: (await row.read(state))?.nodes ?? [], readMs: nowMs };
     }
     const stored = this.#stored;
     const nodes = distinct([...this.#awaited, ...(isPassOver ? [] : stored.nodes)]);
@@ -110,8 +114,8 @@ export class Room {
     if (isPassOver) this.#awaited.clear();
     if (nodes.join() === stored.nodes.join()) return;
     this.#stored = undefined;
-    if (nodes.length === 0) await state.delete('state', key);
-    else await state.set('state', key, encode([version, nodes]));
+    if (nodes.length === 0) await state.delete('state', row.key);
+    else await row.write(state, { nodes });
   }
 
   async #ask(node: ShardNode): Promise<StorageUsage | undefined> {
@@ -128,12 +132,7 @@ export class Room {
 
 /** Returns the IDs of the full nodes for which repairs or moves wait, because no other node can take the shards. */
 export async function fullNodesInTheWay(state: Pick<GlobalState, 'scan'>): Promise<number[]> {
-  const { items } = await state.scan({ table: 'state', prefix: noRoomPrefix, limit: 100 });
-  return distinct(items.flatMap(({ value }) => decodeNodes(value)));
-}
-
-function decodeNodes(value: Uint8Array): number[] {
-  return decodeList(value, { kind: 'no room' }).numbers();
+  return distinct((await Array.fromAsync(noRoomRows.scan(state))).flatMap(({ row }) => row.nodes));
 }
 
 function distinct(ids: readonly number[]): number[] {

@@ -1,29 +1,44 @@
-import { encode } from 'cborg';
-import { decodeList } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
 
-import { essential, type Condition, type Operation } from '../../../s3db/database.ts';
+import { essential, type Operation } from '../../../s3db/database.ts';
 import { ConditionFailedError } from '../../../s3db/errors.ts';
 import type { Locator } from '../../data_store.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { beforePartition, partitionCount, partitionOf } from '../../jobs/partitions.ts';
-import type { Row } from '../../state/state_rows.ts';
+import { unchanged, type Row } from '../../state/state_rows.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
+import { stateKey } from '../../state/keys.ts';
+import { arrayOf, bytes, converted, number } from '../../state/fields.ts';
+import { defineRow } from '../../state/row.ts';
 
-const version = 1;
-const prefixText = 'repair/';
+/** Content with missing or damaged shards, as known when the damage was noticed. */
+export interface RepairRow {
+  readonly locator: Locator;
+  readonly missing: readonly number[];
+}
 
-/**
- * Key prefix of the repair rows in table `state`. The most endangered content comes first.
- * backend/distributed/FORMAT.md describes key and value.
- */
-export const repairPrefix: Uint8Array = Buffer.from(prefixText);
+/** The repair queue. The most endangered content comes first. */
+export const repairRows = defineRow<RepairRow>({
+  key: 'repair/',
+  kind: 'repair',
+  version: 1,
+  format: 'list',
+  fields: {
+    locator: bytes,
+    missing: converted(arrayOf(number), {
+      read: (all) => all,
+      write: (all) => all.toSorted((a, b) => a - b),
+    }),
+  },
+});
+
+export const repairPrefix: Uint8Array = repairRows.key;
 
 /**
  * Key prefix of the second part of the repair queue: content that has too many shards in one failure domain. These rows
  * are apart so that they never delay a rebuild, and so that earlier versions, which can't handle them, don't see them.
  */
-export const crowdedPrefix: Uint8Array = Buffer.from('crowded/');
+export const crowdedPrefix: Uint8Array = stateKey('crowded/');
 
 /** Key prefixes of both parts of the repair queue. */
 export const queuePrefixes: readonly Uint8Array[] = [repairPrefix, crowdedPrefix];
@@ -48,20 +63,9 @@ export async function hasRepairs(state: Pick<GlobalState, 'scan'>): Promise<bool
   return false;
 }
 
-/** Content with missing or damaged shards, as known when the damage was noticed. */
-export interface RepairRow {
-  readonly locator: Locator;
-  readonly missing: readonly number[];
-}
-
 /** Returns the operation that queues a repair. The same damage always writes the same row. */
 export function repairOperation(content: ContentLayout, row: RepairRow): Operation {
-  return {
-    type: 'put',
-    table: 'state',
-    key: repairKey(content, row.missing.length),
-    value: encodeRepairRow(row),
-  };
+  return repairRows.withKey(repairKey(content, row.missing.length)).put(row);
 }
 
 /**
@@ -77,16 +81,12 @@ export async function addToRepair(
   const keys = Array.from({ length: levels }, (_, spare) => repairKey(content, levels - spare));
   for (let attempt = 1; ; attempt += 1) {
     const values = await Promise.all(keys.map((key) => state.get('state', key)));
-    const queued = values.flatMap((value) => (value === undefined ? [] : [decodeRepairRow(value).missing]));
+    const queued = values.flatMap((value) => (value === undefined ? [] : [repairRows.decode(value).missing]));
     if (queued[0]?.includes(index) === true) return false;
     const missing = [...new Set([...queued.flat(), index])];
-    const unchanged = keys.map((key, at): Condition => {
-      const equals = values[at];
-      return { table: 'state', key, ...(equals === undefined ? { exists: false } : { equals }) };
-    });
     try {
       await state.batch({
-        conditions: [essential, ...unchanged],
+        conditions: [essential, ...keys.map((key, at) => unchanged(key, values[at]))],
         operations: [repairOperation(content, { locator, missing })],
       });
       return true;
@@ -99,12 +99,7 @@ export async function addToRepair(
 
 /** Returns the operation that queues content whose placement has too many shards in one failure domain. */
 export function crowdedOperation(content: ContentLayout, locator: Locator): Operation {
-  return {
-    type: 'put',
-    table: 'state',
-    key: crowdedKey(content),
-    value: encodeRepairRow({ locator, missing: [] }),
-  };
+  return repairRows.withKey(crowdedKey(content)).put({ locator, missing: [] });
 }
 
 export function crowdedKey({ contentId }: ContentLayout): Uint8Array {
@@ -166,15 +161,4 @@ export async function readPartition(
   const { items, next } = await state.scan({ table: 'state', prefix, startAfter, limit });
   const rows = items.filter(({ key }) => partitionOf(contentIdOfRow(key)) === partition);
   return { rows, next: rows.length === items.length ? next : undefined };
-}
-
-/** Encodes the value of a repair row. */
-export function encodeRepairRow(row: RepairRow): Uint8Array {
-  return encode([version, row.locator, [...row.missing].sort((a, b) => a - b)]);
-}
-
-/** @throws Error when the bytes are not a repair row that this version can read */
-export function decodeRepairRow(value: Uint8Array): RepairRow {
-  const fields = decodeList(value, { kind: 'repair' });
-  return { locator: fields.bytes(), missing: fields.numbers() };
 }

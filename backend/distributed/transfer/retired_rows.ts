@@ -1,19 +1,28 @@
-import { encode } from 'cborg';
 import { byteString } from '../../../base/bytes/byte_string.ts';
-import { decodeList } from '../../../base/bytes/cbor_record.ts';
 
 import type { Condition, Operation } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../state/global_state.ts';
+import { nullable, number, uint64 } from '../../state/fields.ts';
+import { defineRow, type ValueOf } from '../../state/row.ts';
 
-const version = 1;
 const contentIdBytes = 32;
 const rowsPerScan = 64;
 
-/**
- * Key prefix in table `state` of the rows of retired shards: old copies of moved shards that wait for deletion.
- * backend/distributed/FORMAT.md describes key and value.
- */
-export const retiredPrefix: Uint8Array = Buffer.from('retired/');
+/** Rows of retired shards: old copies of moved shards that wait for deletion. */
+export const retiredRows = defineRow({
+  key: 'retired/',
+  kind: 'retired shard',
+  version: 1,
+  format: 'list',
+  fields: {
+    /** Time when the shard was moved away. */
+    retiredMs: number,
+    /** Epoch of the shard. Undefined if its node did not answer. */
+    epoch: nullable(uint64),
+  },
+});
+
+export const retiredPrefix: Uint8Array = retiredRows.key;
 
 /** Old copy of a shard that was moved to another node. It is deleted some time later, when running reads have ended. */
 export interface RetiredShard {
@@ -24,13 +33,6 @@ export interface RetiredShard {
 
 /** Tells whether an old copy of this shard of some content waits for deletion on this node. */
 export type IsRetired = (index: number, node: number) => boolean;
-
-/** Decoded row of a retired shard: when it was moved away, and its epoch. */
-interface RetiredRow {
-  readonly retiredMs: number;
-  /** Epoch of the shard. Undefined if its node did not answer. */
-  readonly epoch: bigint | undefined;
-}
 
 function retiredKey(shard: RetiredShard): Buffer {
   const tail = Buffer.alloc(5);
@@ -77,11 +79,8 @@ export function isRetired(state: GlobalState, shard: RetiredShard): Promise<bool
  * Returns the operation that marks the old copy of a moved shard for deletion. It belongs in the batch that changes the
  * placement.
  */
-export function retireOperation(shard: RetiredShard, row: RetiredRow): Operation {
-  const epoch = Buffer.alloc(8);
-  epoch.writeBigUInt64BE(row.epoch ?? 0n);
-  const value = encode([version, row.retiredMs, row.epoch === undefined ? null : epoch]);
-  return { type: 'put', table: 'state', key: retiredKey(shard), value };
+export function retireOperation(shard: RetiredShard, row: ValueOf<typeof retiredRows>): Operation {
+  return retiredRows.withKey(retiredKey(shard)).put(row);
 }
 
 /**
@@ -101,12 +100,4 @@ export function decodeRetiredKey(key: Uint8Array): RetiredShard {
     index: rest.readUInt8(contentIdBytes),
     node: rest.readUInt32BE(contentIdBytes + 1),
   };
-}
-
-/** @throws Error when the bytes are not a row that this version can read */
-export function decodeRetiredRow(value: Uint8Array): RetiredRow {
-  const fields = decodeList(value, { kind: 'retired shard' });
-  const retiredMs = fields.number();
-  const epoch = fields.optionalBytes();
-  return { retiredMs, epoch: epoch && Buffer.from(epoch).readBigUInt64BE() };
 }

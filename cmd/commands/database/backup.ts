@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { link, open, rename, rm, stat, type FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { essential } from '../../../s3db/database.ts';
-import { backupPrefix, recordBackup } from '../../../backend/state/backup_rows.ts';
+import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
 import {
   decodeBackup,
   type BackupEnd,
@@ -151,7 +151,7 @@ export async function noteBackup(
   database: Pick<DatabaseAdmin, 'askLeader'>,
   backup: Pick<BackupHead, 'created' | 'logTime' | 'index'>,
 ): Promise<void> {
-  const prefix = Buffer.from(backupPrefix).toString('hex');
+  const prefix = Buffer.from(backupRows.key).toString('hex');
   const page = await database.askLeader({
     method: 'GET',
     path: `/v1/scan/state?prefix=${prefix}&limit=100`,

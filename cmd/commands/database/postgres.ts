@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { essential } from '../../../s3db/database.ts';
-import { backupPrefix, recordBackup } from '../../../backend/state/backup_rows.ts';
+import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../../s3db/errors.ts';
 import { dumpRows, loadRows } from '../../../s3db/postgres/backup.ts';
@@ -112,7 +112,7 @@ async function noteBackup(
 ): Promise<void> {
   const database = await PostgresDatabase.open(options);
   try {
-    const { items } = await database.scan({ table: 'state', prefix: backupPrefix, limit: 100 });
+    const { items } = await database.scan({ table: 'state', prefix: backupRows.key, limit: 100 });
     const keys = items.map(({ key }) => key);
     await database.batch({
       conditions: [essential],

@@ -314,7 +314,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a scan forgets who asked for it',
     bug: 'The progress of a process without the lease overwrites a request that another one took.',
     file: 'backend/distributed/repair/repair_scanner.ts',
-    find: `conditions: [essential, unchanged],`,
+    find: `conditions: [essential, unchanged(cursorRow.key, row)],`,
     replace: `conditions: [essential],`,
     only: 'backend/distributed/repair/repair_scanner.test.ts',
   },

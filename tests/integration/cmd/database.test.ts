@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { backupPrefix } from '../../../backend/state/backup_rows.ts';
+import { backupRows } from '../../../backend/state/backup_rows.ts';
 import { DatabaseClient } from '../../../s3db/client/client.ts';
 import type { Database } from '../../../s3db/database.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
@@ -160,10 +160,10 @@ describe('s3d admin db', { timeout: 400_000 }, () => {
     const file = join(config.directory, 'backup');
     const made = await admin('backup', file);
     expect(made.output).toMatch(/: 12000 rows up to entry \d+, contents [0-9a-f]{64}\n$/);
-    const noted = await client.scan({ table: 'state', prefix: backupPrefix, limit: 10 });
+    const noted = await client.scan({ table: 'state', prefix: backupRows.key, limit: 10 });
     expect(noted.items).toHaveLength(1);
     expect((await admin('backup', file)).output).toContain('is there already');
-    expect((await client.scan({ table: 'state', prefix: backupPrefix, limit: 10 })).items).toEqual(
+    expect((await client.scan({ table: 'state', prefix: backupRows.key, limit: 10 })).items).toEqual(
       noted.items,
     );
     const digest = /contents ([0-9a-f]{64})/.exec(made.output)?.[1] ?? 'none';
