@@ -1,6 +1,8 @@
 import { createHmac } from 'node:crypto';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { Declaration, DeclaredKey } from './declaration.ts';
+import { stateKey } from '../../backend/state/keys.ts';
+import { putRow } from '../../backend/state/state_rows.ts';
 
 const prefix = 'declared-key:';
 const rowsPerBatch = 100;
@@ -25,7 +27,7 @@ export class UsedKeys {
     const keys = new UsedKeys(state);
     for (const key of Object.values(users).flatMap((user) => user.keys)) {
       const pair = `${prefix}${key.access_key_id}:${key.secret_access_key}`;
-      const row = Buffer.from(prefix + createHmac('sha256', clusterSecret).update(pair).digest('hex'));
+      const row = stateKey(prefix, createHmac('sha256', clusterSecret).update(pair).digest('hex'));
       if ((await state.get('state', row)) === undefined) keys.#newRows.push(row);
       else keys.used.add(key);
     }
@@ -37,7 +39,7 @@ export class UsedKeys {
     for (let at = 0; at < this.#newRows.length; at += rowsPerBatch) {
       const operations = this.#newRows
         .slice(at, at + rowsPerBatch)
-        .map((key) => ({ type: 'put', table: 'state', key, value: Uint8Array.of(1) }) as const);
+        .map((key) => putRow(key, Uint8Array.of(1)));
       await this.#state.batch({ conditions: [], operations });
     }
   }

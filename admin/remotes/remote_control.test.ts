@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { beforeEach, expect, it } from 'vitest';
-import { decodeRemote, encodeRemote, remoteKey } from '../../backend/remotes/remote_rows.ts';
+import { remoteRows } from '../../backend/remotes/remote_rows.ts';
 import {
   StoredRemotes,
   type RemoteAccess,
@@ -43,13 +43,13 @@ beforeEach(async () => {
 });
 
 it('encrypts the secret for one cluster and one endpoint', async () => {
-  const bytes = (await state.get('state', remoteKey('far')))!;
+  const bytes = (await state.get('state', remoteRows.at('far').key))!;
   expect(Buffer.from(bytes).includes(fields.secret_access_key)).toBe(false);
   expect((await (await openGateway('another')).test('far')).problem).toContain("can't be decrypted");
   await state.set(
     'state',
-    remoteKey('far'),
-    encodeRemote({ ...decodeRemote(bytes), endpoint: 'https://other.test' }),
+    remoteRows.at('far').key,
+    remoteRows.encode({ ...remoteRows.decode(bytes), endpoint: 'https://other.test' }),
   );
   expect((await control.test('far')).problem).toContain("can't be decrypted");
   expect((await control.update('far', fields)).ok).toBe(true);

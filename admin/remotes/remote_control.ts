@@ -1,20 +1,13 @@
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { noSuchRemote, type RemoteUses } from '../../backend/remotes/remote.ts';
-import {
-  decodeRemote,
-  encodeRemote,
-  remoteKey,
-  remotePrefix,
-  sharersKey,
-  type RemoteRow,
-} from '../../backend/remotes/remote_rows.ts';
+import { remoteRows, sharersKey, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import { given } from '../../base/given.ts';
-import { ConditionFailedError } from '../../s3db/errors.ts';
 import { ControlRefusedError } from '../http/refused_error.ts';
 import type { Remote, RemoteFields, RemoteTest } from './api.ts';
 import { checkedAuthorities, checkedEndpoint, invalid } from './checks.ts';
 import { probeRemote } from './probe.ts';
+import { deleteRow, tryBatch, unchanged } from '../../backend/state/state_rows.ts';
 
 type Changes = { readonly [Name in keyof RemoteFields]?: RemoteFields[Name] | undefined };
 
@@ -39,9 +32,9 @@ export class RemoteControl {
   async list(): Promise<Remote[]> {
     const remotes: Remote[] = [];
     for (const name of await this.#names()) {
-      const bytes = await this.#state.get('state', remoteKey(name));
-      if (bytes === undefined) continue;
-      const { endpoint, region, accessKeyId, ca, bytesPerSecond = null } = decodeRemote(bytes);
+      const row = await remoteRows.at(name).read(this.#state);
+      if (row === undefined) continue;
+      const { endpoint, region, accessKeyId, ca, bytesPerSecond = null } = row;
       remotes.push({
         name,
         endpoint,
@@ -71,7 +64,7 @@ export class RemoteControl {
 
   async update(name: string, changes: Changes): Promise<RemoteTest> {
     const before = await this.#read(name);
-    const { endpoint, region, accessKeyId, ca, bytesPerSecond, sealedSecret } = decodeRemote(before);
+    const { endpoint, region, accessKeyId, ca, bytesPerSecond, sealedSecret } = remoteRows.decode(before);
     const kept = {
       endpoint,
       region,
@@ -116,8 +109,8 @@ export class RemoteControl {
   }
 
   #names(): Promise<string[]> {
-    const keys = this.#state.listKeys('state', Buffer.from(remotePrefix));
-    return Array.fromAsync(keys, (key) => Buffer.from(key).toString().slice(remotePrefix.length));
+    const keys = this.#state.listKeys('state', remoteRows.key);
+    return Array.fromAsync(keys, (key) => Buffer.from(key.subarray(remoteRows.key.length)).toString());
   }
 
   async #usesOf(name: string): Promise<string[]> {
@@ -127,23 +120,16 @@ export class RemoteControl {
   }
 
   async #read(name: string): Promise<Uint8Array> {
-    const bytes = await this.#state.get('state', remoteKey(name));
+    const bytes = await this.#state.get('state', remoteRows.at(name).key);
     if (bytes === undefined) throw noSuchRemote(name);
     return bytes;
   }
 
   async #replace(name: string, { before, after }: { before?: Uint8Array; after?: RemoteRow }): Promise<void> {
-    const row = { table: 'state', key: remoteKey(name) };
+    const row = remoteRows.at(name);
+    const operations = after === undefined ? [row.delete(), deleteRow(sharersKey(name))] : [row.put(after)];
     try {
-      await this.#state.batch({
-        conditions: [before === undefined ? { ...row, exists: false } : { ...row, equals: before }],
-        operations:
-          after === undefined
-            ? [row.key, sharersKey(name)].map((key) => ({ type: 'delete', ...row, key }))
-            : [{ type: 'put', ...row, value: encodeRemote(after) }],
-      });
-    } catch (error) {
-      if (!(error instanceof ConditionFailedError)) throw error;
+      if (await tryBatch(this.#state, { conditions: [unchanged(row.key, before)], operations })) return;
       throw new ControlRefusedError('OperationAborted', `remote '${name}' was changed meanwhile; try again`);
     } finally {
       this.stored.refresh(name);

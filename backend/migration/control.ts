@@ -8,22 +8,13 @@ import { newBucket, nothingThere } from '../engine/buckets/buckets.ts';
 import { checkTransitions } from '../engine/buckets/check_transitions.ts';
 import { commit } from '../engine/commit.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
-import { bucketUnchanged, findBucket, rowUnchanged, type ReadRow } from '../engine/read_bucket.ts';
+import { bucketUnchanged, findBucket, type ReadRow } from '../engine/read_bucket.ts';
 import { bucketKey, orderedPrefix } from '../engine/rows/row_keys.ts';
 import { encodeBucket, type BucketRow } from '../engine/rows/bucket_row.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
-import { scanPages } from '../state/state_rows.ts';
-import {
-  decodeMigration,
-  decodeProblem,
-  KEYS,
-  readMigration,
-  settingOf,
-  storeMigration,
-  type MigrationRow,
-  type Problem,
-} from './rows.ts';
+import { unchanged } from '../state/state_rows.ts';
+import { migrationRows, ROWS, settingOf, storeMigration, type MigrationRow, type Problem } from './rows.ts';
 import { isSameBucket } from './source.ts';
 
 const rowsPerPage = 1000;
@@ -109,7 +100,7 @@ export class MigrationControl {
       const isEmpty = { table: 'versions', prefix: orderedPrefix(name, ''), empty: true, guard } as const;
       return {
         conditions: [
-          rowUnchanged('state', KEYS.migration(name), migration),
+          migrationRows.at(name).unchanged(migration),
           ...(bucket === undefined ? await nothingThere(context, name) : [bucketUnchanged(bucket), isEmpty]),
         ],
         operations: [
@@ -148,7 +139,7 @@ export class MigrationControl {
   ): Promise<{ readonly problems: Problem[]; readonly next?: string }> {
     const { migration } = (await this.#find(bucket)) ?? refuseUnknown(bucket);
     if (migration.row.step === 'reset') return { problems: [] };
-    const prefix = KEYS.problem(bucket);
+    const prefix = ROWS.problem(bucket).key;
     const startAfter = Buffer.concat([prefix, Buffer.from(marker ?? '', 'base64url')]);
     const { items, next } = await this.#context.state.scan({
       table: 'state',
@@ -157,7 +148,7 @@ export class MigrationControl {
       limit: rowsPerPage,
     });
     return {
-      problems: items.map(({ value }) => decodeProblem(value)),
+      problems: items.map(({ value }) => ROWS.problem(bucket).decode(value)),
       ...given({ next: next && Buffer.from(next.subarray(prefix.length)).toString('base64url') }),
     };
   }
@@ -185,7 +176,7 @@ export class MigrationControl {
       if (row.phase !== 'verify' || row.step !== 'done') refuseState(`Bucket ${name} is not verified yet.`);
       if (row.problems > 0 && options.acceptsProblems !== true)
         refuseState(`Bucket ${name} differs from its source. Read the report, and verify it again.`);
-      const newLinks = KEYS.newLinks(row);
+      const newLinks = ROWS.newLinks(row).key;
       if (await this.#context.state.exists('state', newLinks))
         refuseState(`Clients have found new objects at the source of bucket ${name}. Verify it again.`);
       const lifecycle = options.startsLifecycle === true ? row.lifecycle : undefined;
@@ -197,7 +188,7 @@ export class MigrationControl {
       return {
         row: { ...enter(row, 'finished'), lifecycle: undefined },
         conditions: [
-          rowUnchanged('state', newLinks, undefined),
+          unchanged(newLinks, undefined),
           ...(await checkTransitions(this.#context, decodeLifecycle(lifecycle ?? '[]'))),
         ],
         operations: storeBucket(bucket, [
@@ -224,7 +215,7 @@ export class MigrationControl {
     const source = await context.remotes.bucket(request, { isUrgent: true });
     if (context.protection.plainBuckets.has(name))
       refuseState(`Bucket ${name} serves a directory, so nothing can be migrated into it.`);
-    const migration = await readMigration(context.state, name);
+    const migration = await migrationRows.at(name).find(context.state);
     const bucket = await findBucket(context, name);
     if (migration?.row.step === 'cleanup')
       refuseState(`The last migration of bucket ${name} is still being cleaned up. Try again later.`);
@@ -251,7 +242,7 @@ export class MigrationControl {
   }
 
   async #find(name: string): Promise<Found | undefined> {
-    const migration = await readMigration(this.#context.state, name);
+    const migration = await migrationRows.at(name).find(this.#context.state);
     const bucket = await findBucket(this.#context, name);
     return migration && bucket && belongsTo(migration.row, bucket.row) ? { migration, bucket } : undefined;
   }
@@ -265,7 +256,7 @@ export class MigrationControl {
       if (migration.row.phase === 'finished') refuseState(`The migration of bucket ${name} is finished.`);
       const { row, conditions = [], operations = [] } = await change(migration.row, bucket.row);
       return {
-        conditions: [bucketUnchanged(bucket), rowUnchanged('state', migration.key, migration), ...conditions],
+        conditions: [bucketUnchanged(bucket), unchanged(migration.key, migration.bytes), ...conditions],
         operations: [...storeMigration(row), ...operations],
         // An operator must be able to stop a migration that has filled the disks.
         freesSpace: true,
@@ -284,15 +275,8 @@ export async function migrationUses(state: GlobalState, remote: string): Promise
     .map(({ bucket }) => `the migration of bucket ${bucket}`);
 }
 
-async function readAll(state: GlobalState): Promise<MigrationRow[]> {
-  const rows: MigrationRow[] = [];
-  for await (const { items } of scanPages(state, {
-    table: 'state',
-    prefix: KEYS.migration(''),
-    limit: rowsPerPage,
-  }))
-    rows.push(...items.map(({ value }) => decodeMigration(value)));
-  return rows;
+function readAll(state: GlobalState): Promise<MigrationRow[]> {
+  return Array.fromAsync(migrationRows.scan(state, { pageRows: rowsPerPage }), ({ row }) => row);
 }
 
 function belongsTo(row: MigrationRow, bucket: BucketRow): boolean {

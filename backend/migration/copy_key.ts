@@ -11,7 +11,7 @@ import { BackendError } from '../errors.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { copyVersion } from './copy_version.ts';
 import { replaceByLink } from './links.ts';
-import { deleteRow, KEYS, putRow, type Problem } from './rows.ts';
+import { ROWS, type Problem } from './rows.ts';
 import type { History, SourceVersion } from './source.ts';
 import { foreignOf, hasArrived, isOvertaken, isSame, readLocal, type Transfer } from './transfer.ts';
 
@@ -55,7 +55,7 @@ export async function copyKey(transfer: Transfer, history: History): Promise<Key
     if (version !== versions[0]) await transfer.turn?.();
     transfer.source.signal?.throwIfAborted();
     const completesKey = !isLate && version === versions.at(-1) && outcome.problems.length === 0;
-    const operations = completesKey ? [putRow(KEYS.arrived(transfer.migration, key))] : [];
+    const operations = completesKey ? [ROWS.arrived(transfer.migration, key).put({})] : [];
     const result = await settleWithRetries(transfer, { history, version, isLate, operations });
     if (typeof result === 'object') {
       outcome.problems.push(result);
@@ -71,7 +71,7 @@ export async function copyKey(transfer: Transfer, history: History): Promise<Key
 export async function markArrived({ context, migration, request }: Transfer, key: string): Promise<void> {
   await commit(context, async () => ({
     conditions: [bucketUnchanged(await readBucket(context, request))],
-    operations: [putRow(KEYS.arrived(migration, key))],
+    operations: [ROWS.arrived(migration, key).put({})],
     result: undefined,
   }));
 }
@@ -117,7 +117,7 @@ async function settle(transfer: Transfer, task: Task): Promise<'copied' | 'uncha
     await checkNothingHidden(transfer, task);
     await replaceByLink(transfer, version);
   } else if (local.isAtSource !== true) return 'unchanged';
-  const filled = [...operations, deleteRow(KEYS.link(transfer.migration, version))];
+  const filled = [...operations, ROWS.link(transfer.migration, version).delete()];
   await copyVersion(transfer, version, foreignOf(transfer, version, { kind: 'content', operations: filled }));
   return 'copied';
 }

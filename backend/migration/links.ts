@@ -13,7 +13,7 @@ import { removeVersion } from '../engine/versions/remove_version.ts';
 import { readVersionTarget, type Target } from '../engine/versions/targets.ts';
 import { BackendError } from '../errors.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import { KEYS, putRow, type Migration, type VersionName } from './rows.ts';
+import { ROWS, type Migration, type VersionName } from './rows.ts';
 import { readOf, type Source, type SourceVersion } from './source.ts';
 import { foreignOf, withoutSource, writeOf, type Transfer } from './transfer.ts';
 
@@ -95,8 +95,8 @@ async function requestOf(transfer: Transfer, version: SourceVersion): Promise<Li
   const { remote, bucket } = migration;
   const { key, versionId, etag, sizeBytes } = version;
   const operations = [
-    putRow(KEYS.link(migration, version), { key, versionId }),
-    putRow(KEYS.newLinks(migration)),
+    ROWS.link(migration, version).put({ key, versionId }),
+    ROWS.newLinks(migration).put({}),
   ];
   const foreign = foreignOf(transfer, version, { kind: 'import', operations });
   return {

@@ -14,7 +14,7 @@ import {
 } from '../engine/rows/row_keys.ts';
 import { encodeVersion } from '../engine/rows/version_row.ts';
 import type { RemotePage } from '../remotes/remote.ts';
-import { KEYS } from './rows.ts';
+import { ROWS } from './rows.ts';
 import { compareKeys, listHistories, maxPageKeys, readHistory, type History } from './source.ts';
 import { hasArrived, storageClassFor, type Transfer } from './transfer.ts';
 
@@ -170,7 +170,7 @@ async function pendingPrefixes(
   const isPending = await mapConcurrently(prefixes, readsAtOnce, async (prefix) => {
     const arrived = await context.state.scan({
       table: 'state',
-      prefix: KEYS.arrived(migration, prefix),
+      prefix: ROWS.arrived(migration, prefix).key,
       limit: 1,
     });
     return (filled.has(prefix) && arrived.items.length === 0) || hasPendingKey(transfer, { table, prefix });

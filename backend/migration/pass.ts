@@ -3,17 +3,14 @@ import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { Operation } from '../../s3db/database.ts';
 import { commit } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
-import { readBucket, rowUnchanged } from '../engine/read_bucket.ts';
-import { scanPages } from '../state/state_rows.ts';
+import { readBucket } from '../engine/read_bucket.ts';
+import { deleteRow, scanPages, unchanged } from '../state/state_rows.ts';
 import { copyKey, type KeyOutcome } from './copy_key.ts';
 import { abortLeftUploads } from './copy_version.ts';
 import { dropLink } from './links.ts';
 import {
-  decodeLink,
-  deleteRow,
-  KEYS,
-  putRow,
-  readMigration,
+  migrationRows,
+  ROWS,
   storeMigration,
   type MigrationRow,
   type Problem,
@@ -55,7 +52,7 @@ export class Pass {
     await abortLeftUploads(this.#context, this.#row);
     if (this.#row.step === 'cleanup') await this.#cleanUp();
     if (this.#row.step === 'reset') {
-      await this.#removeRows(KEYS.problem(this.#row.bucket));
+      await this.#removeRows(ROWS.problem(this.#row.bucket).key);
       await this.#save({ step: 'versions' });
     }
     if (this.#row.step === 'versions') yield* this.#walkVersions(await this.#open());
@@ -115,7 +112,7 @@ export class Pass {
       yield;
     }
     // From here on, a new link might be behind the position of `#fillLinks`. It writes this row again, which stops `finish`.
-    await this.#save({ step: 'links', cursor: '' }, [deleteRow(KEYS.newLinks(this.#row))]);
+    await this.#save({ step: 'links', cursor: '' }, [ROWS.newLinks(this.#row).delete()]);
   }
 
   /** Deals with the links that neither listing has led to. */
@@ -141,19 +138,17 @@ export class Pass {
     for await (const links of this.#links()) {
       await this.#map(links, (name) => dropLink(this.#context, this.#row, name));
     }
-    await this.#removeRows(KEYS.temporary(this.#row));
-    if (this.#row.phase === 'cancelled') await this.#removeRows(KEYS.problem(this.#row.bucket));
+    await this.#removeRows(ROWS.temporary(this.#row).key);
+    if (this.#row.phase === 'cancelled') await this.#removeRows(ROWS.problem(this.#row.bucket).key);
     await this.#save({ step: 'done' });
   }
 
   async *#links(): AsyncGenerator<VersionName[]> {
-    for await (const { items } of scanPages(this.#context.state, {
-      table: 'state',
-      prefix: KEYS.link(this.#row),
-      limit: rowsPerBatch,
-    })) {
+    const links = ROWS.link(this.#row);
+    const request = { table: 'state', prefix: links.key, limit: rowsPerBatch } as const;
+    for await (const { items } of scanPages(this.#context.state, request)) {
       this.#signal.throwIfAborted();
-      yield items.map(({ value }) => decodeLink(value));
+      yield items.map(({ value }) => links.decode(value));
     }
   }
 
@@ -164,7 +159,7 @@ export class Pass {
   }
 
   async #isReported(key: string): Promise<boolean> {
-    const prefix = Buffer.concat([KEYS.problem(this.#row.bucket), Buffer.from(`${key}\0`)]);
+    const prefix = ROWS.problem(this.#row.bucket).at(`${key}\0`).key;
     return (await this.#context.state.scan({ table: 'state', prefix, limit: 1 })).items.length > 0;
   }
 
@@ -188,7 +183,7 @@ export class Pass {
   async #report(problems: readonly Problem[]): Promise<void> {
     for (let at = 0; at < problems.length; at += rowsPerBatch) {
       const operations = problems.slice(at, at + rowsPerBatch).map((problem) =>
-        putRow(KEYS.problem(this.#row.bucket, problem), {
+        ROWS.problem(this.#row.bucket, problem).put({
           ...problem,
           message: problem.message.slice(0, maxMessageLength),
         }),
@@ -221,12 +216,12 @@ export class Pass {
     this.#signal.throwIfAborted();
     const { id, bucket, revision } = this.#row;
     this.#row = await commit(this.#context, async () => {
-      const stored = await readMigration(this.#context.state, bucket);
+      const stored = await migrationRows.at(bucket).find(this.#context.state);
       if (stored?.row.id !== id || stored.row.revision !== revision || stored.row.isPaused)
         throw new OvertakenError();
       const row = { ...stored.row, error: undefined, ...changes, revision: revision + 1 };
       return {
-        conditions: [rowUnchanged('state', stored.key, stored)],
+        conditions: [unchanged(stored.key, stored.bytes)],
         operations: [...storeMigration(row), ...operations],
         freesSpace: operations.every(({ type }) => type === 'delete'),
         result: row,

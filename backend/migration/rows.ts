@@ -1,13 +1,9 @@
 /** The rows of migrations in table `state`. FORMAT.md describes them. */
 import { hash } from 'node:crypto';
-import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 import type { Operation } from '../../s3db/database.ts';
 import type { Bucket } from '../backend.ts';
-import type { ReadRow } from '../engine/read_bucket.ts';
-import type { GlobalState } from '../state/global_state.ts';
-
-const phases = ['copy', 'verify', 'finished', 'cancelled'] as const;
-const steps = ['reset', 'versions', 'objects', 'links', 'cleanup', 'done'] as const;
+import { arrayOf, boolean, bytes, integer, oneOf, optional, text, withDefault } from '../state/fields.ts';
+import { defineRow, type StateRow, type ValueOf } from '../state/row.ts';
 
 /** What never changes about a migration. The bucket has the same name in the remote. */
 export interface Migration {
@@ -17,29 +13,39 @@ export interface Migration {
   readonly bucket: string;
 }
 
-export interface MigrationRow extends Migration {
-  readonly bucketId: Uint8Array;
-  readonly phase: (typeof phases)[number];
-  readonly step: (typeof steps)[number];
-  /** Marker after which the step continues. Empty at its start. */
-  readonly cursor: string;
-  /** Grows whenever the position changes, so that only one worker can advance it. */
-  readonly revision: number;
-  readonly isPaused: boolean;
-  readonly startedMs: number;
-  /** Versions and delete markers that have arrived. */
-  readonly versions: number;
-  readonly bytes: number;
-  /** Versions that the last verification has compared. */
-  readonly checked: number;
-  /** Number of entries in the report. */
-  readonly problems: number;
-  /** Why the work doesn't advance. */
-  readonly error: string | undefined;
-  /** Lifecycle setting that waits for the finish. */
-  readonly lifecycle: string | undefined;
-  readonly notes: readonly string[];
-}
+export const migrationRows = defineRow({
+  key: 'migration:bucket:',
+  kind: 'migration',
+  version: 1,
+  fields: {
+    id: text,
+    remote: text,
+    bucket: text,
+    bucketId: bytes,
+    phase: oneOf(['copy', 'verify', 'finished', 'cancelled']),
+    step: oneOf(['reset', 'versions', 'objects', 'links', 'cleanup', 'done']),
+    /** Marker after which the step continues. Empty at its start. */
+    cursor: text,
+    /** Grows whenever the position changes, so that only one worker can advance it. */
+    revision: integer,
+    isPaused: boolean,
+    startedMs: integer,
+    /** Versions and delete markers that have arrived. */
+    versions: integer,
+    bytes: integer,
+    /** Versions that the last verification has compared. */
+    checked: integer,
+    /** Number of entries in the report. */
+    problems: integer,
+    /** Why the work doesn't advance. */
+    error: optional(text),
+    /** Lifecycle setting that waits for the finish. */
+    lifecycle: optional(text),
+    notes: withDefault(arrayOf(text), []),
+  },
+});
+
+export type MigrationRow = ValueOf<typeof migrationRows>;
 
 export interface VersionName {
   readonly key: string;
@@ -51,32 +57,34 @@ export interface Problem extends VersionName {
   readonly message: string;
 }
 
-export const KEYS = {
-  lease: Buffer.from('migration:lease'),
-  migration: (bucket: string): Buffer => Buffer.from(`migration:bucket:${bucket}`),
-  work: (bucket: string): Buffer => Buffer.from(`migration:work:${bucket}`),
-  problem: (bucket: string, name?: VersionName): Buffer =>
-    Buffer.from(`migration:problem:${bucket}:${name === undefined ? '' : `${name.key}\0${digestOf(name)}`}`),
+const nameFields = { key: text, versionId: text };
+const links = defineRow({ key: 'migration:of:', kind: 'migration link', version: 1, fields: nameFields });
+const marks = defineRow({ key: 'migration:of:', kind: 'migration mark', version: 1, fields: {} });
+const problems = defineRow({
+  key: 'migration:problem:',
+  kind: 'migration problem',
+  version: 1,
+  fields: { ...nameFields, message: text },
+});
+
+export const workRows = defineRow({ key: 'migration:work:', kind: 'migration work', version: 1, fields: {} });
+
+/** The other rows of a migration. Without a version's name, a function gives the prefix of all such rows. */
+export const ROWS = {
+  problem: (bucket: string, name?: VersionName): StateRow<Problem> =>
+    problems.at(`${bucket}:${name === undefined ? '' : `${name.key}\0${digestOf(name)}`}`),
   /** Prefix of all the following rows. */
-  temporary: ({ id }: Migration): Buffer => Buffer.from(`migration:of:${id}:`),
-  arrived: ({ id }: Migration, key: string): Buffer => Buffer.from(`migration:of:${id}:arrived:${key}`),
-  tombstone: ({ id }: Migration, name: VersionName): Buffer =>
-    Buffer.from(`migration:of:${id}:tombstone:${digestOf(name)}`),
-  link: ({ id }: Migration, name?: VersionName): Buffer =>
-    Buffer.from(`migration:of:${id}:link:${name === undefined ? '' : digestOf(name)}`),
-  newLinks: ({ id }: Migration): Buffer => Buffer.from(`migration:of:${id}:new-links`),
+  temporary: ({ id }: Migration): typeof marks => marks.at(`${id}:`),
+  arrived: ({ id }: Migration, key: string): typeof marks => marks.at(`${id}:arrived:${key}`),
+  tombstone: ({ id }: Migration, name: VersionName): typeof marks =>
+    marks.at(`${id}:tombstone:${digestOf(name)}`),
+  link: ({ id }: Migration, name?: VersionName): StateRow<VersionName> =>
+    links.at(`${id}:link:${name === undefined ? '' : digestOf(name)}`),
+  newLinks: ({ id }: Migration): typeof marks => marks.at(`${id}:new-links`),
 } as const;
 
 function digestOf({ key, versionId }: VersionName): string {
   return hash('sha256', `${versionId} ${key}`, 'base64url');
-}
-
-export function putRow(key: Uint8Array, fields: object = {}): Operation {
-  return { type: 'put', table: 'state', key, value: encodeRecord(1, { ...fields }) };
-}
-
-export function deleteRow(key: Uint8Array): Operation {
-  return { type: 'delete', table: 'state', key };
 }
 
 /** Returns the text of the bucket setting `migration`. */
@@ -95,53 +103,7 @@ export function hasWork(row: MigrationRow): boolean {
 }
 
 export function storeMigration(row: MigrationRow): Operation[] {
-  const [key, work] = [KEYS.migration(row.bucket), KEYS.work(row.bucket)];
+  const [own, work] = [migrationRows.at(row.bucket), workRows.at(row.bucket)];
   const isGone = row.phase === 'cancelled' && row.step === 'done';
-  return [isGone ? deleteRow(key) : putRow(key, row), hasWork(row) ? putRow(work) : deleteRow(work)];
-}
-
-export async function readMigration(
-  state: GlobalState,
-  bucket: string,
-): Promise<ReadRow<MigrationRow> | undefined> {
-  const key = KEYS.migration(bucket);
-  const bytes = await state.get('state', key);
-  return bytes === undefined ? undefined : { key, bytes, row: decodeMigration(bytes) };
-}
-
-export function decodeMigration(bytes: Uint8Array): MigrationRow {
-  const fields = decodeRecord(bytes, { kind: 'migration', newest: 1 });
-  const phase = phases.find((name) => name === fields.text('phase'));
-  const step = steps.find((name) => name === fields.text('step'));
-  if (phase === undefined || step === undefined)
-    throw new CorruptRecordError('migration row has an unknown phase or step');
-  return {
-    id: fields.text('id'),
-    remote: fields.text('remote'),
-    bucket: fields.text('bucket'),
-    bucketId: fields.bytes('bucketId'),
-    phase,
-    step,
-    cursor: fields.text('cursor'),
-    revision: fields.integer('revision'),
-    isPaused: fields.boolean('isPaused'),
-    startedMs: fields.integer('startedMs'),
-    versions: fields.integer('versions'),
-    bytes: fields.integer('bytes'),
-    checked: fields.integer('checked'),
-    problems: fields.integer('problems'),
-    error: fields.optionalText('error'),
-    lifecycle: fields.optionalText('lifecycle'),
-    notes: (fields.optionalArray('notes') ?? []).map(String),
-  };
-}
-
-export function decodeLink(bytes: Uint8Array): VersionName {
-  const fields = decodeRecord(bytes, { kind: 'migration link', newest: 1 });
-  return { key: fields.text('key'), versionId: fields.text('versionId') };
-}
-
-export function decodeProblem(bytes: Uint8Array): Problem {
-  const fields = decodeRecord(bytes, { kind: 'migration problem', newest: 1 });
-  return { key: fields.text('key'), versionId: fields.text('versionId'), message: fields.text('message') };
+  return [isGone ? own.delete() : own.put(row), hasWork(row) ? work.put({}) : work.delete()];
 }

@@ -1,6 +1,7 @@
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import type { Operation } from '../../s3db/database.ts';
 import type { ChangeRows, ObjectChange } from '../object_changes.ts';
-import { deleteRow, KEYS, migrationOf, putRow } from './rows.ts';
+import { migrationOf, ROWS } from './rows.ts';
 
 /** Observer that records what clients change in a migrating bucket, so that it wins over the source. */
 export function recordChange(change: ObjectChange): ChangeRows {
@@ -9,10 +10,10 @@ export function recordChange(change: ObjectChange): ChangeRows {
     return { operations: [] };
   const { key, versionId = NULL_VERSION, event } = change;
   // The request has adopted the key, but that leaves no row for a key that the source doesn't have.
-  const operations = [putRow(KEYS.arrived(migration, key))];
+  const operations: Operation[] = [ROWS.arrived(migration, key).put({})];
   if (versionId === NULL_VERSION || event === 'ObjectRemoved:Delete') {
     const name = { key, versionId };
-    operations.push(putRow(KEYS.tombstone(migration, name)), deleteRow(KEYS.link(migration, name)));
+    operations.push(ROWS.tombstone(migration, name).put({}), ROWS.link(migration, name).delete());
   }
   return { operations };
 }

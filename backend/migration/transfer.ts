@@ -4,15 +4,15 @@ import type { BucketRequest, ForeignVersion, PutObjectRequest, Tags } from '../b
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { localClasses } from '../engine/buckets/check_transitions.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
-import { rowUnchanged } from '../engine/read_bucket.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { STANDARD } from '../engine/versions/current_version.ts';
 import { readHead, readNamed, readNull } from '../engine/versions/targets.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import { BackendError } from '../errors.ts';
 import { RemoteError, type RemoteHead } from '../remotes/remote.ts';
-import { KEYS, migrationOf, type Migration, type VersionName } from './rows.ts';
+import { migrationOf, ROWS, type Migration, type VersionName } from './rows.ts';
 import { compareKeys, readOf, type Source, type SourceVersion } from './source.ts';
+import { unchanged } from '../state/state_rows.ts';
 
 /** Both ends of a migration. */
 export interface Transfer {
@@ -69,14 +69,14 @@ export async function readLocal(
     ? readNull(context, name, await readHead(context, name, Promise.resolve(bucket)))
     : readNamed(context, name));
   // The tombstone is read second, so that a client's `null` version is never taken for that of the source.
-  return (await context.state.exists('state', KEYS.tombstone(migration, name))) ? 'deleted' : found?.row;
+  return (await context.state.exists('state', ROWS.tombstone(migration, name).key)) ? 'deleted' : found?.row;
 }
 
 export function hasArrived(
   { context, migration }: Pick<Transfer, 'context' | 'migration'>,
   key: string,
 ): Promise<boolean> {
-  return context.state.exists('state', KEYS.arrived(migration, key));
+  return context.state.exists('state', ROWS.arrived(migration, key).key);
 }
 
 export function isSame(row: VersionRow, version: SourceVersion): boolean {
@@ -95,7 +95,7 @@ export function foreignOf(
   { kind, operations }: { readonly kind: 'import' | 'content'; readonly operations: readonly Operation[] },
 ): ForeignVersion {
   const { versionId, mtimeMs, sequence, etag } = version;
-  const tombstone = KEYS.tombstone(transfer.migration, version);
+  const tombstone = ROWS.tombstone(transfer.migration, version).key;
   const isWanted = async (): Promise<boolean> => {
     if (kind === 'import') return !(await transfer.context.state.exists('state', tombstone));
     // Another worker may have linked a later `null` version, which must not get these bytes.
@@ -104,7 +104,7 @@ export function foreignOf(
   };
   const rows: ForeignVersion['rows'] = async () => {
     if (!(await isWanted())) refuse('NoSuchVersion', 'The version was deleted or replaced here.');
-    return { conditions: [rowUnchanged('state', tombstone, undefined)], operations };
+    return { conditions: [unchanged(tombstone, undefined)], operations };
   };
   return { kind, versionId, mtimeMs, sequence, etag, rows };
 }

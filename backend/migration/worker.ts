@@ -12,8 +12,9 @@ import { Adoptions } from './adoption.ts';
 import { MigrationControl } from './control.ts';
 import { scanMerged } from './merged_listing.ts';
 import { OvertakenError, Pass } from './pass.ts';
-import { hasWork, KEYS, readMigration, type MigrationRow } from './rows.ts';
+import { hasWork, migrationRows, workRows, type MigrationRow } from './rows.ts';
 import { openTransfer } from './transfer.ts';
+import { stateKey } from '../state/keys.ts';
 
 const pollMs = 2000;
 const leaseMs = 10_000;
@@ -46,7 +47,7 @@ export class MigrationWorker implements EngineWorker {
       takesLeaseItself: true,
       pauseMs: pollMs,
       failure: 'a migration does not advance; will retry',
-      key: KEYS.lease,
+      key: stateKey('migration:lease'),
       state,
       leaseMs,
       holder,
@@ -106,11 +107,11 @@ export class MigrationWorker implements EngineWorker {
 
   async #round(run: LeasedRun): Promise<boolean> {
     const { state } = this.#context;
-    const prefix = KEYS.work('');
+    const prefix = workRows.key;
     const errors: unknown[] = [];
     for (const key of await Array.fromAsync(state.listKeys('state', prefix))) {
       if (run.signal.aborted || !(await run.keep())) return false;
-      const found = await readMigration(state, Buffer.from(key.subarray(prefix.length)).toString());
+      const found = await migrationRows.at(Buffer.from(key.subarray(prefix.length)).toString()).find(state);
       if (found === undefined || !hasWork(found.row)) continue;
       // A source that is down holds up no other migration.
       await this.#turn(found.row, run).catch((error: unknown) => {
@@ -151,7 +152,7 @@ export class MigrationWorker implements EngineWorker {
     try {
       for (;;) {
         await sleep(watchMs, run.signal);
-        const row = (await readMigration(state, bucket))?.row;
+        const row = await migrationRows.at(bucket).read(state);
         if (row?.id !== id || row.phase !== phase || row.isPaused || !(await run.keep())) return;
       }
     } catch (error) {

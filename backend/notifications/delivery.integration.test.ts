@@ -11,7 +11,8 @@ import type { QueueObservation } from './destination_queue.ts';
 import type { Destination } from './destination.ts';
 import { webhookDestination } from './destinations/webhook.ts';
 import { eventObserver } from './event_observer.ts';
-import { NOTIFICATION_LEASE_KEY, queuePrefix } from './queue_rows.ts';
+import { queuePrefix } from './queue_rows.ts';
+import { stateKey } from '../state/keys.ts';
 
 const silent = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
 const origin = { requestId: 'R1', principalId: alice.id, sourceAddress: '127.0.0.9' };
@@ -311,7 +312,7 @@ describe('event notifications', () => {
     await put(fixture.engine, { bucket, key: 'b' }, 'x');
     await vi.waitFor(async () => expect(await waiting('hook')).toBe(0), patiently);
     const lease = (): Promise<Uint8Array | undefined> =>
-      fixture.state.inner.get('state', NOTIFICATION_LEASE_KEY);
+      fixture.state.inner.get('state', stateKey('notify:lease'));
     const before = await lease();
     await vi.waitFor(async () => expect(await lease()).not.toEqual(before), patiently);
 

@@ -6,7 +6,8 @@ import type { GlobalState } from '../state/global_state.ts';
 import { LeasedLoop } from '../jobs/leased_loop.ts';
 import type { Destination } from './destination.ts';
 import { DestinationQueue, patienceOf, type QueueObservation } from './destination_queue.ts';
-import { destinationOfPrefix, NOTIFICATION_LEASE_KEY, queueEnd, queuePrefix } from './queue_rows.ts';
+import { destinationOfPrefix, queueEnd, queuePrefix } from './queue_rows.ts';
+import { stateKey } from '../state/keys.ts';
 
 export interface DeliveryOptions {
   readonly state: GlobalState;
@@ -82,7 +83,7 @@ export class DeliveryWorker {
       pauseMs: intervalMs,
       failure: 'could not renew the lease for the delivery of events; will retry',
       state: options.state,
-      key: NOTIFICATION_LEASE_KEY,
+      key: stateKey('notify:lease'),
       leaseMs,
       holder: options.holder,
       logger: options.logger,

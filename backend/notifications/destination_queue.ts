@@ -4,11 +4,11 @@ import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
 import { abortable } from '../../base/async/waiting.ts';
 import type { GlobalState } from '../state/global_state.ts';
-import { scanPages } from '../state/state_rows.ts';
+import { deleteRow, scanPages } from '../state/state_rows.ts';
 import type { ScanPage } from '../../s3db/database.ts';
 import type { Destination } from './destination.ts';
 import { accountOfEvent } from './event_json.ts';
-import { decodeQueued, eventIdOf, queuePrefix, timeOfQueueKey } from './queue_rows.ts';
+import { eventIdOf, queuedEvents, queuePrefix, timeOfQueueKey } from './queue_rows.ts';
 
 const rowsPerPage = 64;
 const rowsPerCount = 1000;
@@ -173,7 +173,7 @@ export class DestinationQueue {
   ): Promise<'delivered' | 'failed' | 'cancelled'> {
     const limit = AbortSignal.any([signal, AbortSignal.timeout(this.#options.timeoutMs ?? 10_000)]);
     try {
-      const event = { id: eventIdOf(row.key), body: decodeQueued(row.value) };
+      const event = { id: eventIdOf(row.key), body: queuedEvents.decode(row.value).body };
       await abortable(limit, () => this.destination.deliver(event, limit));
       return 'delivered';
     } catch (error) {
@@ -201,10 +201,7 @@ export class DestinationQueue {
   async #forget(keys: readonly Uint8Array[]): Promise<void> {
     if (keys.length === 0) return;
     for (const key of keys) this.#refusedSinceMs.delete(eventIdOf(key));
-    await this.#options.state.batch({
-      conditions: [],
-      operations: keys.map((key) => ({ type: 'delete' as const, table: 'state', key })),
-    });
+    await this.#options.state.batch({ conditions: [], operations: keys.map(deleteRow) });
   }
 
   /**
@@ -238,7 +235,7 @@ export class DestinationQueue {
     for await (const { items } of this.#pages()) {
       if (signal.aborted) return 0;
       for (const { value } of items) {
-        const account = accountOfEvent(decodeQueued(value));
+        const account = accountOfEvent(queuedEvents.decode(value).body);
         surplus.set(account, (surplus.get(account) ?? 0) + 1);
       }
     }
@@ -248,7 +245,7 @@ export class DestinationQueue {
     for await (const { items } of this.#pages()) {
       if (signal.aborted) return dropped;
       const oldest = items.filter(({ value }) => {
-        const account = accountOfEvent(decodeQueued(value));
+        const account = accountOfEvent(queuedEvents.decode(value).body);
         const left = surplus.get(account) ?? 0;
         surplus.set(account, left - 1);
         return left > 0;

@@ -3,7 +3,7 @@ import type { Operation } from '../../s3db/database.ts';
 import type { ChangeObserver } from '../object_changes.ts';
 import { destinationOfArn, notificationRulesOf, ruleMatches } from './configuration.ts';
 import { eventJson } from './event_json.ts';
-import { encodeQueued, queueKey } from './queue_rows.ts';
+import { queuedEvents, queueKey } from './queue_rows.ts';
 
 interface EventObserverOptions {
   readonly region: string;
@@ -36,12 +36,9 @@ export function eventObserver(options: EventObserverOptions): ChangeObserver {
         );
         continue;
       }
-      operations.push({
-        type: 'put',
-        table: 'state',
-        key: queueKey(destination.name, { atMs: change.atMs, unique: options.randomBytes(8) }),
-        value: encodeQueued(eventJson(change, { rule, region: options.region, source: options.source })),
-      });
+      const key = queueKey(destination.name, { atMs: change.atMs, unique: options.randomBytes(8) });
+      const body = eventJson(change, { rule, region: options.region, source: options.source });
+      operations.push(queuedEvents.withKey(key).put({ body }));
     }
     return { operations };
   };

@@ -1,13 +1,19 @@
-import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
+import { text } from '../state/fields.ts';
+import { defineRow } from '../state/row.ts';
 
-const VERSION = 1;
-const PREFIX = Buffer.from('notify:queue:');
+/** Events that wait for their delivery. */
+export const queuedEvents = defineRow({
+  key: 'notify:queue:',
+  kind: 'queued event',
+  version: 1,
+  fields: { body: text },
+});
+
+const PREFIX = queuedEvents.key;
 /** Byte after the destination's name in row keys. */
 export const queueEnd: Uint8Array = Buffer.of(0);
 const TIME_BYTES = 6;
 const UNIQUE_BYTES = 8;
-
-export const NOTIFICATION_LEASE_KEY: Uint8Array = Buffer.from('notify:lease');
 
 /** Returns the key prefix of queued events in table `state`, for one destination or for all. */
 export function queuePrefix(destination?: string): Uint8Array {
@@ -37,12 +43,4 @@ export function destinationOfPrefix(prefix: Uint8Array): string {
 /** Returns the event's ID for the receiver. It is the same for each delivery. */
 export function eventIdOf(key: Uint8Array): string {
   return Buffer.from(key.subarray(key.length - TIME_BYTES - UNIQUE_BYTES)).toString('hex');
-}
-
-export function encodeQueued(body: string): Uint8Array {
-  return encodeRecord(VERSION, { body });
-}
-
-export function decodeQueued(bytes: Uint8Array): string {
-  return decodeRecord(bytes, { kind: 'queued event', newest: VERSION }).text('body');
 }

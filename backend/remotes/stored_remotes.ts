@@ -4,7 +4,7 @@ import type { Pace } from '../../base/async/pace.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { Bandwidth } from './bandwidth.ts';
 import { noSuchRemote, RemoteError, type BucketPlace, type RemoteBucket, type Remotes } from './remote.ts';
-import { decodeRemote, remoteKey, type RemoteRow, type RemoteSettings } from './remote_rows.ts';
+import { remoteRows, type RemoteRow, type RemoteSettings } from './remote_rows.ts';
 
 /** Time after which a process sees the changes that another one has made. */
 const cacheMs = 1000;
@@ -87,11 +87,11 @@ export class StoredRemotes implements Remotes {
 
   async #read(name: string): Promise<Opened> {
     const { state, connect } = this.#options;
-    const bytes = await state.get('state', remoteKey(name));
-    if (bytes === undefined) throw noSuchRemote(name);
+    const found = await remoteRows.at(name).find(state);
+    if (found === undefined) throw noSuchRemote(name);
+    const { bytes, row } = found;
     const before = this.#opened.get(name);
     if (before !== undefined && Buffer.compare(before.bytes, bytes) === 0) return before;
-    const row = decodeRemote(bytes);
     const bytesPerSecond = async (): Promise<number | undefined> =>
       (await this.#current(name)).row.bytesPerSecond;
     const bandwidth =

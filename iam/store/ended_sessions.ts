@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { essential, type Operation, type ReadOptions, type ScanPage } from '../../s3db/database.ts';
-import { ConditionFailedError } from '../../s3db/errors.ts';
+import { tryBatch } from '../../backend/state/state_rows.ts';
 
 const version = 1;
 const maxLogouts = 256;
@@ -66,22 +66,18 @@ export async function endSession(
     if (kept.length >= maxLogouts) break;
     const swept =
       attempt === 0 && accessKeyId.startsWith(personMark) ? await expiredRows(state, session) : [];
-    try {
-      await state.batch({
-        conditions: [
-          essential,
-          bytes === undefined ? { ...row, exists: false } : { ...row, equals: bytes },
-          ...swept.map(({ key, value }) => ({ table: 'users', key, equals: value })),
-        ],
-        operations: [
-          put(accessKeyId, { epoch, logouts: [...kept, { id, expiresMs }] }),
-          ...swept.map(({ key }) => ({ type: 'delete' as const, table: 'users', key })),
-        ],
-      });
-      return;
-    } catch (error) {
-      if (!(error instanceof ConditionFailedError)) throw error;
-    }
+    const isStored = await tryBatch(state, {
+      conditions: [
+        essential,
+        bytes === undefined ? { ...row, exists: false } : { ...row, equals: bytes },
+        ...swept.map(({ key, value }) => ({ table: 'users', key, equals: value })),
+      ],
+      operations: [
+        put(accessKeyId, { epoch, logouts: [...kept, { id, expiresMs }] }),
+        ...swept.map(({ key }) => ({ type: 'delete' as const, table: 'users', key })),
+      ],
+    });
+    if (isStored) return;
   }
   await state.batch({ conditions: [essential], operations: [endAllSessions(accessKeyId)] });
 }

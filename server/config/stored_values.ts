@@ -4,9 +4,10 @@ import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
 import { connectionOfKey, withConnection } from './connections.ts';
 import { withValue } from './settings.ts';
+import { stateKey } from '../../backend/state/keys.ts';
 
 /** Row with the values that were set at run time: a JSON object, by `table.key` or by `connectionKey`. */
-export const valuesRow = { table: 'state', key: Buffer.from('runtime-config') } as const;
+export const valuesRow = { table: 'state', key: stateKey('runtime-config') } as const;
 
 export function decodeValues(row: Uint8Array | undefined): Readonly<Record<string, unknown>> {
   return row === undefined ? {} : (JSON.parse(Buffer.from(row).toString()) as Record<string, unknown>);

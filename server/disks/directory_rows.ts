@@ -3,7 +3,6 @@ import { resolve } from 'node:path';
 import type { DirectoryView } from '../../admin/cluster/cluster_view.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
-import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { diskOf } from '../../base/files/free_space.ts';
 import { reusedFor } from '../../base/async/reused_for.ts';
 import { abortable } from '../../base/async/waiting.ts';
@@ -14,10 +13,29 @@ import { readVersion } from '../version.ts';
 import type { DataDirectory } from './directories.ts';
 import { isSame } from './failed_disk_rows.ts';
 import type { OwnDisks } from './own_disks.ts';
+import { converted, integer, number, optional, text } from '../../backend/state/fields.ts';
+import { defineRow } from '../../backend/state/row.ts';
 
-/** Key prefix of the rows in table `state` by which each gateway learns the paths and sizes of other processes' disks. */
-const prefix = 'directory/';
 const version = 1;
+/** The rows by which each gateway learns the paths and sizes of other processes' disks. */
+const directoryRows = defineRow({
+  key: 'directory/',
+  kind: 'directory',
+  version,
+  fields: {
+    role: converted(text, {
+      read: (role): DataDirectory['role'] => (role === 'db' ? 'db' : 'node'),
+      write: (role) => role,
+    }),
+    id: integer,
+    host: text,
+    path: text,
+    device: optional(number),
+    sizeBytes: optional(number),
+    version: text,
+    startedMs: integer,
+  },
+});
 const pageRows = 1000;
 const readMs = 1000;
 const keptMs = 1000;
@@ -45,17 +63,17 @@ export function publishDirectories(
       const records = disks.directories.map(async (directory) => {
         // The path of a failed disk may hang, or lead to the system disk.
         const isFailed = disks.failed.some((disk) => isSame(disk, directory));
-        const figures = isFailed ? {} : await abortable(signal, () => measure(directory.path));
-        const value = encodeRecord(version, { ...placeOf(directory), ...figures, ...process });
-        const row = {
-          table: 'state',
-          key: Buffer.from(`${prefix}${directory.role}/${directory.id}`),
-        } as const;
-        const stored = await state.get(row.table, row.key, { deadlineMs: readMs, signal });
-        if (stored === undefined || Buffer.compare(stored, value) !== 0)
-          await abortable(signal, () =>
-            state.batch({ conditions: [], operations: [{ type: 'put', ...row, value }] }),
-          );
+        const figures = isFailed ? undefined : await abortable(signal, () => measure(directory.path));
+        const row = directoryRows.at(`${directory.role}/${directory.id}`);
+        const put = row.put({
+          ...placeOf(directory),
+          device: figures?.device,
+          sizeBytes: figures?.sizeBytes,
+          ...process,
+        });
+        const stored = await state.get('state', row.key, { deadlineMs: readMs, signal });
+        if (stored === undefined || Buffer.compare(stored, put.value) !== 0)
+          await abortable(signal, () => state.batch({ conditions: [], operations: [put] }));
       });
       // A retry must not begin while a disk still hangs.
       await Promise.allSettled(records);
@@ -86,7 +104,12 @@ export function viewDirectories({ state, disks }: Sources): () => Promise<readon
   });
 }
 
-function placeOf({ role, id, host, path }: DataDirectory): DirectoryView {
+function placeOf({
+  role,
+  id,
+  host,
+  path,
+}: DataDirectory): Pick<DataDirectory, 'role' | 'id' | 'host' | 'path'> {
   return { role, id, host, path: resolve(path) };
 }
 
@@ -96,24 +119,10 @@ async function measure(path: string): Promise<Pick<DirectoryView, 'device' | 'si
 }
 
 async function readDirectories(state: GlobalState): Promise<DirectoryView[]> {
-  const request = { table: 'state', prefix: Buffer.from(prefix), limit: pageRows } as const;
+  const request = { table: 'state', prefix: directoryRows.key, limit: pageRows } as const;
   const pages = await Array.fromAsync(scanPages(state, request, { deadlineMs: readMs }));
   // A row of a later version must not make `/health` fail.
   return pages.flatMap(({ items }) =>
-    items.flatMap(({ value }) => (value[0] === version ? decode(value) : [])),
+    items.flatMap(({ value }) => (value[0] === version ? directoryRows.decode(value) : [])),
   );
-}
-
-function decode(value: Uint8Array): DirectoryView {
-  const fields = decodeRecord(value, { kind: 'directory', newest: version });
-  return {
-    role: fields.text('role') === 'db' ? 'db' : 'node',
-    id: fields.integer('id'),
-    host: fields.text('host'),
-    path: fields.text('path'),
-    device: fields.has('device') ? fields.number('device') : undefined,
-    sizeBytes: fields.has('sizeBytes') ? fields.number('sizeBytes') : undefined,
-    version: fields.text('version'),
-    startedMs: fields.integer('startedMs'),
-  };
 }

@@ -7,11 +7,12 @@ import { decodeRecord, encodeRecord, type RecordFields } from '../../base/bytes/
 import { sleep, systemClock, type Clock } from '../../base/time/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
-import { essential, type Batch } from '../../s3db/database.ts';
-import { ConditionFailedError } from '../../s3db/errors.ts';
+import { essential } from '../../s3db/database.ts';
 import { nameOf } from './directories.ts';
 import { isSame, readFailedDisks } from './failed_disk_rows.ts';
 import type { OwnDisks } from './own_disks.ts';
+import { stateKey } from '../../backend/state/keys.ts';
+import { deleteRow, putRow, tryBatch, unchanged } from '../../backend/state/state_rows.ts';
 
 const version = 1;
 const pollMs = 500;
@@ -164,22 +165,14 @@ export class DiskOrders {
   }
 
   /** Changes the row if it is still `from`, and returns whether it was. Undefined stands for no row. */
-  async #swap(user: User, { from, to }: Record<'from' | 'to', Uint8Array | undefined>): Promise<boolean> {
-    const row = { table: 'state', key: keyOf(user) };
-    const batch: Batch = {
-      conditions: [essential, from === undefined ? { ...row, exists: false } : { ...row, equals: from }],
-      operations: [to === undefined ? { type: 'delete', ...row } : { type: 'put', ...row, value: to }],
-    };
-    try {
-      await this.#options.state.batch(batch, { signal: this.#loop.signal });
-      return true;
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return false;
-      throw error;
-    }
+  #swap(user: User, { from, to }: Record<'from' | 'to', Uint8Array | undefined>): Promise<boolean> {
+    const key = keyOf(user);
+    const operations = [to === undefined ? deleteRow(key) : putRow(key, to)];
+    const batch = { conditions: [essential, unchanged(key, from)], operations };
+    return tryBatch(this.#options.state, batch, { signal: this.#loop.signal });
   }
 }
 
 function keyOf({ role, id }: User): Uint8Array {
-  return Buffer.from(`disk-order/${role}/${id}`);
+  return stateKey('disk-order/', `${role}/${id}`);
 }

@@ -1,15 +1,13 @@
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import { essential, type Operation } from '../../s3db/database.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { DataDirectory } from './directories.ts';
 import type { OwnDisks } from './own_disks.ts';
+import { converted, number, oneOf, optional, text } from '../../backend/state/fields.ts';
+import { defineRow } from '../../backend/state/row.ts';
 
-/** Key prefix of the rows in table `state` by which each gateway learns of the failed disks of other processes. */
-const prefix = 'failed-disk/';
-const version = 1;
 const states: readonly FailedDiskView['state'][] = ['missing', 'read-only', 'hanging', 'failing', 'opening'];
 /** Maximum number of failed disks that are read. */
 const maxRows = 1000;
@@ -22,6 +20,26 @@ interface RecordedDisk extends FailedDiskView {
   /** `OwnDisks.startId` of the process that takes orders for the disk. Earlier versions take none, and leave it out. */
   readonly owner?: string | undefined;
 }
+
+/** The rows by which each gateway learns of the failed disks of other processes. */
+const failedRows = defineRow<RecordedDisk>({
+  key: 'failed-disk/',
+  kind: 'failed disk',
+  version: 1,
+  fields: {
+    role: oneOf(['node', 'db']),
+    id: number,
+    host: text,
+    path: text,
+    // A later version may know more states.
+    state: converted(text, {
+      read: (name) => states.find((state) => state === name) ?? 'failing',
+      write: (state) => state,
+    }),
+    reason: text,
+    owner: optional(text),
+  },
+});
 
 /** Keeps the rows of this process's directories up to date. */
 export function publishFailedDisks(
@@ -55,9 +73,9 @@ export function publishFailedDisks(
 
 /** Returns the failed disks as their processes last recorded them. */
 export async function readFailedDisks(state: GlobalState, signal?: AbortSignal): Promise<RecordedDisk[]> {
-  const request = { table: 'state', prefix: Buffer.from(prefix), limit: maxRows } as const;
+  const request = { table: 'state', prefix: failedRows.key, limit: maxRows } as const;
   const { items } = await state.scan(request, { deadlineMs: readMs, ...(signal && { signal }) });
-  return items.map(({ value }) => decode(value));
+  return items.map(({ value }) => failedRows.decode(value));
 }
 
 export function isSame(
@@ -73,26 +91,6 @@ function change(
 ): Operation[] {
   if ((['state', 'reason', 'path', 'owner'] as const).every((field) => from?.[field] === to?.[field]))
     return [];
-  const row = { table: 'state', key: Buffer.from(`${prefix}${role}/${id}`) };
-  return [
-    to === undefined
-      ? { type: 'delete', ...row }
-      : { type: 'put', ...row, value: encodeRecord(version, { ...to }) },
-  ];
-}
-
-function decode(value: Uint8Array): RecordedDisk {
-  const fields = decodeRecord(value, { kind: 'failed disk', newest: version });
-  const role = fields.text('role');
-  if (role !== 'node' && role !== 'db') throw new CorruptRecordError(`a failed disk has the role '${role}'`);
-  return {
-    role,
-    id: fields.number('id'),
-    host: fields.text('host'),
-    path: fields.text('path'),
-    // A later version may know more states.
-    state: states.find((state) => state === fields.text('state')) ?? 'failing',
-    reason: fields.text('reason'),
-    owner: fields.optionalText('owner'),
-  };
+  const row = failedRows.at(`${role}/${id}`);
+  return [to === undefined ? row.delete() : row.put(to)];
 }

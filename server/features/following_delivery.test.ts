@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { DeliveryWorker } from '../../backend/notifications/delivery_worker.ts';
-import { encodeQueued, queueKey } from '../../backend/notifications/queue_rows.ts';
+import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
 import { loadConfig } from '../config/load.ts';
@@ -18,7 +18,7 @@ test('an event that is under way when the destinations change is delivered by th
   const key = queueKey('hook', { atMs: Date.now(), unique: randomBytes(8) });
   await state.batch({
     conditions: [],
-    operations: [{ type: 'put', table: 'state', key, value: encodeQueued('{}') }],
+    operations: [{ type: 'put', table: 'state', key, value: queuedEvents.encode({ body: '{}' }) }],
   });
   const jobs = new JobBoard({ logger });
   jobs.follow(state);

@@ -7,8 +7,8 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
-import { essential, type Condition } from '../../s3db/database.ts';
-import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
+import { essential } from '../../s3db/database.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
 import { windowWarnings } from '../config/archive.ts';
 import { describeRuntimeKeys } from '../config/runtime_descriptions.ts';
 import { runtimeKeys } from '../config/runtime_keys.ts';
@@ -16,6 +16,7 @@ import { requireRuntimeKey, withValue, type Settings } from '../config/settings.
 import { decodeValues, valuesRow as row, withValues } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
+import { putRow, tryBatch, unchanged } from '../../backend/state/state_rows.ts';
 
 const pollMs = 5000;
 const readMs = 2000;
@@ -103,20 +104,12 @@ export class StoredSettings implements ConfigControl {
       const values = Object.entries(refusing(() => change(decodeValues(before), this.#sealer))).filter(
         ([, value]) => value !== null,
       );
-      const unchanged: Condition =
-        before === undefined ? { ...row, exists: false } : { ...row, equals: before };
-      try {
-        await this.#state.batch({
-          // The settings of compaction are needed most when disks are full.
-          conditions: [unchanged, essential],
-          operations: [
-            { type: 'put', ...row, value: Buffer.from(JSON.stringify(Object.fromEntries(values))) },
-          ],
-        });
-        return;
-      } catch (error) {
-        if (!(error instanceof ConditionFailedError)) throw error;
-      }
+      const isStored = await tryBatch(this.#state, {
+        // The settings of compaction are needed most when disks are full.
+        conditions: [unchanged(row.key, before), essential],
+        operations: [putRow(row.key, Buffer.from(JSON.stringify(Object.fromEntries(values))))],
+      });
+      if (isStored) return;
     }
     throw new UnavailableError('others change the config all the time; try again');
   }

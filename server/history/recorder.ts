@@ -13,7 +13,7 @@ import {
   type TrafficRow,
 } from '../../admin/history/source.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import type { Row } from '../../backend/state/state_rows.ts';
+import { deleteRow, type Row } from '../../backend/state/state_rows.ts';
 import { systemClock, type Clock } from '../../base/time/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import { abortable } from '../../base/async/waiting.ts';
@@ -98,7 +98,7 @@ export class HistoryRecorder implements HistorySource {
     const operations = unsaved.map(rows.encodeTraffic).map(put);
     // The name of a container may never return. Only the jobs of shard nodes are missed without their gateway.
     if (this.#storedReport?.jobs.every(({ scope }) => scope !== 'node') === true)
-      operations.push(remove(rows.reportKey(this.#storedReport)));
+      operations.push(deleteRow(rows.reportKey(this.#storedReport)));
     await this.#write(operations, { deadlineMs: lastWriteMs }).catch((error: unknown) =>
       this.#logFailure(error),
     );
@@ -196,7 +196,7 @@ export class HistoryRecorder implements HistorySource {
     // After a failure, it waits for an interval and not for a tick, because it reads much more than a tick does.
     this.#nextUpkeepMs = this.#clock.monotonicMs() + trafficIntervalMs;
     const old = await findOld(state, { nowMs, signal });
-    const hasMore = (await this.#write(old.keys.map(remove), { deadlineMs, signal })) && old.hasMore;
+    const hasMore = (await this.#write(old.keys.map(deleteRow), { deadlineMs, signal })) && old.hasMore;
     const value = await state.get('state', rows.capacityKey(nowMs), { deadlineMs, signal });
     if (value === undefined || rows.decodeCapacity({ value })?.usedBytes === null) {
       const sample = rows.encodeCapacity({ ...(await abortable(signal, capacity)), atMs: nowMs });
@@ -231,10 +231,6 @@ export class HistoryRecorder implements HistorySource {
 
 function put(row: Row): Operation {
   return { type: 'put', table: 'state', ...row };
-}
-
-function remove(key: Uint8Array): Operation {
-  return { type: 'delete', table: 'state', key };
 }
 
 /** Returns a text that changes when a report is worth writing. Rounds of a job that found no work don't change it. */

@@ -7,6 +7,7 @@ import { eventTarget } from '../../admin/history/api.ts';
 import { capacityIntervalMs, startOf } from '../../admin/history/source.ts';
 import type { Capacity, GatewayReport, TrafficRow } from '../../admin/history/source.ts';
 import { jobFields } from '../../admin/jobs/api.ts';
+import type { KeyStart } from '../../backend/state/keys.ts';
 import type { Row } from '../../backend/state/state_rows.ts';
 import {
   CorruptRecordError,
@@ -17,9 +18,9 @@ import {
 import { given } from '../../base/given.ts';
 
 const version = 1;
-export const trafficPrefix = 'history/traffic/';
-export const capacityPrefix = 'history/capacity/';
-export const reportPrefix = 'history/gateway/';
+export const trafficPrefix: KeyStart = 'history/traffic/';
+export const capacityPrefix: KeyStart = 'history/capacity/';
+export const reportPrefix: KeyStart = 'history/gateway/';
 /** Keys count the seconds down from this, so that a scan that reaches its limit has the newest rows. */
 const lastSecond = 99_999_999_999;
 

@@ -49,23 +49,9 @@ import { HiddenIndex } from '../../backend/filesystem/served_directory/hidden_in
 import { MadeDirectories } from '../../backend/filesystem/served_directory/made_directories.ts';
 import { readJobOrders, writeJobPause, writeJobRequest } from '../../backend/jobs/job_rows.ts';
 import { Lease } from '../../backend/jobs/lease.ts';
-import {
-  decodeLink,
-  decodeProblem,
-  KEYS,
-  putRow,
-  readMigration,
-  storeMigration,
-} from '../../backend/migration/rows.ts';
-import { decodeQueued, encodeQueued, queueKey } from '../../backend/notifications/queue_rows.ts';
-import {
-  decodeRemote,
-  decodeSharers,
-  encodeRemote,
-  encodeSharers,
-  remoteKey,
-  sharersKey,
-} from '../../backend/remotes/remote_rows.ts';
+import { migrationRows, ROWS, storeMigration } from '../../backend/migration/rows.ts';
+import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
+import { decodeSharers, encodeSharers, remoteRows, sharersKey } from '../../backend/remotes/remote_rows.ts';
 import { auditReportRow } from '../../backend/state/audit_report.ts';
 import { readBackups, recordBackup } from '../../backend/state/backup_rows.ts';
 import { Lineage } from '../../backend/state/lineage.ts';
@@ -171,14 +157,9 @@ describe('rows of the whole store', () => {
     { key: deltaKey(filled(16), filled(8)), encode: encodeUsage, decode: decodeUsage },
     { 'usage change': { bucket: 'photos', bytes: -5, versions: -1 } },
   );
-  testCodec(
-    {
-      key: queueKey('hook', { atMs: timeMs, unique: filled(8) }),
-      encode: encodeQueued,
-      decode: decodeQueued,
-    },
-    { 'queued event': '{"Records":[]}' },
-  );
+  testCodec(queuedEvents.withKey(queueKey('hook', { atMs: timeMs, unique: filled(8) })), {
+    'queued event': { body: '{"Records":[]}' },
+  });
 
   test('backup', async () => {
     await expectRows('backup', recordBackup({ createdMs: timeMs, index: 77 }, []));
@@ -610,13 +591,10 @@ describe('rows of served directories', () => {
 
 describe('rows of remotes and migrations', () => {
   const remote = { endpoint: 'https://a', region: 'r', accessKeyId: 'id', sealedSecret: filled(4) };
-  testCodec(
-    { key: remoteKey('old'), encode: encodeRemote, decode: decodeRemote },
-    {
-      remote: { ...remote, ca: undefined, bytesPerSecond: undefined },
-      'remote with all fields': { ...remote, ca: 'PEM', bytesPerSecond: 1000 },
-    },
-  );
+  testCodec(remoteRows.at('old'), {
+    remote: { ...remote, ca: undefined, bytesPerSecond: undefined },
+    'remote with all fields': { ...remote, ca: 'PEM', bytesPerSecond: 1000 },
+  });
   testCodec(
     { key: sharersKey('old'), encode: encodeSharers, decode: decodeSharers },
     { 'sharers of bandwidth': [['p', timeMs + 0.5]] },
@@ -649,21 +627,21 @@ describe('rows of remotes and migrations', () => {
     ],
   ])('%s', async (name, row) => {
     await expectRows(name, storeMigration(row));
-    expect((await readMigration(await stateOf(name), 'b'))?.row).toEqual(row);
+    expect((await migrationRows.at('b').find(await stateOf(name)))?.row).toEqual(row);
   });
 
   test('versions of a migration', async () => {
     const name = { key: 'k', versionId: 'v' };
     const problem = { ...name, message: 'differs' };
-    await expectRows('link', [putRow(KEYS.link(migration, name), name)]);
-    await expectRows('problem', [putRow(KEYS.problem('b', name), problem)]);
+    await expectRows('link', [ROWS.link(migration, name).put(name)]);
+    await expectRows('problem', [ROWS.problem('b', name).put(problem)]);
     await expectRows('marks of a migration', [
-      putRow(KEYS.arrived(migration, 'k')),
-      putRow(KEYS.tombstone(migration, name)),
-      putRow(KEYS.newLinks(migration)),
+      ROWS.arrived(migration, 'k').put({}),
+      ROWS.tombstone(migration, name).put({}),
+      ROWS.newLinks(migration).put({}),
     ]);
-    expect(decodeLink(rowOf('link').value)).toEqual(name);
-    expect(decodeProblem(rowOf('problem').value)).toEqual(problem);
+    expect(ROWS.link(migration).decode(rowOf('link').value)).toEqual(name);
+    expect(ROWS.problem('b').decode(rowOf('problem').value)).toEqual(problem);
   });
 });
 

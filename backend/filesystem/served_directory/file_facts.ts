@@ -8,8 +8,11 @@ import type { Operation } from '../../../s3db/database.ts';
 import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { decodeContent, encodeContent, type ContentRow } from '../../engine/rows/content_row.ts';
 import { orderedPrefix } from '../../engine/rows/row_keys.ts';
+import { defineRow } from '../../state/row.ts';
+import { deleteRow } from '../../state/state_rows.ts';
 
 const VERSION = 1;
+const factRows = defineRow({ key: 'tree:facts:', encode: encodeFacts, decode: decodeFacts });
 const readBytes = 1024 * 1024;
 /**
  * Attributes that were computed from a file, such as its ETag, are stored only if its last change is older than this. A
@@ -97,7 +100,7 @@ export class FactsCache {
   async of(key: string, file: FileHandle): Promise<KnownFile> {
     for (let reading = 0; reading < maxReadings; reading++) {
       const stamp = await stampOf(file);
-      const stored = await this.#read(key, stamp);
+      const stored = await this.#rowOf(key, stamp).read(this.#options.state);
       if (stored !== undefined && isCurrent(stored, stamp))
         return { stamp, facts: stored.facts, known: true };
       const earlier = stored === undefined ? await this.#ofSize(key, stamp.sizeBytes) : [stored.facts];
@@ -137,10 +140,10 @@ export class FactsCache {
   }
 
   async #forget(key: string, keep: FileStamp | undefined, operations: Operation[]): Promise<void> {
-    const kept = keep === undefined ? undefined : this.#rowKey(key, keep);
-    for await (const rowKey of this.#options.state.listKeys('state', this.#keyPrefix(key))) {
+    const kept = keep === undefined ? undefined : this.#rowOf(key, keep).key;
+    for await (const rowKey of this.#options.state.listKeys('state', this.#rowsOf(key).key)) {
       if (kept !== undefined && Buffer.compare(kept, rowKey) === 0) continue;
-      operations.push({ type: 'delete', table: 'state', key: rowKey });
+      operations.push(deleteRow(rowKey));
     }
     if (operations.length > 0) await this.#options.state.batch({ conditions: [], operations });
   }
@@ -154,15 +157,10 @@ export class FactsCache {
     return Number(changedNs / 1_000_000n) + settledMs < this.#options.clock();
   }
 
-  async #read(key: string, stamp: FileStamp): Promise<StoredFacts | undefined> {
-    const bytes = await this.#options.state.get('state', this.#rowKey(key, stamp));
-    return bytes === undefined ? undefined : decodeFacts(bytes);
-  }
-
   /** Returns all attributes that are stored for the object key and a file of this size. */
   async #ofSize(key: string, sizeBytes: number): Promise<FileFacts[]> {
     const found: FileFacts[] = [];
-    for await (const rowKey of this.#options.state.listKeys('state', this.#keyPrefix(key))) {
+    for await (const rowKey of this.#options.state.listKeys('state', this.#rowsOf(key).key)) {
       if (Buffer.from(rowKey.subarray(-8)).readBigUInt64BE() !== BigInt(sizeBytes)) continue;
       const bytes = await this.#options.state.get('state', rowKey);
       if (bytes !== undefined) found.push(decodeFacts(bytes).facts);
@@ -192,21 +190,19 @@ export class FactsCache {
   }
 
   #putOperation(key: string, stamp: FileStamp, facts: FileFacts): Operation {
-    const value = encodeFacts({ facts, ctimeNs: stamp.ctimeNs });
-    return { type: 'put', table: 'state', key: this.#rowKey(key, stamp), value };
+    return this.#rowOf(key, stamp).put({ facts, ctimeNs: stamp.ctimeNs });
   }
 
-  #keyPrefix(key: string): Uint8Array {
-    const { bucket } = this.#options;
-    return Buffer.concat([Buffer.from('tree:facts:'), orderedPrefix(bucket, key), Buffer.of(0, 0)]);
+  #rowsOf(key: string): typeof factRows {
+    return factRows.at(orderedPrefix(this.#options.bucket, key), Buffer.of(0, 0));
   }
 
-  #rowKey(key: string, stamp: FileStamp): Uint8Array {
+  #rowOf(key: string, stamp: FileStamp): typeof factRows {
     const numbers = Buffer.alloc(24);
     numbers.writeBigUInt64BE(BigInt.asUintN(64, stamp.inode), 0);
     numbers.writeBigUInt64BE(BigInt.asUintN(64, stamp.mtimeNs), 8);
     numbers.writeBigUInt64BE(BigInt(stamp.sizeBytes), 16);
-    return Buffer.concat([this.#keyPrefix(key), numbers]);
+    return this.#rowsOf(key).at(numbers);
   }
 }
 

@@ -4,6 +4,8 @@ import type { Operation } from '../../../s3db/database.ts';
 import type { HeldDirectory } from './held_directory.ts';
 import { keyOfHidden } from './key_paths.ts';
 import type { KeyCursor } from './tree_cursor.ts';
+import { stateKey } from '../../state/keys.ts';
+import { deleteRow, putRow } from '../../state/state_rows.ts';
 
 const rowsPerBatch = 1000;
 const firstPage = 16;
@@ -21,19 +23,19 @@ export class HiddenIndex {
 
   constructor(state: GlobalState, bucket: string) {
     this.#state = state;
-    this.#base = Buffer.from(`tree:hidden:${bucket}\0`);
+    this.#base = stateKey('tree:hidden:', `${bucket}\0`);
   }
 
   async rebuild(keys: HeldDirectory | undefined): Promise<void> {
     const operations: Operation[] = [];
     for await (const key of this.#state.listKeys('state', this.#base)) {
-      operations.push({ type: 'delete', table: 'state', key });
+      operations.push(deleteRow(key));
       await this.#flush(operations, rowsPerBatch);
     }
     await this.#flush(operations, 1);
     if (keys === undefined) return;
     for await (const key of hiddenKeys(keys, [])) {
-      operations.push({ type: 'put', table: 'state', key: this.#rowKey(key), value: new Uint8Array() });
+      operations.push(putRow(this.#rowKey(key), new Uint8Array()));
       await this.#flush(operations, rowsPerBatch);
     }
     await this.#flush(operations, 1);

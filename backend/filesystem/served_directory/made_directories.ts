@@ -1,8 +1,14 @@
 import type { Operation } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
+import { text } from '../../state/fields.ts';
+import { defineRow } from '../../state/row.ts';
 
-const VERSION = 1;
+const madeRows = defineRow({
+  key: 'tree:made:',
+  kind: 'made directory',
+  version: 1,
+  fields: { identity: text },
+});
 
 interface MadeDirectory {
   readonly path: readonly string[];
@@ -16,39 +22,30 @@ interface MadeDirectory {
  */
 export class MadeDirectories {
   readonly #state: GlobalState;
-  readonly #base: Buffer;
+  readonly #rows: typeof madeRows;
 
   constructor(state: GlobalState, bucket: string) {
     this.#state = state;
-    this.#base = Buffer.from(`tree:made:${bucket}\0`);
+    this.#rows = madeRows.at(`${bucket}\0`);
   }
 
   async note(directories: readonly MadeDirectory[]): Promise<void> {
-    await this.#apply(
-      directories.map(({ path, identity }) => ({
-        type: 'put',
-        table: 'state',
-        key: this.#rowKey(path),
-        value: encodeRecord(VERSION, { identity }),
-      })),
-    );
+    await this.#apply(directories.map((directory) => this.#rowOf(directory.path).put(directory)));
   }
 
   async has({ path, identity }: MadeDirectory): Promise<boolean> {
-    const bytes = await this.#state.get('state', this.#rowKey(path));
-    if (bytes === undefined) return false;
-    return decodeRecord(bytes, { kind: 'made directory', newest: VERSION }).text('identity') === identity;
+    return (await this.#rowOf(path).read(this.#state))?.identity === identity;
   }
 
   async forget(paths: readonly (readonly string[])[]): Promise<void> {
-    await this.#apply(paths.map((path) => ({ type: 'delete', table: 'state', key: this.#rowKey(path) })));
+    await this.#apply(paths.map((path) => this.#rowOf(path).delete()));
   }
 
   async #apply(operations: readonly Operation[]): Promise<void> {
     if (operations.length > 0) await this.#state.batch({ conditions: [], operations });
   }
 
-  #rowKey(path: readonly string[]): Uint8Array {
-    return Buffer.concat([this.#base, Buffer.from(path.join('/'), 'utf8')]);
+  #rowOf(path: readonly string[]): typeof madeRows {
+    return this.#rows.at(path.join('/'));
   }
 }

@@ -3,6 +3,7 @@ import type { EngineContext } from '../../engine/context.ts';
 import { refuse } from '../../engine/context.ts';
 import { OWN_DIRECTORY } from './key_paths.ts';
 import { TreeBucket } from './tree_bucket.ts';
+import { stateKey } from '../../state/keys.ts';
 
 /** Minimum time between two attempts to open a missing directory. Requests trigger the attempts. */
 const retryMs = 1000;
@@ -104,7 +105,7 @@ export class ServedDirectory {
   }
 
   #key(): Uint8Array {
-    return Buffer.from(`tree:directory:${this.#served.name}`);
+    return stateKey('tree:directory:', this.#served.name);
   }
 
   #reason(): string {
