@@ -14,6 +14,7 @@ import { createRegistry } from '../server/metrics/registry.ts';
 import { s3Metrics } from '../server/metrics/requests.ts';
 import { createHarness } from '../s3/testing/harness.ts';
 import { createAdminApp } from './app.ts';
+import { quotaRoutes } from './buckets/quota_routes.ts';
 import { administrators } from './http/authenticate.ts';
 import { bearerToken } from './http/bearer_token.ts';
 import type { ClusterControl } from './cluster/cluster_control.ts';
@@ -106,6 +107,7 @@ describe('the admin listener', () => {
         invalidate,
       },
       control: controlThatNotes(changes),
+      featureRoutes: [quotaRoutes],
       usages: async () => [{ bucket: 'first', bytes: 5, versions: 1 }],
       backend,
       s3: createHarness({ backend, region, credentials: staticCredentials([admin]) }).app,

@@ -1,10 +1,10 @@
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
+import type { Hono } from 'hono';
 import type { Registry } from 'prom-client';
 import type { AccountDirectory, Credential } from '../auth/credentials.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
-import type { ReplicationControl } from '../backend/replication/control.ts';
 import type { Tiers } from '../backend/engine/tiers/tiers.ts';
 import type { Usage } from '../backend/state/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
@@ -21,8 +21,6 @@ import type { HistorySource } from './history/source.ts';
 import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 import type { ConnectionControl } from './connections/ports.ts';
-import type { MigrationPorts } from './migration/ports.ts';
-import type { RemoteControl } from './remotes/remote_control.ts';
 import type { ConfigControl } from './settings/config_control.ts';
 
 export interface AdminOptions {
@@ -45,18 +43,15 @@ export interface AdminOptions {
   readonly tiers?: Tiers | undefined;
   /** Background jobs. If absent, there are no routes for them. */
   readonly jobs?: JobControl | undefined;
-  /** Traffic, capacity and jobs of all gateways. If absent, there are no routes for them. */
+  /** Traffic, capacity and jobs of all gateways. If absent, diagnostics reach no other gateway. */
   readonly history?: HistorySource | undefined;
   /** Returns the CAs, as PEM, by which the admin listeners of other gateways are verified. Absent without TLS. */
   readonly peerAuthorities?: (() => Promise<string[]>) | undefined;
   /** Settings that can change at run time. If absent, there are no routes for them. */
   readonly config?: ConfigControl | undefined;
   readonly connections?: ConnectionControl | undefined;
-  /** Other S3 stores. If absent, there are no routes for them. */
-  readonly remotes?: RemoteControl | undefined;
-  readonly replication?: ReplicationControl;
-  /** If absent, there are no routes under `/migrations`. */
-  readonly migration?: MigrationPorts;
+  /** Routes of the gateway's features, such as quotas and replication. Only administrators can call them. */
+  readonly featureRoutes?: readonly ((options: AdminOptions) => Hono<AdminEnv>)[];
   /** Sessions and S3 access of the web console. If absent, there are no routes under `/console`. */
   readonly console?: ConsoleOptions | undefined;
   /** Requests and log of this process. If absent, there are no routes under `/diagnostics`. */

@@ -13,6 +13,11 @@ import { consoleGateway, password } from '../console/testing/console_gateway.ts'
 import { administrators } from './authenticate.ts';
 import { openApiDocument } from '../openapi/document.ts';
 import type { AdminOptions } from '../options.ts';
+import { quotaRoutes } from '../buckets/quota_routes.ts';
+import { historyRoutes } from '../history/routes.ts';
+import { migrationRoutes } from '../migration/routes.ts';
+import { remoteRoutes } from '../remotes/routes.ts';
+import { replicationRoutes } from '../replication/routes.ts';
 import { serveAdmin, type AdminServer } from '../server.ts';
 
 const region = 'us-east-1';
@@ -115,9 +120,13 @@ beforeAll(async () => {
     s3: createHarness({ backend: failing(unavailable) }).app,
     config: failing(),
     connections: failing(),
-    remotes: failing(),
-    migration: { control: failing(), remotes: failing(), checkEncryption: ignore },
-    replication: failing(),
+    featureRoutes: [
+      quotaRoutes,
+      historyRoutes,
+      () => remoteRoutes(failing()),
+      () => replicationRoutes(failing()),
+      (admin) => migrationRoutes(admin, { control: failing(), remotes: failing(), checkEncryption: ignore }),
+    ],
     tiers: failing(),
     jobs: failing(),
     history: Object.create(failing(), { nowMs: { value: Date.now } }) as never,

@@ -9,13 +9,16 @@ import { requireGrants } from '../http/key_rights.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { migrations, type Migration } from './api.ts';
+import type { MigrationPorts } from './ports.ts';
 import { startBucket } from './start.ts';
 
 const bucketsAtOnce = 8;
 
-export function migrationRoutes({ migration: ports, backend, s3, accounts }: AdminOptions): Hono<AdminEnv> {
+export function migrationRoutes(
+  { backend, s3, accounts }: AdminOptions,
+  ports: MigrationPorts,
+): Hono<AdminEnv> {
   const router = new Router(migrations);
-  if (ports === undefined) return router;
   const { control, remotes } = ports;
 
   const findAccount = async (id: string): Promise<Owner> => {

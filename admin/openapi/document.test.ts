@@ -1,13 +1,21 @@
+import { Hono } from 'hono';
 import { expect, it } from 'vitest';
+import { features } from '../../server/features/list.ts';
 import { createAdminApp } from '../app.ts';
 import type { AdminOptions } from '../options.ts';
 import { openApiDocument } from './document.ts';
 
 /** Stands for every option, so that the app has all optional routes, also those that are added later. */
 const everything: unknown = new Proxy(() => everything, {
-  get: (_, name) => (name === Symbol.iterator ? () => [].values() : everything),
+  get: (_, name) => {
+    if (name === 'featureRoutes') return featureRoutes;
+    return name === Symbol.iterator ? () => [].values() : everything;
+  },
   has: () => true,
 });
+const featureRoutes = features.map(
+  (feature) => (admin: AdminOptions) => feature.routes?.(admin, everything as never) ?? new Hono(),
+);
 /** Pages for browsers are not part of the API. */
 const ofConsole = /^\/(?:$|console|browse\/)/;
 const document = openApiDocument();

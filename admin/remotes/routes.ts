@@ -1,11 +1,11 @@
 import type { Hono } from 'hono';
 import { Router } from '../http/router.ts';
-import type { AdminEnv, AdminOptions } from '../options.ts';
+import type { AdminEnv } from '../options.ts';
 import { remotes as api } from './api.ts';
+import type { RemoteControl } from './remote_control.ts';
 
-export function remoteRoutes({ remotes }: AdminOptions): Hono<AdminEnv> {
+export function remoteRoutes(remotes: RemoteControl): Hono<AdminEnv> {
   const router = new Router(api);
-  if (remotes === undefined) return router;
 
   router.serve('GET /remotes', async () => ({ remotes: await remotes.list() }));
   router.serve('POST /remotes', async ({ body: { name, ...fields } }, c) => {

@@ -1,12 +1,11 @@
 import type { Hono } from 'hono';
-import type { RouteStatus } from '../../backend/replication/control.ts';
+import type { ReplicationControl, RouteStatus } from '../../backend/replication/control.ts';
 import { Router } from '../http/router.ts';
-import type { AdminEnv, AdminOptions } from '../options.ts';
+import type { AdminEnv } from '../options.ts';
 import { replication as api, type ReplicationRoute } from './api.ts';
 
-export function replicationRoutes({ replication }: AdminOptions): Hono<AdminEnv> {
+export function replicationRoutes(replication: ReplicationControl): Hono<AdminEnv> {
   const router = new Router(api);
-  if (replication === undefined) return router;
 
   router.serve('GET /replication', async ({ query }) => ({
     routes: (await replication.status(query.bucket)).map(routeJson),

@@ -105,6 +105,7 @@ export async function openAuditedBackend(
   ports: { readonly measureDisk?: (directory: string) => Promise<Disk> } = {},
 ): Promise<{
   readonly engine: Engine;
+  readonly context: EngineContext;
   readonly audit: Pick<FileAudit, 'approve' | 'resume'>;
   /** Metadata of the backend. The engine owns it and closes it. */
   readonly state: GlobalState;
@@ -156,6 +157,7 @@ export async function openAuditedBackend(
     isOpen = true;
     return {
       engine: trees.size === 0 ? engine : new ServedBuckets(engine, context, trees),
+      context,
       audit,
       state,
       files: { directory: data.directory, status: status.memory },

@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto';
 import type { Registry } from 'prom-client';
-import type { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { addNodeJobs, linkClusterJobs } from '../cluster/cluster_jobs.ts';
 import { JobBoard } from '../process/job_board.ts';
 import { systemClock } from '../../base/time/clock.ts';
@@ -8,7 +7,8 @@ import { newPort } from '../../base/threads/calls.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
-import { openEngine, type Engine } from '../../backend/engine/engine.ts';
+import type { EngineContext } from '../../backend/engine/context.ts';
+import { openEngineAndContext, type Engine } from '../../backend/engine/engine.ts';
 import { busyRepairBytesPerSecond } from '../../shards/store/disk_pace.ts';
 import { rateOr } from '../config/units.ts';
 import { usesPostgres } from '../config/postgres.ts';
@@ -32,16 +32,10 @@ import { clusterControl } from '../cluster/cluster_control.ts';
 import { clusterMaintenance } from '../cluster/cluster_maintenance.ts';
 import { joinEndpoint } from '../cluster/join_endpoint.ts';
 import { distributedView } from '../status/distributed_view.ts';
-import { contentOptions, superviseContent } from '../gateway/content.ts';
-import { openWithKeys, withKeyProblems } from '../gateway/encryption.ts';
+import type { ThreadFeatures } from '../features/thread_features.ts';
+import { openGatewayEngine } from '../gateway/engine.ts';
 import { startGateway } from '../gateway/gateway.ts';
-import { openRemotes } from '../features/remotes.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
-import { metadataMetrics } from '../metrics/backlogs.ts';
-import { changeObservers } from '../features/change_observers.ts';
-import type { GatewayMigration } from '../features/migration.ts';
-import type { ReadUsages } from '../features/quotas.ts';
-import type { GatewayReplication } from '../features/replication.ts';
 import { startRepair } from '../cluster/repair.ts';
 import { viewFailedDisks } from '../cluster/failed_disks_view.ts';
 import type { NearbyNode, OwnNode } from '../shard_host/own_node.ts';
@@ -57,16 +51,14 @@ const healBytesPerSecond = 50 * 1024 ** 2;
 /** Distributed backend of this process, without listeners for clients. */
 export interface DistributedParts {
   readonly backend: Engine;
+  readonly engine: EngineContext;
+  readonly features: ThreadFeatures;
   readonly nodes: LiveNodes;
   readonly own: InService<OwnNode>;
   readonly registry: MemberRegistry;
   readonly database: ConnectedDatabase;
   readonly state: DistributedState;
-  readonly usages: ReadUsages;
-  readonly migration: GatewayMigration;
-  readonly replication: GatewayReplication;
   readonly storedSettings: StoredSettings;
-  readonly remotes: RemoteControl;
   readonly jobs: JobBoard;
 }
 
@@ -129,61 +121,29 @@ export async function openDistributed(
     healRate: () => rateOr(settings.current.repair.rate, healBytesPerSecond),
     repairTurn: (signal) => context.admission?.turn({ isRepair: true, signal }),
   });
-  const { observing, usages, migration, replication } = changeObservers(context, {
-    logger,
-    registry: metrics,
-    holder,
-    jobs,
-  });
-  const remotes = openRemotes(context, state);
-  const backend = await openWithKeys(context, (protection) =>
-    openEngine({
+  const opened = await openGatewayEngine({ context, registry: metrics, jobs, holder }, (options) =>
+    openEngineAndContext({
+      ...options,
       type: 'distributed',
-      holder,
       state,
       data,
-      region: config.region,
-      logger,
       ...garbageOptions(config, {
         nodes: () => nodes.members,
         databases: () => database.status.read(),
         shards: mostShards(config),
       }),
-      maxObjectBytes: () => settings.current.objects.max_object_size,
-      lifecycle: { debugDayMs: config.lifecycle.debug_day, transitionRate: config.lifecycle.transition_rate },
       requireFormat: formatGate(state, clock),
-      onJob: jobs.add,
       runsBackgroundJobs: context.mainThread === undefined,
-      storageClasses: config.storage_classes.map(({ name }) => name),
-      clock,
-      remotes: () => remotes.stored,
-      ...observing,
-      ...protection,
-      ...contentOptions(context),
     }),
   );
-  shutdown.add('object engine', () => backend.close());
-  superviseContent(context, { backend, registry: metrics });
+  const { engine: backend, context: engine, features } = opened;
 
   const registry = await openMembership(context, { state, nodes });
   membership.registry = registry;
   const storedSettings = await StoredSettings.open(context, state);
   if (context.mainThread === undefined)
     startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
-  return {
-    backend,
-    remotes,
-    nodes,
-    own,
-    database,
-    state,
-    registry,
-    usages,
-    migration,
-    replication,
-    storedSettings,
-    jobs,
-  };
+  return { backend, engine, features, nodes, own, database, state, registry, storedSettings, jobs };
 }
 
 /** Returns the maximum number of nodes that an object needs. */
@@ -207,20 +167,8 @@ export async function startDistributed(
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, shutdown, logger, clock, identity } = context;
   const { disks, metrics: registry } = process;
-  const {
-    backend,
-    nodes,
-    own,
-    database,
-    state,
-    usages,
-    migration,
-    replication,
-    storedSettings,
-    remotes,
-    jobs,
-    registry: members,
-  } = await openDistributed(context, process);
+  const parts = await openDistributed(context, process);
+  const { nodes, own, database, state, jobs, registry: members } = parts;
   const skew = new SkewWatch({ peers: () => nodes.peers, clock, logger });
   shutdown.add('clock watch', async () => skew.close());
   void skew.check();
@@ -256,12 +204,6 @@ export async function startDistributed(
     warnings: async () => [...((await cluster.warnings?.()) ?? []), ...((await database.warnings?.()) ?? [])],
   };
   clusterMetrics(registry, { view, skewsMs: () => skew.skewsMs });
-  const garbage = metadataMetrics(registry, {
-    state,
-    gcDelayMs: () => context.settings.current.gc.delay,
-    clock,
-  });
-  jobs.link('gc', { progress: garbage });
   const maintenance = clusterMaintenance(context, { state, nodes, own, registry: members });
   linkClusterJobs(jobs, { state, view, cluster: maintenance });
   publishDirectories(context, { state, disks });
@@ -277,18 +219,11 @@ export async function startDistributed(
     shards: mostShards(config),
   });
   const { url, lines } = await startGateway(context, {
-    backend,
-    state,
-    view: withKeyProblems(view, backend),
+    ...parts,
+    view,
     registry,
     control,
-    remotes,
     cluster: maintenance,
-    jobs,
-    usages,
-    migration,
-    replication,
-    storedSettings,
     shareStorage: (thread) => {
       own.accompany('shard nodes of a thread', ({ id, serve }) => {
         if (!thread.isClosed) thread.tell('useNode', id, newPort(serve));

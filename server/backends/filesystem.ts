@@ -1,4 +1,3 @@
-import type { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { JobBoard } from '../process/job_board.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { given } from '../../base/given.ts';
@@ -25,65 +24,47 @@ import type { FilesystemAccess } from '../process/threads/offers.ts';
 import type { AuditControl } from '../../admin/cluster/cluster_control.ts';
 import { nothingToRepair, type ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { readWarnings, refuseWhileHalted, viewAudit } from '../../admin/cluster/audit_view.ts';
-import { contentOptions, superviseContent } from '../gateway/content.ts';
-import { openWithKeys, withKeyProblems } from '../gateway/encryption.ts';
-import { changeObservers } from '../features/change_observers.ts';
 import { UsageError } from '../errors.ts';
 import { filesystemDisks } from './filesystem_disks.ts';
+import { openGatewayEngine } from '../gateway/engine.ts';
 import { startGateway } from '../gateway/gateway.ts';
-import { openRemotes } from '../features/remotes.ts';
-import { metadataMetrics } from '../metrics/backlogs.ts';
 import { filesystemMetrics } from '../gateway/metrics.ts';
 import { StoredSettings } from '../gateway/stored_settings.ts';
+
+/** No other process shares the leases of this backend. */
+const holder = 'gateway';
 
 /** Opens the filesystem backend and starts the gateway. */
 export async function startFilesystem(
   context: ProcessContext,
   registry: Registry,
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
-  const { config, shutdown, logger, clock, identity } = context;
+  const { config, shutdown, logger, identity } = context;
   await requireDirectories(config);
   const jobs = new JobBoard(context);
-  const { observing, usages, migration, replication } = changeObservers(context, {
-    logger,
-    registry,
-    holder: 'gateway',
-    jobs,
-  });
-  let remotes: RemoteControl | undefined;
-  const options: ServerOptions = {
-    onJob: jobs.add,
-    ...backendOptions(context),
-    ...given({ disk: watchDisks(context) }),
-    hasOtherGateways: context.threads !== undefined,
-    metadataMemory: metadataMemory(config),
-    buckets: config.buckets.map(({ name, pathname, public: open }) => ({
-      name,
-      owner: firstOwner(config),
-      public: open,
-      ...given({ pathname }),
-    })),
-    remotes: (state) => {
-      remotes = openRemotes(context, state);
-      return remotes.stored;
-    },
-    ...observing,
-  };
-  const opened = await openWithKeys(context, (protection) =>
-    openAuditedBackend({ ...options, ...protection }),
+  const opened = await openGatewayEngine({ context, registry, jobs, holder }, (options) =>
+    openAuditedBackend({
+      ...options,
+      ...backendOptions(context),
+      ...given({ disk: watchDisks(context) }),
+      hasOtherGateways: context.threads !== undefined,
+      metadataMemory: metadataMemory(config),
+      buckets: config.buckets.map(({ name, pathname, public: open }) => ({
+        name,
+        owner: firstOwner(config),
+        public: open,
+        ...given({ pathname }),
+      })),
+    }),
   );
-  const { engine: backend, audit, state: metadata, warnings, failures, space, files } = opened;
+  const { audit, state: metadata, warnings, failures, space, files } = opened;
   filesystemMetrics(registry, {
     directory: config.base_path,
     refusals: () => space.refusals,
     audit: () => viewAudit(metadata),
   });
-  const gcDelayMs = (): number => context.settings.current.gc.delay;
-  jobs.link('gc', { progress: metadataMetrics(registry, { state: metadata, gcDelayMs, clock }) });
-  shutdown.add('filesystem backend', () => backend.close());
   jobs.follow(metadata);
   shutdown.add('orders for jobs', () => jobs.close());
-  superviseContent(context, { backend, registry });
   const view: ClusterView = {
     clusterId: identity.clusterId,
     databases: async () => [],
@@ -96,15 +77,13 @@ export async function startFilesystem(
   const state = await LocalState.open(join(config.metadata.path, 'users'), { logger });
   shutdown.add('users', () => state.close());
   return startGateway(context, {
-    backend,
+    backend: opened.engine,
+    engine: opened.context,
+    features: opened.features,
     state,
-    view: withKeyProblems(view, backend),
+    view,
     registry,
-    usages,
-    migration,
-    replication,
     jobs,
-    remotes,
     storedSettings: await StoredSettings.open(context, metadata),
     control: auditControl(audit, metadata),
     shareStorage: (thread) => {
@@ -122,45 +101,34 @@ export async function joinFilesystem(
   context: ProcessContext,
   { access, registry }: { readonly access: FilesystemAccess; readonly registry: Registry },
 ): Promise<{ readonly backend: Engine; readonly state: GlobalState; readonly jobs: JobBoard }> {
-  const { config, shutdown, logger, meters } = context;
+  const { config, shutdown, meters } = context;
   const metadata = new ThreadState(access.metadata);
   const jobs = new JobBoard(context);
-  const options = {
-    ...backendOptions(context),
-    ...given({ disk: meters?.disks.watch('content', config.base_path) }),
-    ...changeObservers(context, { logger, registry, holder: 'gateway', jobs }).observing,
-    remotes: () => openRemotes(context, metadata).stored,
-  };
-  const backend = await openWithKeys(context, (protection) =>
-    openThreadEngine({ ...options, ...protection }, { state: metadata, files: access.files }),
+  const { engine: backend } = await openGatewayEngine(
+    { context, registry, jobs, holder },
+    async (options) => {
+      const disk = meters?.disks.watch('content', config.base_path);
+      const all = { ...options, ...backendOptions(context), ...given({ disk }) };
+      return { engine: await openThreadEngine(all, { state: metadata, files: access.files }) };
+    },
   );
-  shutdown.add('filesystem backend', () => backend.close());
   jobs.follow(metadata);
   shutdown.add('orders for jobs', () => jobs.close());
-  superviseContent(context, { backend, registry });
   const state = new ThreadState(access.users);
   shutdown.add('users', () => state.close());
   return { backend, state, jobs };
 }
 
 /** Returns the options that are the same in all threads. */
-function backendOptions(context: ProcessContext): ServerOptions {
-  const { config, logger, clock } = context;
+function backendOptions({ config, memory }: ProcessContext): Omit<ServerOptions, 'region' | 'logger'> {
   return {
     basePath: config.base_path,
     metadataPath: config.metadata.path,
     inlineBytes: config.objects.inline,
-    runBytes: context.memory?.fileRunBytes,
-    region: config.region,
-    logger,
+    runBytes: memory?.fileRunBytes,
     gcDelayMs: config.gc.delay,
     readGcDelayMs: (state) => readGcDelayMs(config, state),
     ...given({ garbageIntervalMs: config.gc.interval }),
-    maxObjectBytes: () => context.settings.current.objects.max_object_size,
-    lifecycle: { debugDayMs: config.lifecycle.debug_day, transitionRate: config.lifecycle.transition_rate },
-    storageClasses: config.storage_classes.map(({ name }) => name),
-    clock,
-    ...contentOptions(context),
   };
 }
 

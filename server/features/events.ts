@@ -1,7 +1,6 @@
-import type { Logger } from '../../base/logger.ts';
 import { randomBytes } from 'node:crypto';
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { EngineOptions, EnginePorts } from '../../backend/engine/engine.ts';
+import type { EnginePorts } from '../../backend/engine/engine.ts';
 import { DeliveryWorker } from '../../backend/notifications/delivery_worker.ts';
 import type { Destination } from '../../backend/notifications/destination.ts';
 import type { QueueObservation } from '../../backend/notifications/destination_queue.ts';
@@ -13,58 +12,45 @@ import { connectionKey } from '../config/connections.ts';
 import type { Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
+import type { Feature } from './feature.ts';
 import { FollowingDelivery } from './following_delivery.ts';
-import type { JobBoard } from '../process/job_board.ts';
 
 type DestinationConfig = Config['notifications'][number];
 
-/** Returns the observer and the worker that record and deliver events. */
-export function notificationParts(
-  settings: Settings,
-  options: {
-    readonly logger: Logger;
-    readonly registry: Registry;
-    readonly holder: string;
-    readonly jobs: Pick<JobBoard, 'add'>;
+/** Records the events of buckets, and delivers them to their destinations. */
+export const events: Feature<FollowingDelivery> = {
+  check: ({ config }) => {
+    const missing = config.notifications.some(({ type }) => type === 'nats') ? missingNatsPackages() : [];
+    if (missing.length > 0) {
+      throw new UsageError(
+        `${config.file}: notifications: type "nats" needs optional packages; install them beside s3d: npm install ${missing.join(' ')}`,
+      );
+    }
   },
-): Required<Pick<EngineOptions, 'observers' | 'workers'>> {
-  const config = settings.fromFile;
-  const missing = config.notifications.some(({ type }) => type === 'nats') ? missingNatsPackages() : [];
-  if (missing.length > 0) {
-    throw new UsageError(
-      `${config.file}: notifications: type "nats" needs optional packages; install them beside s3d: npm install ${missing.join(' ')}`,
-    );
-  }
-  let observe: ReturnType<typeof queueMetrics> | undefined;
-  return {
-    observers: [
-      ({ state }) =>
-        eventObserver({
-          region: config.region,
-          source: config.events.source,
-          hasDestination: (name) => hasDestination(name, { settings, state }),
-          randomBytes,
-          logger: options.logger,
-        }),
-    ],
-    workers: [
-      (ports) =>
-        new FollowingDelivery({
-          ...options,
-          settings,
-          open: (destinations) =>
-            new DeliveryWorker({
-              ...ports,
-              destinations: destinations.map(openDestination),
-              holder: options.holder,
-              maxQueued: config.events.queue_limit,
-              retentionMs: config.events.retention,
-              observe: (observe ??= queueMetrics(options.registry)),
-            }),
-        }),
-    ],
-  };
-}
+  observer: ({ state, logger }, { context: { settings } }) =>
+    eventObserver({
+      region: settings.fromFile.region,
+      source: settings.fromFile.events.source,
+      hasDestination: (name) => hasDestination(name, { settings, state }),
+      randomBytes,
+      logger,
+    }),
+  worker: (engine, { context: { config, settings, logger }, registry, jobs, holder }) => {
+    // The metrics exist only once there is a destination.
+    let observe: ReturnType<typeof queueMetrics> | undefined;
+    const open = (destinations: Config['notifications']): DeliveryWorker =>
+      new DeliveryWorker({
+        ...engine,
+        destinations: destinations.map(openDestination),
+        holder,
+        maxQueued: config.events.queue_limit,
+        retentionMs: config.events.retention,
+        observe: (observe ??= queueMetrics(registry)),
+      });
+    return new FollowingDelivery({ settings, jobs, logger, open });
+  },
+  start: ({ context }) => ({ eventTargets: () => context.settings.current.notifications }),
+};
 
 /** A bucket can name a new destination before this gateway has heard of it, and its events must not be lost. */
 async function hasDestination(

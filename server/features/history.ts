@@ -1,30 +1,23 @@
 import { hostname } from 'node:os';
-import type { Registry } from 'prom-client';
-import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
+import { historyRoutes } from '../../admin/history/routes.ts';
 import type { HistorySource } from '../../admin/history/source.ts';
 import { describeJob } from '../../admin/jobs/routes.ts';
-import type { GlobalState } from '../../backend/state/global_state.ts';
 import { formatAddress } from '../../base/http/address.ts';
 import { adminUsesTls } from '../config/roles.ts';
 import { readCapacity, readEventTargets, readTotals } from '../history/figures.ts';
 import { HistoryRecorder } from '../history/recorder.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
-import type { ProcessContext } from '../process/context.ts';
 import { formatVersion } from '../version.ts';
-import type { JobBoard } from '../process/job_board.ts';
-import type { ReadUsages } from './quotas.ts';
+import type { Feature, FeatureGateway } from './feature.ts';
 
 /** Records this gateway's traffic and jobs, and the store's capacity, until the process ends. */
-export function recordHistory(
-  { config, settings, roles, flags, logger, shutdown }: ProcessContext,
-  parts: {
-    readonly state: GlobalState;
-    readonly view: ClusterView;
-    readonly registry: Registry;
-    readonly usages: ReadUsages;
-    readonly jobs: JobBoard;
-  },
-): HistorySource {
+export const history: Feature = {
+  start: (gateway) => ({ history: recordHistory(gateway) }),
+  routes: historyRoutes,
+};
+
+function recordHistory(parts: FeatureGateway<undefined>): HistorySource {
+  const { config, settings, roles, flags, logger, shutdown } = parts.context;
   const { state, view, registry, jobs } = parts;
   // Hosts share their config, so its `host` often says only that they listen on all addresses.
   const listening = ['0.0.0.0', '::'].includes(config.host) ? hostname() : config.host;

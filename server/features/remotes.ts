@@ -1,15 +1,25 @@
 import { randomBytes } from 'node:crypto';
 import { RemoteControl } from '../../admin/remotes/remote_control.ts';
-import type { GlobalState } from '../../backend/state/global_state.ts';
+import { remoteRoutes } from '../../admin/remotes/routes.ts';
+import { tiersOfRemote } from '../../backend/engine/tiers/tiers.ts';
 import { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { connectRemote } from '../../s3/client/remote_connection.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { remoteUses } from './remote_uses.ts';
+import type { Feature } from './feature.ts';
+
+/** Lets administrators add, change and remove other S3 stores. */
+export const remotes: Feature = {
+  routes: (_admin, { engine, remotes: stored, remoteUses }) => {
+    // Answers and messages name migrations before replication, and tiers last.
+    const uses = [...remoteUses.toReversed(), tiersOfRemote];
+    return remoteRoutes(new RemoteControl({ stored, state: engine.state, uses }));
+  },
+};
 
 /** Opens the remotes in the engine's metadata. Nothing is read until one is used. */
-export function openRemotes({ identity }: ProcessContext, state: GlobalState): RemoteControl {
+export function openRemotes({ identity }: ProcessContext, state: GlobalState): StoredRemotes {
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
-  const stored = new StoredRemotes({ state, sealer, connect: connectRemote });
-  return new RemoteControl({ stored, state, uses: remoteUses });
+  return new StoredRemotes({ state, sealer, connect: connectRemote });
 }

@@ -1,39 +1,32 @@
-import { unread, type Problem } from '../../admin/cluster/verdict.ts';
+import { unread } from '../../admin/cluster/verdict.ts';
 import type { Registry } from 'prom-client';
-import type { EngineContext } from '../../backend/engine/context.ts';
+import { replicationRoutes } from '../../admin/replication/routes.ts';
 import type { RouteStatus } from '../../backend/replication/control.ts';
 import { Replicator } from '../../backend/replication/replicator.ts';
+import { replicationUses } from '../../backend/replication/routes.ts';
 import { counted } from '../../base/text/counted.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { readCounter, readGauge } from '../metrics/instruments.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
+import { healthReading, type Feature } from './feature.ts';
 
 /** The same age as in the alert S3dReplicationBehind. */
 const lateMs = 15 * 60_000;
-/** Anybody can ask for the health, so its answer must be cheap. */
-const healthKeepMs = 10_000;
 
-/** Connects the engine's replicator with the rest of a gateway. */
-export class GatewayReplication {
-  readonly #routes = sharedReading(() => this.replicator.status(), {
-    keepMs: () => healthKeepMs,
-    waitMs: 500,
-  });
-  #replicator: Replicator | undefined;
-
-  /** Creates the replicator, as one of the engine's `workers`. */
-  readonly open = (context: EngineContext): Replicator => (this.#replicator = new Replicator(context));
-
-  get replicator(): Replicator {
-    if (this.#replicator === undefined) throw new Error('the engine is not open yet');
-    return this.#replicator;
-  }
-
-  async warnings(): Promise<Problem[]> {
-    const routes = await this.#routes();
-    return routes === undefined ? [unread('the state of replication')] : replicationWarnings(routes);
-  }
-}
+/** Copies new versions to buckets in other stores. */
+export const replication: Feature<Replicator> = {
+  worker: (engine) => new Replicator(engine),
+  metrics: ({ registry, worker }) => replicationMetrics(registry, worker),
+  warnings: ({ worker }) => {
+    const read = sharedReading(() => worker.status(), healthReading);
+    return async () => {
+      const routes = await read();
+      return routes === undefined ? [unread('the state of replication')] : replicationWarnings(routes);
+    };
+  },
+  routes: (_admin, { worker }) => replicationRoutes(worker),
+  remoteUses: replicationUses,
+};
 
 /** Returns the warnings for `/health`. They name no bucket and no remote, because they are public. */
 export function replicationWarnings(
@@ -50,9 +43,9 @@ export function replicationWarnings(
 /** Registers the metrics of replication. The gauges are read from the queue, so they are right while no sender works. */
 export function replicationMetrics(
   registry: Registry,
-  replicator: () => Pick<Replicator, 'status' | 'counts'>,
+  replicator: Pick<Replicator, 'status' | 'counts'>,
 ): void {
-  const routes = sharedReading(() => replicator().status(), {
+  const routes = sharedReading(() => replicator.status(), {
     keepMs: (all) => keepMsOfRows(all.reduce((rows, { backlog }) => rows + 1 + backlog, 0)),
   });
   const gauge = (name: string, help: string, value: (route: RouteStatus) => number): void =>
@@ -80,7 +73,7 @@ export function replicationMetrics(
   gauge('s3d_replication_failed_versions', 'Versions with the status FAILED', (route) => route.failed);
 
   const counter = (name: string, help: string, field: keyof Replicator['counts']): void =>
-    readCounter(registry, { name, help, read: () => [[{}, replicator().counts[field]]] });
+    readCounter(registry, { name, help, read: () => [[{}, replicator.counts[field]]] });
   counter('s3d_replication_sent_versions_total', 'Versions that this gateway has replicated', 'sent');
   counter('s3d_replication_sent_bytes_total', 'Content that this gateway has replicated', 'sentBytes');
   counter('s3d_replication_errors_total', 'Attempts of this gateway to replicate that failed', 'errors');

@@ -2,7 +2,6 @@ import { MissingCodecError } from '../../backend/content/compression/codecs.ts';
 import { KeyringError } from '../../backend/content/encryption/errors.ts';
 import { parseKeys, readKeys, type KeySource } from '../../backend/content/encryption/key_source.ts';
 import type { Engine, EngineOptions } from '../../backend/engine/engine.ts';
-import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import type { Config } from '../config/config.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { UsageError } from '../errors.ts';
@@ -14,7 +13,7 @@ type Protection = Pick<EngineOptions, 'encryption'>;
  * Opens the object engine with the options for `[encryption]`, and makes it reload its encryption keys on SIGHUP.
  * @throws UsageError for keys that can't be used, and for a compression whose library is missing
  */
-export async function openWithKeys<Opened extends Engine | { readonly engine: Engine }>(
+export async function openWithKeys<Opened extends { readonly engine: Engine }>(
   context: ProcessContext,
   open: (protection: Protection) => Promise<Opened>,
 ): Promise<Opened> {
@@ -34,10 +33,9 @@ export async function openWithKeys<Opened extends Engine | { readonly engine: En
         onRefused: (error) => context.fatal(namingKeys(config, error)),
       },
     });
-    const engine: Engine = 'engine' in opened ? opened.engine : opened;
     share();
     if (source !== undefined)
-      (handedKeys ?? context).onReload('encryption keys', () => engine.reloadKeys().then(share));
+      (handedKeys ?? context).onReload('encryption keys', () => opened.engine.reloadKeys().then(share));
     return opened;
   } catch (error) {
     if (error instanceof MissingCodecError)
@@ -52,11 +50,6 @@ function namingKeys(config: Config, error: Error): Error {
   const source = keySource(config);
   const name = source === undefined ? '' : `encryption.${'file' in source ? 'key_file' : 'key_command'}: `;
   return new UsageError(`${config.file}: ${name}${error.message}`, { cause: error });
-}
-
-/** Adds obstacles to the view: the reasons why this gateway's encryption keys don't fit the stored content. */
-export function withKeyProblems(view: ClusterView, engine: Pick<Engine, 'keyProblems'>): ClusterView {
-  return { ...view, obstacles: async () => [...(await view.obstacles()), ...engine.keyProblems()] };
 }
 
 function keySource(config: Config): KeySource | undefined {

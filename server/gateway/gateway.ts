@@ -1,23 +1,24 @@
 import { getCACertificates } from 'node:tls';
 import type { Registry } from 'prom-client';
 import type { AuditControl, ClusterControl } from '../../admin/cluster/cluster_control.ts';
-import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { healthOf } from '../../admin/cluster/health_routes.ts';
 import { administrators } from '../../admin/http/authenticate.ts';
 import { Sessions } from '../../admin/http/sessions.ts';
 import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
-import type { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { serveAdmin } from '../../admin/server.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { resetTagIndex } from '../../backend/engine/objects/tag_backfill.ts';
-import type { GlobalState } from '../../backend/state/global_state.ts';
+import { readUsages } from '../../backend/state/read_usage.ts';
 import { formatAddress } from '../../base/http/address.ts';
 import type { S3App } from '../../s3/app.ts';
 import { LockService } from '../../s3db/locks/lock_service.ts';
 import { listenAny } from '../../transport/listen_any.ts';
 import { expiryMetric, expiryWarnings } from '../certificates/expiry.ts';
 import { adminUsesTls, hostOf } from '../config/roles.ts';
+import type { OpenBackend } from '../features/feature.ts';
+import type { ThreadFeatures } from '../features/thread_features.ts';
+import { metadataMetrics } from '../metrics/backlogs.ts';
 import { jobMetrics } from '../metrics/jobs.ts';
 import { adminLoginMetric, s3Metrics } from '../metrics/requests.ts';
 import type { ProcessContext } from '../process/context.ts';
@@ -28,15 +29,11 @@ import { StopNotice } from '../process/stop_notice.ts';
 import type { GatewayHost } from '../process/threads/gateway_threads.ts';
 import { readVersion } from '../version.ts';
 import { DeclaredState } from './declared_state.ts';
-import { recordHistory } from '../features/history.ts';
 import type { JobBoard } from '../process/job_board.ts';
 import { metricsReaders } from './metrics_token.ts';
-import type { GatewayMigration } from '../features/migration.ts';
 import { warnOfUnreadableFiles } from './providers.ts';
 import { openPublicCertificates } from './public_certificates.ts';
 import { openQueryApi } from './query_api.ts';
-import type { ReadUsages } from '../features/quotas.ts';
-import { replicationMetrics, type GatewayReplication } from '../features/replication.ts';
 import { openUsers } from './runtime_users.ts';
 import { drainMs, openS3App, serveClients } from './s3_listener.ts';
 import { connectionControl } from './stored_connections.ts';
@@ -44,51 +41,47 @@ import type { StoredSettings } from './stored_settings.ts';
 import type { PortSharer } from '../../base/threads/connection_spread.ts';
 import type { S3Server } from '../../s3/server.ts';
 
+/** Maximum number of rows to read when the usage of all buckets is requested. The rest is left out. */
+const maxUsageRows = 100_000;
+
 /**
  * Starts the S3 listener and the admin listener for a backend.
  * @returns the S3 URL, and a line for each listener
  */
 export async function startGateway(
   context: ProcessContext,
-  served: {
+  served: Omit<OpenBackend, 'usages'> & {
     readonly backend: Engine;
-    /** Database with the users and access keys that were created at run time. */
-    readonly state: GlobalState;
-    readonly view: ClusterView;
+    readonly features: ThreadFeatures;
     readonly registry: Registry;
     readonly control?: ClusterControl | AuditControl;
     readonly cluster?: ClusterMaintenance;
     readonly join?: JoinEndpoint | undefined;
-    readonly migration: GatewayMigration;
-    readonly usages: ReadUsages;
-    readonly replication: GatewayReplication;
-    readonly remotes: RemoteControl | undefined;
     readonly jobs: JobBoard;
     readonly storedSettings: StoredSettings;
     readonly shareStorage: GatewayHost['shareStorage'];
   },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
-  const { backend, state, registry, control, join, usages, migration, replication, jobs } = served;
+  const { backend, engine, state, registry, control, join, jobs } = served;
   const notice = new StopNotice();
   const declared = new DeclaredState(context);
   // The admin listener opens first, and must not invite clients to a closed port.
   let starting = context.flags.shardsOnly ? [] : ['this process is starting: its S3 port is not open yet'];
-  const view = {
+  const ofStore = {
     ...served.view,
+    obstacles: async () => [...(await served.view.obstacles()), ...backend.keyProblems()],
+  };
+  const view = {
+    ...ofStore,
     obstacles: () =>
-      notice.obstacles(async () => [
-        ...starting,
-        ...(await served.view.obstacles()),
-        ...declared.obstacles(),
-      ]),
+      notice.obstacles(async () => [...starting, ...(await ofStore.obstacles()), ...declared.obstacles()]),
     warnings: async () => [
       ...(
         await Promise.all([
-          served.view.warnings?.() ?? [],
+          ofStore.warnings?.() ?? [],
           jobs.delays(),
-          replication.warnings(),
-          migration.warnings(),
+          ...features.warnings.map((read) => read()),
         ])
       ).flat(),
       ...expiryWarnings(identity.used(), clock()),
@@ -98,7 +91,8 @@ export async function startGateway(
   };
   expiryMetric(registry, identity.used);
   jobMetrics(registry, () => jobs.known(), context.admission);
-  replicationMetrics(registry, () => replication.replicator);
+  const gcDelayMs = (): number => context.settings.current.gc.delay;
+  jobs.link('gc', { progress: metadataMetrics(registry, { state: engine.state, gcDelayMs, clock }) });
   const host = hostOf(roles, config);
   const isAdminSecure = adminUsesTls(config);
   const certificate = isAdminSecure ? await identity.certificate(host) : undefined;
@@ -115,8 +109,11 @@ export async function startGateway(
   const queryApi = openQueryApi(context, { identities, backend });
   const app = openS3App(context, { backend, credentials, queryApi, metrics, health, jobs });
   jobs.include(() => context.threads?.figures.flatMap((thread) => thread.jobs) ?? []);
+  const usages: OpenBackend['usages'] = () => readUsages(engine.state, { maxRows: maxUsageRows });
+  const features = served.features.start({ engine, state, view: ofStore, usages });
   let s3App: S3App | undefined;
   const adminOptions = {
+    ...features.admin,
     view,
     control,
     join,
@@ -131,7 +128,6 @@ export async function startGateway(
             clientTrust(config, { host: name, own: { cert: certificate.cert, caFile: context.flags.tlsCa } })
         : undefined,
     configuredBuckets: config.buckets,
-    eventTargets: () => context.settings.current.notifications,
     website: config.website,
     tiers: backend.tiers,
     maintenance: {
@@ -144,14 +140,12 @@ export async function startGateway(
       cluster: served.cluster,
     },
     jobs,
-    history: recordHistory(context, served),
     peerAuthorities: isAdminSecure
       ? async () => [
           (await identity.certificate(host)).ca,
           ...(certificateFor === undefined ? [] : getCACertificates()),
         ]
       : undefined,
-    remotes: served.remotes,
     config: served.storedSettings,
     connections: connectionControl(served.storedSettings, context.settings),
     backend,
@@ -159,8 +153,6 @@ export async function startGateway(
     accounts: credentials,
     resetTagIndex: (bucket: string) => resetTagIndex({ state, logger }, bucket),
     usages,
-    migration: migration.ports,
-    replication: replication.replicator,
     registry,
     region: config.region,
     logger,
@@ -221,7 +213,7 @@ export async function startGateway(
     return { url: adminUrl, lines: [`admin ${adminUrl}`] };
   }
 
-  await declared.start({ s3: app, directory, state, view: served.view });
+  await declared.start({ s3: app, directory, state, view: ofStore });
   // PostgreSQL may have connections only for the main thread.
   const gatewayThreads = threads?.gateways === 1 ? undefined : threads;
   if (threads !== undefined && (config.tls || config.backend === 'distributed')) {

@@ -1,4 +1,3 @@
-import { Registry } from 'prom-client';
 import { expect, onTestFinished, test } from 'vitest';
 import type { ObjectChange } from '../../backend/object_changes.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -7,7 +6,7 @@ import { loadConfig } from '../config/load.ts';
 import { Settings } from '../config/settings.ts';
 import { valuesRow } from '../config/stored_values.ts';
 import { Shutdown } from '../process/shutdown.ts';
-import { notificationParts } from '../features/events.ts';
+import { events } from '../features/events.ts';
 import { connectionControl } from './stored_connections.ts';
 import { StoredSettings } from './stored_settings.ts';
 
@@ -110,19 +109,15 @@ test('after a change of the cluster secret, a connection is listed as ignored an
 test("a gateway that hasn't heard of a new destination yet queues its events", async () => {
   const [one, other] = await open().then(async (first) => [first, await open(first.state)] as const);
   await one.control.set(hook, webhook);
-  const jobs = { add: () => () => undefined };
-  const parts = notificationParts(other.settings, {
-    logger: quietLogger,
-    registry: new Registry(),
-    holder: '',
-    jobs,
-  });
-  const observe = parts.observers[0]!({
-    state: one.state,
-    logger: quietLogger,
-    clock: Date.now,
-    randomBytes: (length) => Buffer.alloc(length),
-  });
+  const observe = events.observer!(
+    {
+      state: one.state,
+      logger: quietLogger,
+      clock: Date.now,
+      randomBytes: (length) => Buffer.alloc(length),
+    },
+    { context: { settings: other.settings } } as never,
+  );
   const queued = async (name: string) => {
     const rule = {
       id: '1',

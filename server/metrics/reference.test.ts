@@ -8,8 +8,7 @@ import type { Config } from '../config/config.ts';
 import { contentMetrics } from '../gateway/content.ts';
 import { clusterMetrics, filesystemMetrics } from '../gateway/metrics.ts';
 import { queueMetrics } from '../features/events.ts';
-import { quotaParts } from '../features/quotas.ts';
-import { replicationMetrics } from '../features/replication.ts';
+import { features } from '../features/list.ts';
 import { accessLogMetrics, metadataMetrics } from './backlogs.ts';
 import { processMeters } from './meters.ts';
 import { withStandardNames } from './registry.ts';
@@ -35,10 +34,9 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
     s3Metrics(registry);
     adminLoginMetric(registry);
     transferMetrics(registry, { stats: unread });
-    quotaParts({ registry, holder: '' });
+    for (const feature of features) feature.metrics?.({ registry } as never);
     contentMetrics(registry, unread);
     metadataMetrics(registry, { state: { scan: unread, exists: unread }, gcDelayMs: 0, clock: unread });
-    replicationMetrics(registry, unread);
     jobMetrics(registry, unread);
     accessLogMetrics(registry, { stats: { pendingBytes: 0, delivered: 0, dropped: 0 } });
   },

@@ -36,7 +36,7 @@ describe.each([
     ],
     [
       's3d_replication_failed_versions',
-      (registry, status) => replicationMetrics(registry, () => ({ status, counts })),
+      (registry, status) => replicationMetrics(registry, { status, counts }),
     ],
     [
       's3d_lifecycle_pending_buckets',

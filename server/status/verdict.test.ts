@@ -16,8 +16,8 @@ import { nodeReasons } from '../../cmd/commands/nodes/ok_to_stop.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { JobBoard } from '../process/job_board.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
-import { GatewayMigration } from '../features/migration.ts';
-import { GatewayReplication } from '../features/replication.ts';
+import { migration } from '../features/migration.ts';
+import { replication } from '../features/replication.ts';
 import { createRegistry } from '../metrics/registry.ts';
 import { distributedView } from './distributed_view.ts';
 import { viewFailedDisks } from '../cluster/failed_disks_view.ts';
@@ -173,19 +173,13 @@ describe.each<[string, () => Promise<never>]>([
   });
 
   test('jobs, migrations and replication say that they are unknown', async () => {
-    const [jobs, migration, replication] = [
-      new JobBoard({ logger: quietLogger }),
-      new GatewayMigration(),
-      new GatewayReplication(),
-    ];
+    const jobs = new JobBoard({ logger: quietLogger });
     jobs.hear(fault);
-    vi.spyOn(migration, 'ports', 'get').mockReturnValue({ control: { list: fault } } as never);
-    vi.spyOn(replication, 'replicator', 'get').mockReturnValue({ status: fault } as never);
     for (const warnings of [
       () => jobs.delays(),
       async () => jobs.warnings(),
-      () => migration.warnings(),
-      () => replication.warnings(),
+      migration.warnings!({ worker: { control: { list: fault } } } as never),
+      replication.warnings!({ worker: { status: fault } } as never),
     ])
       expect((await afterTimeouts(describeFindings({ ...storeOf().view, warnings }))).verdict).toBe(
         'unknown',

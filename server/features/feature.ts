@@ -1,0 +1,62 @@
+import type { Hono } from 'hono';
+import type { Registry } from 'prom-client';
+import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
+import type { Problem } from '../../admin/cluster/verdict.ts';
+import type { AdminEnv, AdminOptions } from '../../admin/options.ts';
+import type { EngineContext } from '../../backend/engine/context.ts';
+import type { EnginePorts, EngineWorker } from '../../backend/engine/engine.ts';
+import type { ChangeObserver } from '../../backend/object_changes.ts';
+import type { RemoteUses } from '../../backend/remotes/remote.ts';
+import type { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import type { ProcessContext } from '../process/context.ts';
+import type { JobBoard } from '../process/job_board.ts';
+
+/** What a feature adds to a gateway. The functions up to `worker` run in each thread with an engine, the others in the main thread. */
+export interface Feature<Worker extends EngineWorker | undefined = undefined> {
+  /** Runs before the engine opens. Throws a UsageError if the config can't be used. */
+  check?(context: ProcessContext): void;
+  /** Creates the observer, which adds rows to each change of an object. */
+  observer?(ports: EnginePorts, thread: FeatureThread): ChangeObserver;
+  /** Creates the background worker. Only the main thread starts it and lists its job. */
+  worker?(engine: EngineContext, thread: FeatureThread): Worker & EngineWorker;
+  metrics?(gateway: FeatureGateway<Worker>): void;
+  /** Returns the function that reads the warnings for `/health`. Anybody can call that route, so they must be cheap and name no bucket. */
+  warnings?(gateway: FeatureGateway<Worker>): () => Promise<Problem[]>;
+  /** Runs before the admin listener opens. Returns what the routes of other subjects need from this feature. */
+  start?(gateway: FeatureGateway<Worker>): Pick<AdminOptions, 'history' | 'eventTargets'>;
+  /** Returns routes that only administrators can call. */
+  routes?(admin: AdminOptions, gateway: FeatureGateway<Worker>): Hono<AdminEnv>;
+  /** Finds what keeps a remote from being removed. */
+  readonly remoteUses?: RemoteUses;
+}
+
+/** Parts of a thread that exist before its engine. */
+export interface FeatureThread {
+  readonly context: ProcessContext;
+  readonly registry: Registry;
+  readonly jobs: JobBoard;
+  /** Name of this process in the rows of leases. */
+  readonly holder: string;
+}
+
+/** Parts of the main thread once its backend is open. */
+export interface OpenBackend {
+  /** Its `state` is the metadata of buckets and objects. */
+  readonly engine: EngineContext;
+  /** Database with the users and access keys. On the filesystem backend, it is not the engine's. */
+  readonly state: GlobalState;
+  readonly view: ClusterView;
+  readonly usages: AdminOptions['usages'];
+}
+
+export interface FeatureGateway<Worker> extends FeatureThread, OpenBackend {
+  /** The feature's own worker. */
+  readonly worker: Worker;
+  readonly remotes: StoredRemotes;
+  /** The `remoteUses` of all features. */
+  readonly remoteUses: readonly RemoteUses[];
+}
+
+/** Anybody can ask for the health, so a warning that needs the metadata is read rarely and isn't waited for long. */
+export const healthReading = { keepMs: (): number => 10_000, waitMs: 500 };

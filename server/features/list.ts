@@ -1,0 +1,18 @@
+import type { EngineWorker } from '../../backend/engine/engine.ts';
+import { events } from './events.ts';
+import type { Feature } from './feature.ts';
+import { history } from './history.ts';
+import { migration } from './migration.ts';
+import { quotas } from './quotas.ts';
+import { remotes } from './remotes.ts';
+import { replication } from './replication.ts';
+
+/** The features of every gateway. Observers run, workers start and warnings are shown in this order. */
+export const features: readonly Feature<EngineWorker | undefined>[] = [
+  events,
+  quotas,
+  replication,
+  migration,
+  remotes,
+  history,
+];

@@ -1,0 +1,69 @@
+import assert from 'node:assert';
+import type { Problem } from '../../admin/cluster/verdict.ts';
+import type { AdminOptions } from '../../admin/options.ts';
+import type { EngineOptions, EngineWorker } from '../../backend/engine/engine.ts';
+import type { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
+import type { FeatureThread, OpenBackend } from './feature.ts';
+import { features } from './list.ts';
+import { openRemotes } from './remotes.ts';
+
+/** Connects all features with the engine of a thread, and in the main thread with the admin listener. */
+export class ThreadFeatures {
+  readonly #thread: FeatureThread;
+  readonly #workers = new Map<(typeof features)[number], EngineWorker>();
+  #remotes: StoredRemotes | undefined;
+
+  /** @throws UsageError if a feature can't use the config */
+  constructor(thread: FeatureThread) {
+    this.#thread = thread;
+    for (const feature of features) feature.check?.(thread.context);
+  }
+
+  engineOptions(): Required<Pick<EngineOptions, 'observers' | 'workers' | 'remotes'>> {
+    const thread = this.#thread;
+    return {
+      remotes: (state) => (this.#remotes = openRemotes(thread.context, state)),
+      observers: features.flatMap((feature) => {
+        const create = feature.observer?.bind(feature);
+        return create === undefined ? [] : (ports) => create(ports, thread);
+      }),
+      workers: features.flatMap((feature) => {
+        const create = feature.worker?.bind(feature);
+        if (create === undefined) return [];
+        return (engine) => {
+          const worker = create(engine, thread);
+          this.#workers.set(feature, worker);
+          return worker;
+        };
+      }),
+    };
+  }
+
+  /** Registers the metrics and starts the features. Returns their warnings, and their options for the admin listener. */
+  start(backend: OpenBackend): {
+    readonly warnings: readonly (() => Promise<Problem[]>)[];
+    readonly admin: Pick<AdminOptions, 'featureRoutes' | 'history' | 'eventTargets'>;
+  } {
+    const remotes = this.#remotes;
+    assert(remotes !== undefined, 'the engine is not open yet');
+    const remoteUses = features.flatMap((feature) => feature.remoteUses ?? []);
+    const warnings = [];
+    const featureRoutes = [];
+    const offers = {};
+    for (const feature of features) {
+      const gateway = {
+        ...this.#thread,
+        ...backend,
+        remotes,
+        remoteUses,
+        worker: this.#workers.get(feature),
+      };
+      feature.metrics?.(gateway);
+      Object.assign(offers, feature.start?.(gateway));
+      if (feature.warnings !== undefined) warnings.push(feature.warnings(gateway));
+      const routes = feature.routes?.bind(feature);
+      if (routes !== undefined) featureRoutes.push((admin: AdminOptions) => routes(admin, gateway));
+    }
+    return { warnings, admin: { ...offers, featureRoutes } };
+  }
+}
