@@ -6,7 +6,7 @@ import { partitionCount, PartitionLeases } from '../jobs/partitions.ts';
 import { stateKey } from '../state/keys.ts';
 import { deleteRow, putRow, tryBatch, unchanged } from '../state/state_rows.ts';
 import type { EngineContext } from './context.ts';
-import { engineHolder, mayWork, rest } from './engine_lease.ts';
+import { engineHolder, mayWork, rest } from './engine_job.ts';
 
 const VERSION = 1;
 /** Pause while all open tasks are held by others. */

@@ -11,7 +11,7 @@ import { partitionCount } from '../../jobs/partitions.ts';
 import { CleanupPass, CompletedUploads } from './garbage_uploads.ts';
 import type { EngineContext } from '../context.ts';
 import { ContentSweep, type GarbageHold, type SweepPart } from './garbage_contents.ts';
-import { engineLease } from '../engine_lease.ts';
+import { engineLease } from '../engine_job.ts';
 import { scarceDelayMs, ScarceSpace, type IsSpaceScarce } from './scarce_space.ts';
 import { SharedTasks } from '../shared_tasks.ts';
 import { deletedPrefix } from '../rows/row_keys.ts';

@@ -10,7 +10,7 @@ import { contentIdOfDeleted, deletedKey, deletedPrefix } from '../rows/row_keys.
 import { decodeDeleted } from '../rows/deleted_row.ts';
 import { shareBefore } from './backlogs.ts';
 import { ContentRemoval } from './content_removal.ts';
-import { mayWork } from '../engine_lease.ts';
+import { mayWork } from '../engine_job.ts';
 import { GarbageAges } from './garbage_ages.ts';
 import { isInTier, measure, noteSizes, type DeletedContent, type MeasuredContent } from './garbage_sizes.ts';
 import { scarceDelayMs, type EarlyStep } from './scarce_space.ts';

@@ -11,7 +11,7 @@ import { bytes, integer, optional } from '../../state/fields.ts';
 import { defineRow } from '../../state/row.ts';
 import { isAbsenceCertain, tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
-import { engineLease } from '../engine_lease.ts';
+import { engineLease } from '../engine_job.ts';
 import { useOf } from '../content/protection.ts';
 import { ARN_PREFIX } from '../rows/row_keys.ts';
 import { decodeContent, encodeContent } from '../rows/content_row.ts';

@@ -19,7 +19,7 @@ import type { LoadedBucket } from '../bucket_settings.ts';
 import type { EngineContext } from '../context.ts';
 import { uploadIdText } from '../ids.ts';
 import { commitMany, type Change } from '../commit_many.ts';
-import { rest } from '../engine_lease.ts';
+import { rest } from '../engine_job.ts';
 import { changeFor, type DueVersion } from './lifecycle_actions.ts';
 import type { PassPlace } from './lifecycle_progress.ts';
 import {

@@ -8,7 +8,7 @@ import { partitionCount } from '../../jobs/partitions.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import type { EngineContext } from '../context.ts';
 import { findBucket } from '../read_bucket.ts';
-import { mayWork } from '../engine_lease.ts';
+import { mayWork } from '../engine_job.ts';
 import { LifecyclePass, nextRange, type PassOptions } from './lifecycle_pass.ts';
 import {
   digestOfRules,

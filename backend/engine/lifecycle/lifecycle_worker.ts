@@ -5,7 +5,7 @@ import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
 import { readUsage } from '../../state/read_usage.ts';
 import { scanPages } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
-import { engineLease, mayWork } from '../engine_lease.ts';
+import { engineLease, mayWork } from '../engine_job.ts';
 import { digestOfRules, lifecycleProgress } from './lifecycle_progress.ts';
 import {
   dayMs,

@@ -14,7 +14,7 @@ import { countUsage, leaveTier, settleUsage } from './tier_ledger.ts';
 import { deleteTierObject } from './tier_objects.ts';
 import { updateTier } from './tiers.ts';
 import { RemoteError } from '../../remotes/remote.ts';
-import { engineLease, mayWork } from '../engine_lease.ts';
+import { engineLease, mayWork } from '../engine_job.ts';
 
 const rowsPerPage = 256;
 const defaultIntervalMs = 10_000;
