@@ -1,17 +1,36 @@
+import type { Job } from '../../base/async/job.ts';
 import type { LeasedRun, LeaseOptions } from '../jobs/lease.ts';
+import { LeasedLoop, leasedRound, type LeasedLoopOptions } from '../jobs/leased_loop.ts';
 import { stateKey, type KeyStart } from '../state/keys.ts';
 import type { EngineContext } from './context.ts';
 
-/** Returns the options of the lease under which only one gateway at a time leads this background work. */
-export function engineLease(
-  context: EngineContext,
-  work: { readonly key: KeyStart; readonly leaseMs: number },
-): Pick<LeaseOptions, 'state' | 'key' | 'leaseMs' | 'holder' | 'randomBytes'> {
-  return { ...work, key: stateKey(work.key), ...engineHolder(context) };
+type Holder = Pick<LeaseOptions, 'state' | 'holder' | 'randomBytes'>;
+
+interface EngineJobOptions extends Omit<LeasedLoopOptions, keyof Holder | 'key' | 'jobs' | 'logger'> {
+  readonly job: Job;
+  readonly key: KeyStart;
+}
+
+/** A background job that one gateway at a time leads. Each call of `turn` or `help` is a `leasedRound` of the job. */
+export class EngineJob extends LeasedLoop {
+  readonly job: Job;
+
+  constructor(context: EngineContext, { job, key, turn, help, ...options }: EngineJobOptions) {
+    super({
+      ...options,
+      ...engineHolder(context),
+      key: stateKey(key),
+      jobs: [job],
+      turn: (run) => leasedRound(job, run, turn),
+      ...(help && { help: (run) => leasedRound(job, run, help) }),
+      logger: context.logger,
+    });
+    this.job = job;
+  }
 }
 
 /** Returns the options that all leases of this engine have in common. */
-export function engineHolder(context: EngineContext): Pick<LeaseOptions, 'state' | 'holder' | 'randomBytes'> {
+export function engineHolder(context: EngineContext): Holder {
   return { state: context.state, holder: context.holder, randomBytes: (count) => context.randomBytes(count) };
 }
 

@@ -5,13 +5,12 @@ import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { missedBackup, readBackups } from '../../state/backup_rows.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import { partitionCount } from '../../jobs/partitions.ts';
 import { CleanupPass, CompletedUploads } from './garbage_uploads.ts';
 import type { EngineContext } from '../context.ts';
 import { ContentSweep, type GarbageHold, type SweepPart } from './garbage_contents.ts';
-import { engineLease } from '../engine_job.ts';
+import { EngineJob } from '../engine_job.ts';
 import { scarceDelayMs, ScarceSpace, type IsSpaceScarce } from './scarce_space.ts';
 import { SharedTasks } from '../shared_tasks.ts';
 import { deletedPrefix } from '../rows/row_keys.ts';
@@ -92,7 +91,7 @@ export class GarbageWorker {
   /** Time of the monotonic clock before which scarce space starts no pass. */
   #calmUntilMs = -Infinity;
   readonly #completed: CompletedUploads;
-  readonly #loop: LeasedLoop;
+  readonly #loop: EngineJob;
   readonly #shared: SharedTasks;
   readonly #watch: WorkLoop;
 
@@ -113,16 +112,16 @@ export class GarbageWorker {
       askForHelp: (wantsHelp) => this.#loop.askForHelp(wantsHelp),
       work: (order, run) => this.#sweepPart(order, run),
     });
-    this.#loop = new LeasedLoop({
-      ...engineLease(context, { key: 'engine:garbage:lease', leaseMs: options.leaseMs }),
+    this.#loop = new EngineJob(context, {
+      key: 'engine:garbage:lease',
+      leaseMs: options.leaseMs,
       name: 'the garbage worker',
-      jobs: [this.job],
-      turn: (leased) => leasedRound(this.job, leased, (run) => this.#pass(run)),
-      help: (leased) => leasedRound(this.job, leased, (run) => this.#shared.help(run)),
+      job: this.job,
+      turn: (run) => this.#pass(run),
+      help: (run) => this.#shared.help(run),
       pauseMs: () => Math.max(intervalMs(), this.#backoffMs),
       retryMs,
       failure: 'garbage collection failed; will retry',
-      logger: context.logger,
     });
     this.#watch = new WorkLoop({
       name: 'the watch of the garbage worker',

@@ -6,12 +6,11 @@ import { systemClock, type Clock } from '../../../base/time/clock.ts';
 import { isSameKey, type KeyRow } from '../../content/encryption/key_register.ts';
 import type { MasterKeys } from '../../content/encryption/master_keys.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
 import { bytes, integer, optional } from '../../state/fields.ts';
 import { defineRow } from '../../state/row.ts';
 import { isAbsenceCertain, tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
-import { engineLease } from '../engine_job.ts';
+import { EngineJob } from '../engine_job.ts';
 import { useOf } from '../content/protection.ts';
 import { ARN_PREFIX } from '../rows/row_keys.ts';
 import { decodeContent, encodeContent } from '../rows/content_row.ts';
@@ -82,45 +81,30 @@ interface KeyRotationOptions {
  * a lease, changes each row by compare-and-set and continues after an interruption. A gateway with an outdated keyring
  * doesn't take part, because it would take the new key for the old one.
  */
-export class KeyRotation {
-  readonly job = new Job({ name: 'key-rotation', scope: 'store', unit: 'objects' });
+export class KeyRotation extends EngineJob {
   readonly #context: EngineContext;
   readonly #keys: MasterKeys;
-  readonly #loop: LeasedLoop;
   readonly #options: KeyRotationOptions;
   /** Replaced keys, and since when this process has known of them. */
   #found: { readonly names: string; readonly sinceMs: number } | undefined;
 
   constructor(context: EngineContext, keys: MasterKeys, options: KeyRotationOptions) {
-    this.#options = options;
-    this.#context = context;
-    this.#keys = keys;
-    this.#loop = new LeasedLoop({
-      ...engineLease(context, { key: 'engine:rotation:lease', leaseMs }),
+    super(context, {
+      key: 'engine:rotation:lease',
+      leaseMs,
       name: 'the rotation of keys',
-      jobs: [this.job],
-      turn: (leased) => leasedRound(this.job, leased, (run) => this.#rotate(run)),
+      job: new Job({ name: 'key-rotation', scope: 'store', unit: 'objects' }),
+      turn: (run) => this.#rotate(run),
       // Without a key to replace, no gateway needs the lease.
       takesLeaseItself: true,
       dueInMs: () => this.#dueInMs(),
       pauseMs: intervalMs,
       failure: 'key rotation failed; will retry',
       clock: options.clock ?? systemClock,
-      logger: context.logger,
     });
-  }
-
-  start(): void {
-    this.#loop.start();
-  }
-
-  /** Starts a run, because the keyring has changed. */
-  wake(): void {
-    this.#loop.wake();
-  }
-
-  close(): Promise<void> {
-    return this.#loop.close();
+    this.#options = options;
+    this.#context = context;
+    this.#keys = keys;
   }
 
   /** Returns the progress of the current or the last rotation. Undefined before the first one. */
@@ -129,15 +113,6 @@ export class KeyRotation {
     if (cursor === undefined) return undefined;
     const { startedMs, finishedMs, scanned, rewrapped, failed } = cursor;
     return { startedMs, scanned, rewrapped, failed, ...given({ finishedMs }) };
-  }
-
-  /**
-   * Re-encrypts every data key that needs it.
-   * @returns whether all replaced master keys are retired. False if another gateway is rotating keys or still uses a
-   *   replaced one, if this keyring is outdated, or if a wrapped key is damaged.
-   */
-  runNow(): Promise<boolean> {
-    return this.#loop.runNow();
   }
 
   async #dueInMs(): Promise<number> {
@@ -160,6 +135,11 @@ export class KeyRotation {
     return isUnderWay(await cursorRow.read(this.#context.state), replaced.filter(wasUsed)) ? 0 : waitMs;
   }
 
+  /**
+   * Re-encrypts every data key that needs it.
+   * @returns whether all replaced master keys are retired, as does `runNow`. False if another gateway is rotating keys or
+   *   still uses a replaced one, if this keyring is outdated, or if a wrapped key is damaged.
+   */
   async #rotate(run: LeasedRun): Promise<boolean> {
     await this.#context.protection.start.passed();
     const replaced = await this.#keys.replaced();

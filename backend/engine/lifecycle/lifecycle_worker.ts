@@ -1,11 +1,10 @@
 import { Job } from '../../../base/async/job.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
 import { readUsage } from '../../state/read_usage.ts';
 import { scanPages } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
-import { engineLease, mayWork } from '../engine_job.ts';
+import { EngineJob, mayWork } from '../engine_job.ts';
 import { digestOfRules, lifecycleProgress } from './lifecycle_progress.ts';
 import {
   dayMs,
@@ -38,17 +37,10 @@ export interface LifecycleOptions extends MoverOptions {
  * its rules change. One gateway at a time leads, and it stores its progress, so that another one can continue. Two
  * gateways on the same keys would do no harm, because each deletion requires the version to be exactly as it was evaluated.
  */
-export class LifecycleWorker {
-  readonly job = new Job({
-    name: 'lifecycle',
-    scope: 'store',
-    unit: 'rows',
-    interval: { ms: () => dayMs, remedy: 'add gateways, or give the rules of large buckets a prefix' },
-  });
+export class LifecycleWorker extends EngineJob {
   readonly #context: EngineContext;
   readonly #debugDayMs: number | undefined;
   readonly #round: RoundOptions;
-  readonly #loop: LeasedLoop;
   readonly #shared: SharedTasks;
 
   constructor(
@@ -56,6 +48,23 @@ export class LifecycleWorker {
     options: LifecycleOptions & { readonly leaseMs: number; readonly mover: Mover },
   ) {
     const { debugDayMs, tickMs, leaseMs, mover } = options;
+    const pauseMs =
+      tickMs ?? (debugDayMs === undefined ? defaultTickMs : Math.max(10, Math.floor(debugDayMs / 8)));
+    super(context, {
+      key: 'engine:lifecycle:lease',
+      leaseMs,
+      name: 'the lifecycle worker',
+      job: new Job({
+        name: 'lifecycle',
+        scope: 'store',
+        unit: 'rows',
+        interval: { ms: () => dayMs, remedy: 'add gateways, or give the rules of large buckets a prefix' },
+      }),
+      turn: (run) => this.#checkAll(run),
+      help: (run) => this.#shared.help(run),
+      pauseMs,
+      failure: 'could not execute lifecycle rules; will retry',
+    });
     this.#context = context;
     this.#round = {
       debugDayMs,
@@ -67,40 +76,21 @@ export class LifecycleWorker {
     this.#shared = new SharedTasks(context, {
       job: 'lifecycle',
       leaseMs: leaseMs / 2,
-      askForHelp: (wantsHelp) => this.#loop.askForHelp(wantsHelp),
+      askForHelp: (wantsHelp) => this.askForHelp(wantsHelp),
       // Before the round's midnight it would find nothing due, and the range would count as done for that day.
       canHelp: (order) => (this.#roundMs() ?? -Infinity) >= order.integer('roundMs'),
       work: (order, run) => doLifecycleTask(context, { ...this.#round, order, run }),
     });
-    const pauseMs =
-      tickMs ?? (debugDayMs === undefined ? defaultTickMs : Math.max(10, Math.floor(debugDayMs / 8)));
-    this.#loop = new LeasedLoop({
-      ...engineLease(context, { key: 'engine:lifecycle:lease', leaseMs }),
-      name: 'the lifecycle worker',
-      jobs: [this.job],
-      turn: (leased) => leasedRound(this.job, leased, (run) => this.#checkAll(run)),
-      help: (leased) => leasedRound(this.job, leased, (run) => this.#shared.help(run)),
-      pauseMs,
-      failure: 'could not execute lifecycle rules; will retry',
-      logger: context.logger,
-    });
   }
 
-  start(): void {
+  override start(): void {
     if (this.#debugDayMs !== undefined) {
       this.#context.logger.warn(
         { dayMs: this.#debugDayMs },
         'days in lifecycle rules have a different length; use this setting only for tests',
       );
     }
-    this.#loop.start();
-  }
-
-  /**
-   * Checks every bucket once. Resolves with false if another gateway is doing it or the work was interrupted.
-   */
-  runNow(): Promise<boolean> {
-    return this.#loop.runNow();
+    super.start();
   }
 
   /** Evaluates other rules as this worker would, and changes nothing. */
@@ -108,10 +98,7 @@ export class LifecycleWorker {
     return previewLifecycle(this.#context, request, this.#round);
   }
 
-  close(): Promise<void> {
-    return this.#loop.close();
-  }
-
+  /** Checks every bucket once. Resolves with false if the work was interrupted. */
   async #checkAll(run: LeasedRun): Promise<boolean> {
     const present = new Set<string>();
     const due: DueBucket[] = [];

@@ -2,7 +2,6 @@ import { given } from '../../../base/given.ts';
 import { Job } from '../../../base/async/job.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import { deleteRow, type Row } from '../../state/state_rows.ts';
 import { commit, send } from '../commit.ts';
@@ -14,7 +13,7 @@ import { countUsage, leaveTier, settleUsage } from './tier_ledger.ts';
 import { deleteTierObject } from './tier_objects.ts';
 import { updateTier } from './tiers.ts';
 import { RemoteError } from '../../remotes/remote.ts';
-import { engineLease, mayWork } from '../engine_job.ts';
+import { EngineJob, mayWork } from '../engine_job.ts';
 
 const rowsPerPage = 256;
 const defaultIntervalMs = 10_000;
@@ -29,44 +28,26 @@ interface TierWorkerOptions {
  * Deletes at the remotes what the garbage collector has released, and brings back the content of recalled tiers. Each turn
  * takes one page of each list, so that no tier and no failing row holds up the others.
  */
-export class TierWorker {
-  readonly job = new Job({ name: 'tiers', scope: 'store', unit: 'objects' });
+export class TierWorker extends EngineJob {
   readonly #context: EngineContext;
   readonly #mover: Mover;
-  readonly #loop: LeasedLoop;
   /** Where the next page of each list begins. Finished rows are deleted, so a restart repeats only the failed ones. */
   readonly #positions = new Map<string, Uint8Array>();
 
   constructor(context: EngineContext, { mover, leaseMs, intervalMs = defaultIntervalMs }: TierWorkerOptions) {
-    this.#context = context;
-    this.#mover = mover;
-    this.#loop = new LeasedLoop({
-      ...engineLease(context, { key: 'tier:lease', leaseMs }),
+    super(context, {
+      key: 'tier:lease',
+      leaseMs,
       name: 'the tier worker',
-      jobs: [this.job],
-      turn: (leased) => leasedRound(this.job, leased, (run) => this.#turn(run)),
+      job: new Job({ name: 'tiers', scope: 'store', unit: 'objects' }),
+      turn: (run) => this.#turn(run),
       // Without a tier, no gateway needs the lease.
       takesLeaseItself: true,
       pauseMs: intervalMs,
       failure: 'could not look after the tiers; will retry',
-      logger: context.logger,
     });
-  }
-
-  start(): void {
-    this.#loop.start();
-  }
-
-  wake(): void {
-    this.#loop.wake();
-  }
-
-  runNow(): Promise<boolean> {
-    return this.#loop.runNow();
-  }
-
-  close(): Promise<void> {
-    return this.#loop.close();
+    this.#context = context;
+    this.#mover = mover;
   }
 
   async #turn(run: LeasedRun): Promise<boolean> {
