@@ -1,5 +1,5 @@
 /**
- * Creates `dist/`, which the package runs: compiled sources, WebAssembly, the web console, and the HTTP/3 library.
+ * Creates `dist/`, which the package runs: the bundle, the library's declarations, and the HTTP/3 library.
  *
  * The library is copied as files. It can't be a dependency of the package, for two reasons: Yarn 1 refuses to install
  * it, because it depends on packages that some registries lack, and nine tenths of its 120 MB are debug information.
@@ -7,14 +7,12 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { bundleConsole } from '../admin/console/bundle.ts';
+import { writeBundle } from './bundle.ts';
 import { stripElf } from './strip_elf.ts';
 
 const root = join(import.meta.dirname, '..');
 const dist = join(root, 'dist');
-/**
- * Folder of the HTTP/3 library, and of its copy in `dist/`, where Node.js finds it when `dist/transport/` imports it.
- */
+/** Folder of the HTTP/3 library, and of its copy in `dist/`, where Node.js finds it when the bundle imports it. */
 const http3 = { from: 'node_modules/@currentspace/http3', to: 'node_modules/@currentspace/http3' };
 
 function copy(from: string, to: string): void {
@@ -22,14 +20,12 @@ function copy(from: string, to: string): void {
   cpSync(from, to);
 }
 
-function compile(): void {
-  rmSync(dist, { recursive: true, force: true });
+function declareTypes(): void {
   // `make check` checks the types. Doing so here too would double the compiler's time in every installation from git.
   execFileSync(join(root, 'node_modules/.bin/tsc'), ['-p', 'tsconfig.build.json', '--noCheck'], {
     cwd: root,
     stdio: 'inherit',
   });
-  for (const file of globSync('backend/**/*.wasm', { cwd: root })) copy(join(root, file), join(dist, file));
 }
 
 /** The TypeScript SDK is a package of its own inside this one. */
@@ -48,12 +44,9 @@ function addHttp3(): void {
     writeFileSync(join(to, file), stripElf(readFileSync(join(from, file))));
 }
 
-async function addConsole(): Promise<void> {
-  mkdirSync(join(dist, 'console'));
-  for (const [name, text] of await bundleConsole()) writeFileSync(join(dist, 'console', name), text);
-}
-
-compile();
-await addConsole();
+rmSync(dist, { recursive: true, force: true });
+await writeBundle(join(dist, 'program'));
+writeFileSync(join(dist, 'index.js'), "export * from './program/index.js';\n");
+declareTypes();
 compileSdk();
 addHttp3();

@@ -3,7 +3,7 @@ import { hasCode } from '../base/system_errors.ts';
 
 /** Returns the version of this installation. */
 export async function readVersion(): Promise<string> {
-  // The first path is for a checkout, where this file is in server/; the second for a package, where it is in dist/server/.
+  // The first path is for the sources, where this file is in server/; the second for the bundle.
   for (const path of ['../package.json', '../../package.json']) {
     try {
       const text = await readFile(new URL(path, import.meta.url), 'utf8');

@@ -66,10 +66,10 @@ async function loadAssets(): Promise<Map<string, Asset>> {
   return assets;
 }
 
-/** Compiles the sources in a checkout. The package holds the compiled files instead. */
+/** Compiles the sources in a checkout. The bundle holds the compiled files instead. */
 async function readFiles(): Promise<Map<string, string>> {
   if (import.meta.url.endsWith('.ts')) return (await import('./bundle.ts')).bundleConsole();
-  const folder = new URL('../../console/', import.meta.url);
+  const folder = new URL('./console/', import.meta.url);
   const files = new Map<string, string>();
   for (const name of await readdir(folder)) files.set(name, await readFile(new URL(name, folder), 'utf8'));
   return files;

@@ -31,6 +31,6 @@ export async function bundleConsole(): Promise<Map<string, string>> {
 }
 
 async function licenseOf(library: string): Promise<string> {
-  const text = await readFile(new URL('LICENSE', import.meta.resolve(`${library}/package.json`)), 'utf8');
+  const text = await readFile(join(import.meta.dirname, '../../node_modules', library, 'LICENSE'), 'utf8');
   return `${library}\n\n${text}`;
 }

@@ -15,7 +15,7 @@ const nodePackage = `node_modules/node-${platform}`;
 export function copyStandaloneTree(target: string): void {
   for (const [path, command] of [
     [`${nodePackage}/bin/node`, 'npm ci'],
-    ['dist/cmd/s3d.js', 'make build'],
+    ['dist/program/s3d.js', 'make build'],
   ] as const) {
     if (!existsSync(join(root, path))) throw new Error(`there is no ${path}; run '${command}' first`);
   }
@@ -46,10 +46,11 @@ function isOwn(path: string, file: string): boolean {
   return path === 'dist' || file !== join(root, path, 'node_modules');
 }
 
-/** Returns false for documentation, types, sources and the machine code of other platforms. Licences always stay. */
+/** Returns false for documentation, types, sources and the machine code of other platforms. Licences and the bundle stay. */
 function isNeeded(file: string, inPackage: string): boolean {
   const name = basename(file);
   if (/^(?:licen[cs]e|copying|notice)/i.test(name)) return true;
+  if (file.startsWith(join(root, 'dist/program/'))) return true;
   if (name.startsWith('.') || /\.(?:[cm]?ts|map|md|html|cc|h)$/.test(name)) return false;
   if (/^(?:tests?|docs|examples?|benchmarks?)$/.test(inPackage)) return false;
   if (/^prebuilds\/[^/]+$/.test(inPackage)) return name === platform;

@@ -98,13 +98,8 @@ function npmRoot(cwd: string): string {
 }
 
 function findLauncher(): string {
-  // The first path is for a checkout, the second for a package, where this file is in dist/server/config/.
-  const files = ['../../bin/s3d', '../../../bin/s3d'].map((path) =>
-    fileURLToPath(new URL(path, import.meta.url)),
-  );
-  const [file] = files.flatMap((path) => realPath(path) ?? []);
-  // Without a launcher, the program can only be called by its name.
-  return file ?? 's3d';
+  // This file and the bundle both lie two folders deep. Without a launcher, the program can only be called by its name.
+  return realPath(fileURLToPath(new URL('../../bin/s3d', import.meta.url))) ?? 's3d';
 }
 
 function isExecutable(file: string): boolean {

@@ -1,3 +1,4 @@
+import { globSync, readFileSync } from 'node:fs';
 /** The package as users get it: packed, installed into an empty folder, started there. */
 import { appendFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -72,7 +73,8 @@ describe('the packed tarball in an empty folder', () => {
   });
 
   test('has the library of the webtransport driver', async () => {
-    const driver = join(project, 'node_modules/s3d/dist/transport/drivers/webtransport/driver.js');
+    const parts = globSync(join(project, 'node_modules/s3d/dist/program/driver-*.js'));
+    const driver = parts.find((part) => readFileSync(part, 'utf8').includes('loadWebTransportDriver'))!;
     const script = `console.log((await (await import(process.argv[1])).loadWebTransportDriver()).name)`;
     const said = await runCommand(process.execPath, {
       args: ['--input-type=module', '--eval', script, driver],
@@ -85,7 +87,9 @@ describe('the packed tarball in an empty folder', () => {
     const files = (await runCommand('tar', { args: ['-tzf', tarball], env: { PATH: systemPath } })).split(
       '\n',
     );
-    expect(files.filter((file) => /\/testing\/|\.test\.|\/bench\/|\.map$/.test(file))).toEqual([]);
+    expect(files.filter((file) => /\/testing\/|\.test\.|\/bench\//.test(file))).toEqual([]);
+    // Stack traces need the maps of the bundle.
+    expect(files.filter((file) => file.endsWith('.map') && !file.includes('/dist/program/'))).toEqual([]);
     expect(files).toContain('package/dist/index.d.ts');
   });
 

@@ -94,6 +94,7 @@ class DiskThread {
   constructor({ onSharedLibrary }: Isolation) {
     // Options of the main program, such as `--eval`, are not for this one.
     const execArgv = ['--disable-warning=ExperimentalWarning'];
+    if (process.sourceMapsEnabled) execArgv.push('--enable-source-maps');
     const env = { ...process.env, TMPDIR: tempFolder() };
     this.#worker = new Worker(new URL(program, import.meta.url), { name: 'leveldb', execArgv, env });
     this.#worker.on('message', (answer: Answer) => {

@@ -11,8 +11,8 @@ import type { MainOffer, ThreadOffer, ThreadStart } from './offers.ts';
 import { systemClock } from '../../../base/time/clock.ts';
 import { patientClock } from '../../../base/time/patient_clock.ts';
 
-/** A checkout has the sources, and a package has them compiled. */
-const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
+/** The bundle has all programs in one folder. */
+const [folder, extension] = import.meta.url.endsWith('.ts') ? ['../..', 'ts'] : ['.', 'js'];
 /** Time without an answer after which a thread hangs. It gives the first one only when it has loaded its modules. */
 const hangMs = { first: 120_000, later: 30_000 };
 const checkEveryMs = 5000;
@@ -44,7 +44,7 @@ export class Thread<Offer extends Functions<Offer>> {
     const { port1, port2: port } = new MessageChannel();
     const diagnosticsPort = context.diagnostics?.addThread();
     this.#name = name;
-    this.#worker = new Worker(new URL(`../../${program}.${extension}`, import.meta.url), {
+    this.#worker = new Worker(new URL(`${folder}/${program}.${extension}`, import.meta.url), {
       name,
       argv: process.argv.slice(2),
       env: sharedEnvironment(),
