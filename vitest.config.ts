@@ -1,11 +1,12 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { allowedSkips } from './tests/runner/allowed_skips.ts';
+import { FileTimes } from './tests/runner/file_times.ts';
 import { SkippedTests } from './tests/runner/skipped_tests.ts';
 import { filesOf, needsOwnWorker } from './tests/runner/tiers.ts';
 
 const common = {
-  setupFiles: ['tests/fuzz/seed.ts', 'tests/runner/memory_setup.ts'],
+  setupFiles: ['tests/runner/cpu_setup.ts', 'tests/fuzz/seed.ts', 'tests/runner/memory_setup.ts'],
   env: { S3D_POISON_MEMORY: '1' },
   pool: 'forks',
   // These only end what hangs. They are long, so that no test fails because the machine is busy.
@@ -24,7 +25,7 @@ const unitFiles = filesOf('unit');
 /** The tiers of `make test` and `make integration`. That of `make e2e` is in tests/e2e/vitest.config.ts. */
 export default defineConfig({
   test: {
-    reporters: ['default', new SkippedTests(allowedSkips)],
+    reporters: ['default', new FileTimes(), new SkippedTests(allowedSkips)],
     projects: [
       // Workers are reused, so that each loads and compiles the source once.
       {
@@ -36,6 +37,7 @@ export default defineConfig({
           ...common,
           name: 'integration',
           include: filesOf('integration'),
+          globalSetup: ['tests/runner/bundle_setup.ts'],
           // Many of these tests wait for processes and timers, so three files at once keep two cores busy.
           maxWorkers: 3,
           sequence: { groupOrder: 1 },
