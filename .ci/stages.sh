@@ -4,14 +4,60 @@ logs=artifacts/ci
 names=()
 declare -A after commands results started groups running
 
-# stage NAME 'EARLIER STAGES' COMMAND...
+# Sets keep_going, full and seed. A commit always gets the same seed, so that it passes or fails the same way each time.
+read_options() {
+  local option commit
+  keep_going= full=
+  for option; do
+    case $option in
+      -k) keep_going=1 ;;
+      --full) full=1 ;;
+      *) echo "usage: .ci/run [-k] [--full]" >&2 && exit 64 ;;
+    esac
+  done
+  if [ -z "$full" ] && commit=$(git rev-parse --verify --quiet HEAD); then
+    seed=$((16#${commit:0:7} + 1))
+  else
+    seed=$((RANDOM * 8192 + RANDOM % 8192 + 1))
+  fi
+}
+
+# stage NAME 'EARLIER STAGES' 'COMMAND'
 stage() {
   names+=("$1")
   after[$1]=$2
-  commands[$1]=$(printf '%q ' "${@:3}")
+  commands[$1]=$(printf '%q ' attempt "$3")
 }
 
-# run_stages [-k] exits with 1 if a stage fails. With -k, a failure holds back the others only if it is the first stage.
+# long NAME 'EARLIER STAGES' 'COMMAND' ['SHORTER COMMAND'] declares a check of tests/runner/long_checks.ts.
+long() {
+  stage "$1" "$2" "$3"
+  commands[$1]=$(printf '%q ' if_changed "$1" "$3" "${4:-}")
+}
+
+attempt() {
+  echo "+ $1"
+  eval "$1" || { echo "To repeat this failure: $1" && return 1; }
+}
+
+# Runs the long command, unless .ci/passed/NAME says that it has passed with the same inputs. Inputs that can't be
+# determined count as changed.
+if_changed() {
+  local record=.ci/passed/$1 now
+  now=$(make --silent fingerprint ONLY="$1") || now=
+  if [ -z "$full" ] && [ -n "$now" ] && [ -f "$record" ] && [ "$now" = "$(< "$record")" ]; then
+    echo "The inputs are those with which this has passed: $2"
+    [ -z "$3" ] || attempt "$3"
+  else
+    attempt "$2" || return
+    # A file that was edited meanwhile may not have been checked.
+    if [ -n "$now" ] && [ "$now" = "$(make --silent fingerprint ONLY="$1")" ]; then
+      mkdir -p .ci/passed && echo "$now" > "$record"
+    fi
+  fi
+}
+
+# Exits with 1 if a stage fails. With -k, a failure holds back the others only if it is the first stage.
 run_stages() {
   local name pid status failed=
   rm -rf $logs
@@ -31,7 +77,7 @@ run_stages() {
     say "$name: ${results[$name]}"
     if [ $status = 0 ]; then
       cat "$logs/$name.log"
-    elif [ "${1:-}" != -k ] || [ "$name" = "${names[0]}" ]; then
+    elif [ -z "$keep_going" ] || [ "$name" = "${names[0]}" ]; then
       break
     fi
     start_ready
@@ -97,7 +143,7 @@ report() {
   done
   for name in "${names[@]}"; do
     [ "${results[$name]:-}" = FAILED ] || continue
-    say "$name: FAILED: ${commands[$name]}"
+    say "$name: FAILED"
     cat "$logs/$name.log"
   done
   printf "\n$row" stage result start wall CPU
@@ -111,6 +157,7 @@ report() {
     fi
   done
   printf "$row" total '' '' $(minutes $SECONDS $total)
+  [ -z "$(git status --porcelain .ci/passed 2> /dev/null)" ] || echo 'Commit .ci/passed/, and later runs will be shorter.'
 }
 
 say() {

@@ -3,7 +3,8 @@
  * the remaining content.
  *
  * `node tests/crash/run.ts [--points 300000] [--seconds 180] [--seed 1] [--only log|store]` runs until one of the
- * limits is reached. With `--mutants`, it checks that every known bug is found. The same seed gives the same histories.
+ * limits is reached. With `--mutants`, it checks that every known bug is found; `--only` then takes `histories` or
+ * `tests`, for the bugs that these reveal. The same seed gives the same histories.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,7 +29,7 @@ const [points, seconds, seed, step] = [values.points, values.seconds, values.see
 ) as [number, number, number, number];
 
 if (values.mutants) {
-  process.exitCode = (await catchMutants(print)) ? 0 : 1;
+  process.exitCode = (await catchMutants(print, values.only)) ? 0 : 1;
 } else if (step > 0) {
   const { crashes } = await searchCrashes({ points, seconds, seed, step, only: values.only });
   process.send?.({ crashes });

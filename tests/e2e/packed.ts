@@ -8,7 +8,7 @@ const folder = resolve('artifacts/packed');
 
 /**
  * Runs `npm pack`, which also builds `dist/`, and returns the path of the tarball. The build takes long, so test files
- * share it: it is repeated only if a file outside `tests/` has changed since.
+ * share it: it is repeated only if a file outside `tests/` and `.ci/` has changed since.
  */
 export async function packOnce(): Promise<string> {
   const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string };
@@ -33,7 +33,7 @@ function isCurrent(tarball: string): boolean {
   const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']);
   const sources = String(listed)
     .split('\0')
-    .filter((file) => file !== '' && !file.startsWith('tests/'));
+    .filter((file) => file !== '' && !/^(?:tests|\.ci)\//.test(file));
   const packedMs = statSync(tarball).mtimeMs;
   return [...sources, 'dist'].every((file) => existsSync(file) && statSync(file).ctimeMs <= packedMs);
 }

@@ -17,19 +17,24 @@ const seconds = 600;
  * Runs the crash tests with each mutant.
  * @returns whether all mutants were found
  */
-export async function catchMutants(print: (line: string) => void): Promise<boolean> {
-  const waiting = [...mutants];
+export async function catchMutants(print: (line: string) => void, only?: string): Promise<boolean> {
+  const waiting = mutants.filter((mutant) => only === undefined || only === revealedBy(mutant));
+  if (waiting.length === 0) throw new RangeError(`--only takes 'histories' or 'tests', not '${only}'`);
   let missed = 0;
   await Promise.all(
     Array.from({ length: availableParallelism() }, async () => {
       for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-        const found = await (mutant.only.endsWith('.test.ts') ? test(mutant) : search(mutant));
+        const found = await (revealedBy(mutant) === 'tests' ? test(mutant) : search(mutant));
         if (found === undefined) missed += 1;
         print(`${mutant.name}: ${found ?? 'NOT FOUND'}`);
       }
     }),
   );
   return missed === 0;
+}
+
+function revealedBy({ only }: Mutant): 'tests' | 'histories' {
+  return only.endsWith('.test.ts') ? 'tests' : 'histories';
 }
 
 /**

@@ -57,6 +57,20 @@ onEachBackend((visit) => {
       expect(await page.locator('.verdict .good').count()).toBe(0);
     });
 
+  test('every page that the navigation leads to opens without an error', async () => {
+    const { page } = visit;
+    const routes = new Set(['#/buckets']);
+    for (const route of routes) {
+      await visit.open(route.slice('#/'.length));
+      await page.locator('main h1').waitFor();
+      await expect.poll(() => page.locator('.loading').count()).toBe(0);
+      expect(await page.getByRole('alert').allTextContents(), route).toEqual([]);
+      for (const link of await page.locator('nav a[href^="#/"]').all())
+        routes.add((await link.getAttribute('href'))!);
+    }
+    expect([...routes]).toEqual(expect.arrayContaining(['#/people', '#/cluster/settings', '#/activity']));
+  });
+
   test('the overview and the disks show what the backend has', async () => {
     const { page } = visit;
     await store(visit.s3, 'shown');

@@ -12,7 +12,7 @@ import { expect, test } from 'vitest';
 import { OidcProvider } from '../../harness/oidc_provider.ts';
 import { otherKeys, testKeys } from '../../harness/test_config.ts';
 import { button, fill } from './browser.ts';
-import { inspect, onEachBackend } from './visit.ts';
+import { inspect, onAnyBackend } from './visit.ts';
 
 const markup = '<img src=x onerror=alert(1)>';
 
@@ -21,7 +21,7 @@ async function save(page: Page): Promise<void> {
   await page.locator('dialog').waitFor({ state: 'detached' });
 }
 
-onEachBackend((visit) => {
+onAnyBackend((visit) => {
   test('a webhook that is added in the console gets events without a restart', async () => {
     const { page, s3 } = visit;
     const received: string[] = [];

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { button } from './browser.ts';
-import { inspect, onEachBackend } from './visit.ts';
+import { inspect, onAnyBackend } from './visit.ts';
 
-onEachBackend((visit) => {
+onAnyBackend((visit) => {
   test('the first page needs at most 100 KB of compressed script, and other pages load when opened', async () => {
     const { page } = visit;
     const scripts = () =>

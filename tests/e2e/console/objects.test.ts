@@ -3,11 +3,11 @@ import { S3, type PutObjectCommandInput } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { otherKeys } from '../../harness/test_config.ts';
 import { button, patience, s3Query } from './browser.ts';
-import { inspect, onEachBackend } from './visit.ts';
+import { inspect, onAnyBackend } from './visit.ts';
 
 const markup = `"'><img src=x onerror=alert(1)> &amp; %41+#?`;
 
-onEachBackend((visit) => {
+onAnyBackend((visit) => {
   const row = (name: string) => visit.page.getByRole('row').filter({ hasText: name });
   const dialog = (name: string) => visit.page.getByRole('dialog', { name });
   const see = (text: string | RegExp) => visit.page.getByText(text).waitFor();

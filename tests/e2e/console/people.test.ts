@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { awsSdk } from '../../harness/aws_sdk.ts';
 import { testKeys, testRegion } from '../../harness/test_config.ts';
 import { button } from './browser.ts';
-import { inspect, onEachBackend } from './visit.ts';
+import { inspect, onAnyBackend } from './visit.ts';
 
 const markup = '<img src=x onerror=alert(1)>';
 const builtIn = (name: string): string => `arn:aws:iam::aws:policy/${name}`;
@@ -17,7 +17,7 @@ function policy(...statements: object[]): string {
   return JSON.stringify({ Version: '2012-10-17', Statement }, undefined, 2);
 }
 
-onEachBackend((visit) => {
+onAnyBackend((visit) => {
   const iam = (): IAM =>
     new IAM({
       ...{ endpoint: visit.endpoint.url, region: testRegion, credentials: testKeys, maxAttempts: 1 },

@@ -8,7 +8,7 @@ import type { Endpoint } from '../../harness/endpoint.ts';
 import { testKeys } from '../../harness/test_config.ts';
 import { startFilesystem, type Store } from '../servers.ts';
 import { button, fill } from './browser.ts';
-import { inspect, onEachBackend } from './visit.ts';
+import { inspect, onAnyBackend } from './visit.ts';
 
 const markup = '<img src=x onerror=alert(1)>';
 
@@ -24,7 +24,7 @@ async function versionIds(s3: aws.S3Client, Bucket: string): Promise<unknown[]> 
   return Versions.map(({ VersionId }) => VersionId);
 }
 
-onEachBackend((visit) => {
+onAnyBackend((visit) => {
   let other: Store;
   let far: aws.S3Client;
   let ca: string;

@@ -6,7 +6,7 @@ import type { Locator } from 'playwright-core';
 import { afterAll, expect, test } from 'vitest';
 import { testKeys } from '../../harness/test_config.ts';
 import { button } from './browser.ts';
-import { inspect, onEachBackend } from './visit.ts';
+import { inspect, onAnyBackend } from './visit.ts';
 
 const markup = '<img src=x onerror=alert(1)>&amp;';
 const document = (...Statement: object[]): string => JSON.stringify({ Version: '2012-10-17', Statement });
@@ -30,7 +30,7 @@ type = "webhook"
 url = "http://127.0.0.1:${(hook.address() as AddressInfo).port}/secret-path"
 `;
 
-onEachBackend((visit) => {
+onAnyBackend((visit) => {
   const field = (label: string, parent: Locator = visit.page.locator('main')) =>
     parent.getByLabel(label, { exact: true });
   const card = (name: string) => visit.page.getByRole('region', { name, exact: true });

@@ -5,7 +5,7 @@ import { S3, type PutObjectCommandInput } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { otherKeys } from '../../harness/test_config.ts';
 import { button, s3Query, sha256OfObject } from './browser.ts';
-import { inspect, onEachBackend } from './visit.ts';
+import { inspect, onAnyBackend } from './visit.ts';
 
 const markup = `"'><img src=x onerror=alert(1)> &amp; %41+#?`;
 const described = {
@@ -27,7 +27,7 @@ trailer<</Root 1 0 R>>`;
 const unzip = `import json, sys, zipfile
 with zipfile.ZipFile(sys.argv[1]) as z: print(json.dumps({n: z.read(n).decode() for n in z.namelist()}))`;
 
-onEachBackend((visit) => {
+onAnyBackend((visit) => {
   const row = (name: string) => visit.page.getByRole('row').filter({ hasText: name });
   const see = (text: string | RegExp) => visit.page.getByText(text).waitFor();
 

@@ -38,12 +38,21 @@ export interface Visit {
   signInAs(keys: typeof testKeys): Promise<void>;
 }
 
-/** Defines tests that run once for each backend. `extra` is TOML for the end of the config, for all backends or by backend. */
-export function onEachBackend(
-  define: (visit: Visit) => void,
-  extra: string | Partial<Record<Backend, string>> = '',
-): void {
-  describe.each(backends)('%s', (backend) => {
+/** TOML for the end of the config, for all backends or by backend. */
+type Extra = string | Partial<Record<Backend, string>>;
+
+/** Defines tests of pages that differ between the backends. They run once for each. */
+export function onEachBackend(define: (visit: Visit) => void, extra: Extra = ''): void {
+  defineVisits(define, { on: backends, extra });
+}
+
+/** Defines tests of pages that are the same on all backends. `make e2e SHORT=1` runs them only on the last one. */
+export function onAnyBackend(define: (visit: Visit) => void, extra: Extra = ''): void {
+  defineVisits(define, { on: process.env['S3D_TEST_SHORT'] === '1' ? backends.slice(-1) : backends, extra });
+}
+
+function defineVisits(define: (visit: Visit) => void, { on, extra }: { on: Backend[]; extra: Extra }): void {
+  describe.each(on)('%s', (backend) => {
     let problems: string[];
     let user: typeof testKeys | undefined;
     const cleanUps: (() => Promise<unknown>)[] = [];
