@@ -7,18 +7,14 @@ import { refuse, type EngineContext } from './context.ts';
 import type { Listing, MigrationSource } from './migration_source.ts';
 import { bucketKey } from './rows/row_keys.ts';
 import { decodeBucket } from './rows/bucket_row.ts';
+import type { ReadRow } from '../state/row.ts';
 
 const maxReads = 4;
 
 /** Every request reads its bucket's row, which seldom changes. */
 const decodeBucketText = rememberLast((text: string) => decodeBucket(Buffer.from(text, 'latin1')));
 
-/** Row as it was read: decoded, and as raw bytes for the condition of a batch. */
-export interface ReadRow<Row> {
-  readonly key: Uint8Array;
-  readonly bytes: Uint8Array;
-  readonly row: Row;
-}
+export type { ReadRow };
 
 type Request = Pick<BucketRequest, 'bucket' | 'authorize' | 'controlsAccess'>;
 
