@@ -295,7 +295,7 @@ function storeBucket(bucket: BucketRow, changes: Parameters<typeof changeSetting
 }
 
 function statusOf(row: MigrationRow, { owner }: BucketRow): MigrationStatus {
-  return { ...row, owner, state: stateOf(row) };
+  return { ...row, error: row.error, lifecycle: row.lifecycle, owner, state: stateOf(row) };
 }
 
 function stateOf({ phase, step, problems }: MigrationRow): MigrationStatus['state'] {

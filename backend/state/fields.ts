@@ -92,7 +92,10 @@ export function arrayOf<T>(field: Field<T>): Field<readonly T[]> {
   };
 }
 
-/** An object that is stored as a CBOR map. Undeclared fields are neither read nor written. */
+/**
+ * An object that is stored as a CBOR map. Undeclared fields are neither read nor written. A field without a value is
+ * absent from both the map and the object.
+ */
 export function mapOf<T>(fields: Fields<T>): Field<T> {
   const entries = Object.entries<Field<unknown>>(fields as Fields<Record<string, unknown>>);
   return {
@@ -115,7 +118,10 @@ export function listOf<T>(fields: Fields<T>): Field<T> {
   return {
     read: (stored, place) => {
       if (!Array.isArray(stored)) return refuse(stored, place);
-      return objectOf(entries, (field, _, at) => field.read(stored[at], { kind: place.kind })) as T;
+      const inList = { kind: place.kind };
+      return Object.fromEntries(
+        entries.map(([name, field], at) => [name, field.read(stored[at], inList)]),
+      ) as T;
     },
     write: (value) => {
       const stored = entries.map(([name, field]) => field.write(value[name as keyof T]));
@@ -127,12 +133,12 @@ export function listOf<T>(fields: Fields<T>): Field<T> {
 /** Returns an object with the value of each field that has one. */
 function objectOf(
   entries: readonly (readonly [string, Field<unknown>])[],
-  valueOf: (field: Field<unknown>, name: string, at: number) => unknown,
+  valueOf: (field: Field<unknown>, name: string) => unknown,
 ): Record<string, unknown> {
   const object: Record<string, unknown> = {};
-  entries.forEach(([name, field], at) => {
-    const value = valueOf(field, name, at);
+  for (const [name, field] of entries) {
+    const value = valueOf(field, name);
     if (value !== undefined) object[name] = value;
-  });
+  }
   return object;
 }
