@@ -151,7 +151,7 @@ export async function startGateway(
     backend,
     s3: app,
     accounts: credentials,
-    resetTagIndex: (bucket: string) => resetTagIndex({ state, logger }, bucket),
+    resetTagIndex: (bucket: string) => resetTagIndex(engine, bucket),
     usages,
     registry,
     region: config.region,

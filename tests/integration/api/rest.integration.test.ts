@@ -113,6 +113,16 @@ describe('objects', () => {
     expect(await list('tag=k=v')).toMatchObject({ objects: [d] });
   });
 
+  it('are indexed again after a reset on the filesystem backend too', async () => {
+    const local = await startAdminStore('filesystem');
+    onTestFinished(() => local.stop());
+    const client = new CheckedClient(local);
+    onTestFinished(() => client.close());
+    await client.send('POST /buckets?name=mine');
+    expect((await client.send('POST /buckets/mine/tag-index/reset')).status).toBe(200);
+    expect((await client.send('POST /buckets/missing/tag-index/reset')).status).toBe(404);
+  });
+
   it('of other accounts stay closed to an administrator', async () => {
     for (const line of [
       'GET /objects/theirs',
