@@ -1,13 +1,13 @@
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { noSuchRemote, type RemoteUses } from '../../backend/remotes/remote.ts';
-import { remoteRows, sharersKey, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
+import { remoteRows, sharerRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import { given } from '../../base/given.ts';
 import { ControlRefusedError } from '../http/refused_error.ts';
 import type { Remote, RemoteFields, RemoteTest } from './api.ts';
 import { checkedAuthorities, checkedEndpoint, invalid } from './checks.ts';
 import { probeRemote } from './probe.ts';
-import { deleteRow, tryBatch, unchanged } from '../../backend/state/state_rows.ts';
+import { tryBatch, unchanged } from '../../backend/state/state_rows.ts';
 
 type Changes = { readonly [Name in keyof RemoteFields]?: RemoteFields[Name] | undefined };
 
@@ -127,7 +127,7 @@ export class RemoteControl {
 
   async #replace(name: string, { before, after }: { before?: Uint8Array; after?: RemoteRow }): Promise<void> {
     const row = remoteRows.at(name);
-    const operations = after === undefined ? [row.delete(), deleteRow(sharersKey(name))] : [row.put(after)];
+    const operations = after === undefined ? [row.delete(), sharerRows.at(name).delete()] : [row.put(after)];
     try {
       if (await tryBatch(this.#state, { conditions: [unchanged(row.key, before)], operations })) return;
       throw new ControlRefusedError('OperationAborted', `remote '${name}' was changed meanwhile; try again`);

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../base/time/clock.ts';
 import { Pace } from '../../base/async/pace.ts';
-import { ConditionFailedError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import type { GlobalState } from '../state/global_state.ts';
-import { decodeSharers, encodeSharers, sharersKey } from './remote_rows.ts';
+import { sharerRows } from './remote_rows.ts';
 
 const announceMs = 2000;
 const forgetMs = 10_000;
@@ -47,22 +47,19 @@ export class Bandwidth {
 
   async #announce(): Promise<void> {
     const { state, remote, clock } = this.#options;
-    const row = { table: 'state', key: sharersKey(remote) } as const;
+    const row = sharerRows.at(remote);
     try {
-      const before = await state.get(row.table, row.key);
+      const from = await row.find(state);
       const nowMs = state.timeMs() ?? clock.nowMs();
-      const others = (before === undefined ? [] : decodeSharers(before)).filter(
-        ([id, atMs]) => id !== this.#id && Math.abs(nowMs - atMs) < forgetMs,
+      const others = (from?.row.sharers ?? []).filter(
+        ({ id, atMs }) => id !== this.#id && Math.abs(nowMs - atMs) < forgetMs,
       );
       this.#sharers = others.length + 1;
-      await state.batch({
-        conditions: [before === undefined ? { ...row, exists: false } : { ...row, equals: before }],
-        operations: [{ type: 'put', ...row, value: encodeSharers([...others, [this.#id, nowMs]]) }],
-      });
+      const to = { sharers: [...others, { id: this.#id, atMs: nowMs }] };
+      if (!(await row.replace(state, { from, to }))) this.#announcedMs = -Infinity;
     } catch (error) {
-      if (error instanceof ConditionFailedError) this.#announcedMs = -Infinity;
       // A transfer goes on with its last share while the metadata takes no writes.
-      else if (!(error instanceof UnavailableError || error instanceof UnknownOutcomeError)) throw error;
+      if (!(error instanceof UnavailableError || error instanceof UnknownOutcomeError)) throw error;
     }
   }
 }

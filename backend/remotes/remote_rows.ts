@@ -1,6 +1,4 @@
-import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
-import { bytes, integer, optional, text } from '../state/fields.ts';
-import { stateKey } from '../state/keys.ts';
+import { arrayOf, bytes, integer, listOf, number, optional, text } from '../state/fields.ts';
 import { defineRow, type ValueOf } from '../state/row.ts';
 
 export const remoteRows = defineRow({
@@ -25,18 +23,10 @@ export type RemoteRow = ValueOf<typeof remoteRows>;
 /** What administrators may see of a remote. */
 export type RemoteSettings = Omit<RemoteRow, 'sealedSecret'>;
 
-/** A process that uses a remote's bandwidth, and the store's time at which it last said so. */
-type Sharer = readonly [id: string, atMs: number];
-
-export function sharersKey(name: string): Buffer {
-  return stateKey('remote-bandwidth/', name);
-}
-
-export function encodeSharers(sharers: readonly Sharer[]): Uint8Array {
-  return encodeRecord(1, { sharers });
-}
-
-export function decodeSharers(bytes: Uint8Array): Sharer[] {
-  const fields = decodeRecord(bytes, { kind: 'remote bandwidth', newest: 1 });
-  return fields.lists('sharers', (sharer) => [sharer.text(), sharer.number()]);
-}
+/** The processes that use a remote's bandwidth, each with the store's time at which it last said so. */
+export const sharerRows = defineRow({
+  key: 'remote-bandwidth/',
+  kind: 'remote bandwidth',
+  version: 1,
+  fields: { sharers: arrayOf(listOf({ id: text, atMs: number })) },
+});

@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { UsedKeys } from '../../admin/apply/used_keys.ts';
 import type { Declaration } from '../../admin/apply/declaration.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
-import type { Checksums } from '../../backend/content/checksums/checksums.ts';
+import { Checksums } from '../../backend/content/checksums/checksums.ts';
 import { KeyRegister } from '../../backend/content/encryption/key_register.ts';
 import { auditProgressRow } from '../../backend/distributed/audit/audit_progress.ts';
 import { removalOperation } from '../../backend/distributed/audit/removal_queue.ts';
@@ -51,7 +51,7 @@ import { readJobOrders, writeJobPause, writeJobRequest } from '../../backend/job
 import { Lease } from '../../backend/jobs/lease.ts';
 import { migrationRows, ROWS, storeMigration } from '../../backend/migration/rows.ts';
 import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
-import { decodeSharers, encodeSharers, remoteRows, sharersKey } from '../../backend/remotes/remote_rows.ts';
+import { remoteRows, sharerRows } from '../../backend/remotes/remote_rows.ts';
 import { auditReportRow } from '../../backend/state/audit_report.ts';
 import { readBackups, recordBackup } from '../../backend/state/backup_rows.ts';
 import { Lineage } from '../../backend/state/lineage.ts';
@@ -564,7 +564,12 @@ describe('rows of disks', () => {
 describe('rows of served directories', () => {
   test('facts of files', async () => {
     const state = new MemoryState();
-    const cache = new FactsCache({ state, checksums: {} as Checksums, clock: () => timeMs, bucket: 'b' });
+    const cache = new FactsCache({
+      state,
+      checksums: await Checksums.load(),
+      clock: () => timeMs,
+      bucket: 'b',
+    });
     const stamp = { inode: 5n, sizeBytes: 6, mtimeNs: 7n, ctimeNs: 8n };
     const metadata = { system: {}, user: { a: 'b' } };
     await cache.remember('plain', stamp, { etag: 'e', metadata });
@@ -595,10 +600,7 @@ describe('rows of remotes and migrations', () => {
     remote: { ...remote, ca: undefined, bytesPerSecond: undefined },
     'remote with all fields': { ...remote, ca: 'PEM', bytesPerSecond: 1000 },
   });
-  testCodec(
-    { key: sharersKey('old'), encode: encodeSharers, decode: decodeSharers },
-    { 'sharers of bandwidth': [['p', timeMs + 0.5]] },
-  );
+  testCodec(sharerRows.at('old'), { 'sharers of bandwidth': { sharers: [{ id: 'p', atMs: timeMs + 0.5 }] } });
 
   const migration = {
     id: 'm',
