@@ -10,7 +10,7 @@ import type { ConfiguredBucket } from '../engine/buckets/buckets.ts';
 import type { LifecycleOptions } from '../engine/lifecycle/lifecycle_worker.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { Lineage } from '../state/lineage.ts';
-import { LocalState } from './local_state.ts';
+import { LocalState, type LocalStateOptions } from './local_state.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import type { Disk } from '../../base/files/free_space.ts';
 import { DiskSpace } from './disk_space.ts';
@@ -71,7 +71,10 @@ export interface FilesystemBackendOptions extends Pick<
 
 /** Options of the backend in a server. */
 export interface ServerOptions
-  extends FilesystemBackendOptions, Pick<EngineOptions, 'onJob' | 'hasOtherGateways'> {
+  extends
+    FilesystemBackendOptions,
+    Pick<EngineOptions, 'onJob' | 'hasOtherGateways'>,
+    Pick<LocalStateOptions, 'takesAnyKey'> {
   readonly disk?: DiskObserver;
 }
 
@@ -96,7 +99,9 @@ export interface FilesystemBucket extends ConfiguredBucket {
  * their directories. `basePath` is locked against other processes.
  */
 export async function openFilesystemBackend(options: FilesystemBackendOptions): Promise<Engine> {
-  return (await openAuditedBackend(options)).engine;
+  // The observers and workers of a program that uses the library keep rows of their own, which it can't declare.
+  const takesAnyKey = options.observers !== undefined || options.workers !== undefined;
+  return (await openAuditedBackend({ ...options, takesAnyKey })).engine;
 }
 
 /** Opens the filesystem backend, together with what operators need: the audit of the content files, and warnings. */
@@ -120,7 +125,7 @@ export async function openAuditedBackend(
   const { metadataPath = options.basePath, inlineBytes = 0 } = options;
   const state = await LocalState.open(join(metadataPath, 'state'), {
     logger: options.logger,
-    ...given({ memory: options.metadataMemory }),
+    ...given({ memory: options.metadataMemory, takesAnyKey: options.takesAnyKey }),
   });
   const closing: (() => Promise<void>)[] = [() => state.close()];
   try {

@@ -26,7 +26,11 @@ const keysPerPage = 1000;
 
 const machineClocks: MachineClocks = { wall: () => Date.now(), monotonic: () => performance.now() };
 
-export type LocalStateOptions = RebuiltTablesOptions & { readonly clocks?: MachineClocks };
+export type LocalStateOptions = RebuiltTablesOptions & {
+  readonly clocks?: MachineClocks;
+  /** Whether table `state` also takes keys that keys.ts doesn't declare. Default: false. */
+  readonly takesAnyKey?: boolean;
+};
 
 interface Waiting {
   readonly batch: Batch;
@@ -48,10 +52,15 @@ export class LocalState implements GlobalState {
   #closed = false;
   readonly #deleted = new DeletedRanges();
   readonly #isChecked: Promise<boolean>;
+  readonly #takesAnyKey: boolean;
 
-  private constructor(level: BytesLevel, parts: { readonly directory: string; readonly clock: StoredClock }) {
+  private constructor(
+    level: BytesLevel,
+    parts: { readonly directory: string; readonly clock: StoredClock; readonly takesAnyKey: boolean },
+  ) {
     this.#level = level;
     this.#clock = parts.clock;
+    this.#takesAnyKey = parts.takesAnyKey;
     this.#isChecked = level.checked.catch((error: unknown) => {
       this.#dead ??= failureOf(parts.directory, error);
       return false;
@@ -68,7 +77,7 @@ export class LocalState implements GlobalState {
     const level = await openRebuiltTables(directory, options);
     try {
       const clock = new StoredClock(await readStoredTime(level), options.clocks ?? machineClocks);
-      return new LocalState(level, { directory, clock });
+      return new LocalState(level, { directory, clock, takesAnyKey: options.takesAnyKey ?? false });
     } catch (error) {
       await level.close();
       throw error;
@@ -135,7 +144,7 @@ export class LocalState implements GlobalState {
   async batch(batch: Batch): Promise<void> {
     this.#assertUsable();
     validateBatch(batch);
-    refuseUndeclared(batch);
+    if (!this.#takesAnyKey) refuseUndeclared(batch);
     if (this.#waiting.length >= maxWaitingBatches) {
       throw new UnavailableError(`${maxWaitingBatches} batches are waiting already`);
     }

@@ -14,6 +14,7 @@ const declared = Map.groupBy(
 /**
  * Refuses a batch that writes a row of table `state` whose key is not in keys.ts. Any row may be deleted, such as one
  * that a later version has left. Restores and users of s3db don't pass here, so they can write every key.
+ * Neither does a backend of the library that has its user's observers or workers.
  * @throws InvalidRequestError
  */
 export function refuseUndeclared({ operations }: Batch): void {
