@@ -40,18 +40,24 @@ attempt() {
   eval "$1" || { echo "To repeat this failure: $1" && return 1; }
 }
 
+# Prints the fingerprint of a check's files, and its command without the seed.
+inputs_of() {
+  make --silent fingerprint ONLY="$1" && echo "${2// SEED=$seed/}"
+}
+
 # Runs the long command, unless .ci/passed/NAME says that it has passed with the same inputs. Inputs that can't be
 # determined count as changed.
 if_changed() {
   local record=.ci/passed/$1 now
-  now=$(make --silent fingerprint ONLY="$1") || now=
+  now=$(inputs_of "$1" "$2") || now=
   if [ -z "$full" ] && [ -n "$now" ] && [ -f "$record" ] && [ "$now" = "$(< "$record")" ]; then
     echo "The inputs are those with which this has passed: $2"
     [ -z "$3" ] || attempt "$3"
   else
+    rm -f "$record"
     attempt "$2" || return
     # A file that was edited meanwhile may not have been checked.
-    if [ -n "$now" ] && [ "$now" = "$(make --silent fingerprint ONLY="$1")" ]; then
+    if [ -n "$now" ] && [ "$now" = "$(inputs_of "$1" "$2")" ]; then
       mkdir -p .ci/passed && echo "$now" > "$record"
     fi
   fi

@@ -1,7 +1,11 @@
+import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { FileTimes } from '../runner/file_times.ts';
+import { fingerprint } from '../runner/fingerprint.ts';
+import { PassedFiles } from '../runner/passed_files.ts';
 import { SkippedTests } from '../runner/skipped_tests.ts';
-import { filesOf, root, seldomChanged } from '../runner/tiers.ts';
+import { filesOf, root } from '../runner/tiers.ts';
+import { inputsOfTest } from './subjects.ts';
 
 /**
  * These kill or stall processes under load and expect the others to answer in time, so no browser or build runs beside
@@ -24,25 +28,39 @@ const common = {
   hookTimeout: 240_000,
   expect: { poll: { timeout: 60_000 } },
 };
-const named = [...faultTests, ...Object.values(seldomChanged).flat()];
-const groups = { main: filesOf('e2e').filter((file) => !named.includes(file)), ...seldomChanged };
+const all = filesOf('e2e');
+const passed = new PassedFiles(join(root, '.ci/passed/e2e'), async (file) => {
+  const inputs = inputsOfTest(file);
+  return inputs && fingerprint(inputs, root);
+});
+// Other runs may choose backends or single tests, so only those of `.ci/run` use the record.
+const isRecorded = process.env['S3D_TEST_RECORD'] === '1';
+const unchanged = isRecorded ? await passed.unchanged(all) : [];
+const leftOut = process.env['S3D_TEST_SHORT'] === '1' ? unchanged : [];
+for (const file of leftOut) process.stdout.write(`has passed with the same inputs: ${file}\n`);
+const files = all.filter((file) => !leftOut.includes(file));
 
 /** Runs real processes and clients. Each file starts its own cluster. */
 export default defineConfig({
   test: {
-    reporters: ['default', new FileTimes(), new SkippedTests([])],
+    reporters: ['default', new FileTimes(), new SkippedTests([]), ...(isRecorded ? [passed] : [])],
     globalSetup: ['tests/e2e/install_clients.ts', 'tests/runner/bundle_setup.ts'],
     projects: [
-      ...Object.entries(groups).map(([name, include]) => ({
-        extends: false as const,
-        test: { ...common, name, include, maxWorkers: 2 },
-      })),
       {
         extends: false,
         test: {
           ...common,
-          name: 'faults',
-          include: faultTests,
+          name: 'e2e',
+          include: files.filter((file) => !faultTests.includes(file)),
+          maxWorkers: 2,
+        },
+      },
+      {
+        extends: false,
+        test: {
+          ...common,
+          name: 'e2e-faults',
+          include: files.filter((file) => faultTests.includes(file)),
           maxWorkers: 2,
           sequence: { groupOrder: 1 },
         },

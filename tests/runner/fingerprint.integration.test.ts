@@ -2,9 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { inputsOfTest } from '../e2e/subjects.ts';
 import { fingerprint } from './fingerprint.ts';
 import { inputsOf, longChecks } from './long_checks.ts';
-import { root } from './tiers.ts';
+import { filesOf, root } from './tiers.ts';
 
 const inputs = { programs: ['main.ts'], files: ['*.md'] };
 
@@ -43,4 +44,9 @@ test.each([
 
 test.each(Object.keys(longChecks))('the inputs of %s exist', async (name) => {
   expect(await fingerprint(inputsOf(name), root)).toMatch(/^[\da-f]{64}$/);
+});
+
+test('the subjects of the end-to-end tests exist', async () => {
+  for (const inputs of filesOf('e2e').flatMap((file) => inputsOfTest(file) ?? []))
+    expect(await fingerprint(inputs, root)).toMatch(/^[\da-f]{64}$/);
 });

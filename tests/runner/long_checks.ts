@@ -4,14 +4,13 @@
  */
 import { mutants } from '../crash/mutants/mutants.ts';
 import { fingerprint, type Inputs } from './fingerprint.ts';
-import { root, seldomChanged } from './tiers.ts';
+import { root } from './tiers.ts';
 
 /** Programs that are started by their path, so that no import leads to them. */
 const levelThread = 'base/level/threads/program.ts';
 const mutantLoaders = ['tests/crash/mutants/install.ts', 'tests/crash/mutants/vitest.config.ts'];
 
 const testsOfMutants = mutants.map(({ only }) => only).filter((only) => only.endsWith('.test.ts'));
-const installation = ['package.json', 'tsconfig.build.json', 'bin/*', 'packaging/**', 'LICENSE'];
 
 export const longChecks: Readonly<Record<string, Inputs>> = {
   simulations: { programs: ['tests/sim/run.ts', levelThread], files: [] },
@@ -20,18 +19,17 @@ export const longChecks: Readonly<Record<string, Inputs>> = {
     programs: ['tests/crash/run.ts', ...mutantLoaders, ...testsOfMutants, levelThread],
     files: ['backend/**/*.wasm'],
   },
-  packages: {
-    programs: seldomChanged.packages,
-    files: [...installation, 'Dockerfile', '.dockerignore', 'compose*.yaml', 'docs/deploy/install.md'],
-  },
-  proxies: {
-    programs: [...seldomChanged.proxies, 'base/http/proxy/*.ts'],
-    files: ['docs/deploy/network.md'],
+  'docs-check': {
+    programs: ['tests/docs/run.ts'],
+    files: [
+      ...['README.md', 'docs/start.md', 'docs/reference/library.md', 'tests/docs/library_program.ts'],
+      ...['index.ts', 'package.json', 'bin/*', 'config/*', 'packaging/*.*', 'cmd/**', 'server/**'],
+    ],
   },
 };
 
-/** The lockfile fixes the libraries and Node.js, and the others say how the checks run. */
-const common = ['package-lock.json', 'Makefile', '.ci/run'];
+/** The lockfile fixes the libraries and Node.js, and the Makefile says how the checks run. */
+const common = ['package-lock.json', 'Makefile'];
 
 export function inputsOf(name: string): Inputs {
   const inputs = longChecks[name];

@@ -16,12 +16,6 @@ export function tierOf(file: string): 'unit' | 'integration' | 'e2e' | 'e2e-larg
   return 'unit';
 }
 
-/** End-to-end tests of parts that seldom change. Each group is a project of Vitest and one of `longChecks`. */
-export const seldomChanged = {
-  packages: ['chart', 'debian', 'image'].map((name) => `tests/e2e/packaging/${name}.test.ts`),
-  proxies: ['tests/e2e/proxies.test.ts'],
-};
-
 /** Returns the test files of a tier, relative to the root. */
 export function filesOf(tier: ReturnType<typeof tierOf>): string[] {
   const exclude = ['**/node_modules', '**/dist', 'artifacts', 'data'];

@@ -1,0 +1,65 @@
+/**
+ * What each end-to-end test is about. `.ci/run` runs a test if its subject, or a file that it imports, has changed since it
+ * last passed. A test that isn't named here always runs.
+ */
+import type { Inputs } from '../runner/fingerprint.ts';
+
+const installation = ['package.json', 'tsconfig.build.json', 'bin/', 'packaging/'];
+const identities = ['iam/', 'auth/', 's3/access/'];
+const remotes = ['backend/remotes/', 's3/client/', 'server/features/'];
+const disks = ['server/disks/', 'server/status/', 'shards/', 'wal/', 'base/files/', 'base/level/'];
+const members = ['backend/distributed/', 'server/cluster/', 'cmd/commands/nodes/'];
+const quorum = ['s3db/', 'server/database/', 'cmd/commands/database/'];
+const setup = ['cmd/commands/setup/', 'server/certificates/', 'server/cluster/', 'docs/deploy/cluster.md'];
+
+/** Files and folders, by the name of a test or a folder of tests. The longest name that fits counts. */
+const subjects: Readonly<Record<string, readonly string[]>> = {
+  apply: ['admin/apply/', 's3/settings/', 'cmd/commands/apply/', 'server/gateway/'],
+  audit: ['backend/distributed/audit/', 'backend/state/', 'backend/filesystem/'],
+  bind: ['server/config/', 'server/process/', 'transport/'],
+  console: ['console/', 'admin/'],
+  'console/sign_in': ['console/', 'admin/', ...identities],
+  content: ['backend/content/', 'backend/engine/content/', 'backend/distributed/wrong_shards/'],
+  discovery: [...quorum, ...members],
+  disks,
+  erasure_sets: members,
+  export: ['cmd/commands/export/', 's3/client/', 's3/settings/'],
+  first_cluster: setup,
+  full_disks: [...disks, 'backend/engine/garbage/'],
+  locks: ['s3db/locks/', 'admin/locks/', 'cmd/commands/lock/'],
+  maintenance: ['admin/maintenance/', 'admin/cluster/', 'cmd/commands/maintenance/', 'server/status/'],
+  membership: members,
+  migrate: [...remotes, 'backend/migration/', 'admin/migration/', 'cmd/commands/migrate/'],
+  monitoring: [
+    'server/metrics/',
+    'packaging/monitoring/',
+    'docs/operate/monitor.md',
+    'docs/reference/metrics.md',
+  ],
+  packaging: [...installation, 'Dockerfile', '.dockerignore', 'compose*.yaml'],
+  postgres: ['s3db/postgres/', 'backend/state/', 'server/database/', 'cmd/commands/database/'],
+  proxies: ['base/http/', 'docs/deploy/network.md'],
+  python_sdk: ['sdk/python/s3d_client/*.py', 'sdk/python/pyproject.toml', 'tests/e2e/clients/*.py', 'admin/'],
+  recipes: ['docs/use/', 'docs/operate/', 'tests/recipes/', 'cmd/'],
+  recovery: quorum,
+  redis_cache: ['backend/content/cache/'],
+  remotes_and_full_disk: [...remotes, ...disks],
+  replication: [...remotes, 'backend/replication/', 's3/replication/', 'docs/use/replicate.md'],
+  service_keys: [...identities, 'server/certificates/'],
+  settings: ['server/config/', 'server/gateway/', 'admin/settings/', 'cmd/commands/settings/'],
+  site: ['docs/', 'packaging/site.ts'],
+  three_machines: setup,
+  tiers: [...remotes, 'backend/engine/tiers/', 'backend/engine/lifecycle/', 'backend/engine/garbage/'],
+  tools: ['s3/', 'auth/'],
+  webtransport: ['transport/', 'server/certificates/'],
+  wrong_clock: ['base/time/', 's3db/time/', 'backend/engine/', 'tests/harness/shifted_clock_preload.ts'],
+};
+
+/** Returns the inputs of a test file, or undefined if it always runs. */
+export function inputsOfTest(file: string): Inputs | undefined {
+  const name = file.slice('tests/e2e/'.length, -'.test.ts'.length);
+  const subject = subjects[name] ?? subjects[name.split('/')[0] ?? ''];
+  if (subject === undefined) return undefined;
+  const files = subject.map((path) => (path.endsWith('/') ? `${path}**` : path));
+  return { programs: [file], files: [...files, 'package-lock.json', 'tests/e2e/requirements.txt'] };
+}
