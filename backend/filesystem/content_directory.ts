@@ -4,7 +4,7 @@ import { makeEmptyDirectory } from '../../base/files/durable_directories.ts';
 import { replaceFile, syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
 import { isThere } from '../../base/files/is_there.ts';
 import { makePrivateDirectory } from '../../base/files/private_directory.ts';
-import { hasCode } from '../../base/system_errors.ts';
+import { unlessMissing } from '../../base/system_errors.ts';
 import type { FileFormat } from './block_file.ts';
 
 export const fanDirectories = Array.from({ length: 256 }, (_, i) => i.toString(16).padStart(2, '0'));
@@ -59,12 +59,8 @@ async function makeFan(directory: string): Promise<void> {
 /** Counts the starts of the store. The number distinguishes files of earlier starts from those being written now. */
 async function countStart(directory: string): Promise<number> {
   const path = join(directory, 'run');
-  let run = 1;
-  try {
-    run = Number.parseInt(await readFile(path, 'utf8'), 10) + 1;
-  } catch (error) {
-    if (!hasCode(error, 'ENOENT')) throw error;
-  }
+  const previous = await unlessMissing(readFile(path, 'utf8'));
+  const run = Number.parseInt(previous ?? '0', 10) + 1;
   if (!Number.isSafeInteger(run) || run < 1) throw new Error(`${path} doesn't hold a number`);
   await replaceFile(path, { temporary: join(directory, 'tmp', 'run'), content: `${run}\n` });
   return run;

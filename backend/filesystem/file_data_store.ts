@@ -5,6 +5,7 @@ import { unobserved, type DiskObserver } from '../../base/files/disk_observer.ts
 import type { File } from '../../base/files/file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { native } from '../../base/native.ts';
+import { hasCode, isNoDescriptor, isNoSpace, unlessMissing } from '../../base/system_errors.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { openLineageFile } from './open_lineage_file.ts';
 import type { Operation } from '../../s3db/database.ts';
@@ -34,7 +35,6 @@ import { fanDirectories, prepareDirectory, type ContentDirectory } from './conte
 import type { DiskSpace } from './disk_space.ts';
 import { DiskStatus } from './disk_status.ts';
 import { NewFile, type NewFilePorts } from './new_file.ts';
-import { hasCode, isNoDescriptor, isNoSpace } from '../../base/system_errors.ts';
 
 type LineageFile = Awaited<ReturnType<typeof openLineageFile>>;
 
@@ -270,11 +270,7 @@ function pathOf(directory: ContentDirectory, stored: StoredContent): string {
 }
 
 async function removeIfThere(path: string): Promise<void> {
-  try {
-    await unlink(path);
-  } catch (error) {
-    if (!hasCode(error, 'ENOENT', 'ENOTDIR')) throw error;
-  }
+  await unlessMissing(unlink(path), 'ENOTDIR');
 }
 
 function encodePlace({ format, ...fields }: Place): Locator {

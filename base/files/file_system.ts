@@ -1,4 +1,4 @@
-import { hasCode } from '../system_errors.ts';
+import { unlessMissing } from '../system_errors.ts';
 /**
  * All file access of `wal/` uses this interface, so that tests can replace the disk by a simulated one that loses,
  * tears and refuses data like a real one. Paths are created with `node:path`. Errors are system errors with their
@@ -72,13 +72,8 @@ export async function readSmallFile(
   path: string,
   limitBytes = 64 * 1024,
 ): Promise<Buffer | undefined> {
-  let handle: File;
-  try {
-    handle = await fileSystem.open(path, 'read');
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return undefined;
-    throw error;
-  }
+  const handle = await unlessMissing(fileSystem.open(path, 'read'));
+  if (handle === undefined) return undefined;
   try {
     const bytes = Buffer.alloc(Math.min(await handle.size(), limitBytes));
     const length = await handle.read(bytes, 0);

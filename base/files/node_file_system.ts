@@ -3,12 +3,12 @@ import * as path from 'node:path';
 import { DirectoryLockedError } from '../level/lock_holder.ts';
 import { holdLevelLock, isLevelFull } from '../level/level_store.ts';
 import { native } from '../native.ts';
+import { hasCode, unlessMissing } from '../system_errors.ts';
 import { freeSpaceOf } from './free_space.ts';
 import type { DirectoryLock, File, FileSystem } from './file_system.ts';
 import { createDirectories } from './create_directories.ts';
 import { AlignedMemory, directAlignBytes, minDirectBytes } from './direct_io.ts';
 import { syncDirectory } from './durable_files.ts';
-import { hasCode } from '../system_errors.ts';
 
 /**
  * The real disk, through `node:fs`. Uses file descriptors and callbacks, because FileHandle does a third fewer small
@@ -37,12 +37,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async readDirectory(name: string): Promise<readonly string[]> {
-    try {
-      return await fs.promises.readdir(name);
-    } catch (error) {
-      if (hasCode(error, 'ENOENT')) return [];
-      throw error;
-    }
+    return (await unlessMissing(fs.promises.readdir(name))) ?? [];
   }
 
   syncDirectory(name: string): Promise<void> {

@@ -2,7 +2,7 @@ import { link, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DiskCalls } from '../files/disk_calls.ts';
 import { syncDirectory } from '../files/durable_files.ts';
-import { hasCode } from '../system_errors.ts';
+import { hasCode, unlessMissing } from '../system_errors.ts';
 import { LevelDamagedError } from './damage.ts';
 import { checkAllButTables, checkTable, type LiveTable } from './level_check.ts';
 import { readLogFile } from './log_file.ts';
@@ -267,10 +267,7 @@ export class BackgroundCheck {
 
 /** Removes all links of a closed database, whose rows are given up. */
 export async function forgetCheck(directory: string): Promise<void> {
-  const names = await readdir(directory).catch((error: unknown) => {
-    if (hasCode(error, 'ENOENT')) return [];
-    throw error;
-  });
+  const names = (await unlessMissing(readdir(directory))) ?? [];
   for (const name of names) if (LINK.test(name)) await rm(join(directory, name));
 }
 

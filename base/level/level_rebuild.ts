@@ -1,11 +1,11 @@
 import { chmod, mkdir, readdir, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import { freeSpaceOf } from '../files/free_space.ts';
 import { basename, dirname, join, resolve } from 'node:path';
+import { unlessMissing } from '../system_errors.ts';
 import { LevelDamagedError } from './damage.ts';
 import { checkLevel } from './level_check.ts';
 import { destroyLevel, hasLevel, holdLevelLock, isWrittenSafely, LevelStore } from './level_store.ts';
 import { syncDirectory } from '../files/durable_files.ts';
-import { hasCode } from '../system_errors.ts';
 
 /**
  * Options for rebuilding a Level database that an older version of this program wrote, without `LevelStore`. In such a
@@ -197,27 +197,16 @@ async function endReplacement(place: string, old: string): Promise<void> {
 
 /** Returns the real path of a directory, or the path that it would have if it existed. */
 async function placeOf(directory: string): Promise<string> {
-  try {
-    return await realpath(directory);
-  } catch (error) {
-    if (!hasCode(error, 'ENOENT')) throw error;
-  }
+  const real = await unlessMissing(realpath(directory));
+  if (real !== undefined) return real;
   const path = resolve(directory);
-  const link = await readlink(path).catch((error: unknown) => {
-    if (hasCode(error, 'ENOENT')) return undefined;
-    throw error;
-  });
+  const link = await unlessMissing(readlink(path));
   if (link !== undefined) return placeOf(resolve(dirname(path), link));
   return join(await placeOf(dirname(path)), basename(path));
 }
 
 async function isThere(path: string): Promise<boolean> {
-  return (await readdir(dirname(path)).catch(noDirectory)).includes(basename(path));
-}
-
-function noDirectory(error: unknown): string[] {
-  if (hasCode(error, 'ENOENT')) return [];
-  throw error;
+  return (await unlessMissing(readdir(dirname(path))))?.includes(basename(path)) ?? false;
 }
 
 async function sizeOf(directory: string): Promise<number> {

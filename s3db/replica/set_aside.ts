@@ -2,6 +2,7 @@ import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createDirectories } from '../../base/files/create_directories.ts';
 import { replaceFile, syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
+import { unlessMissing } from '../../base/system_errors.ts';
 import { NumberedDirectories } from '../state/numbered_directories.ts';
 import {
   IdentityDamagedError,
@@ -13,7 +14,6 @@ import {
   type ReplicaIdentity,
 } from './replica_identity.ts';
 import { stateDirectories } from '../state/state_directory.ts';
-import { hasCode } from '../../base/system_errors.ts';
 
 /**
  * Quarantines the damaged data of a replica. The data is never used again, but it is kept for inspection: it moves to
@@ -50,13 +50,8 @@ export async function noteDamage(directory: string, reason: string, nowMs: numbe
 
 /** Returns the recorded damage; undefined if there is none. */
 export async function notedDamage(directory: string): Promise<Damage | undefined> {
-  let text: string;
-  try {
-    text = await readFile(join(directory, markerName), 'utf8');
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return undefined;
-    throw error;
-  }
+  const text = await unlessMissing(readFile(join(directory, markerName), 'utf8'));
+  if (text === undefined) return undefined;
   try {
     const { number, reason } = JSON.parse(text) as { readonly number?: unknown; readonly reason?: unknown };
     if (Number.isSafeInteger(number) && typeof reason === 'string') return { number: Number(number), reason };
@@ -139,13 +134,8 @@ async function identityOf(directory: string, slot: number): Promise<ReplicaIdent
 
 /** Copies the identity to quarantine. The original stays, so that saving the new identity replaces it atomically. */
 async function copyIdentity(directory: string, aside: string): Promise<void> {
-  let text: Buffer;
-  try {
-    text = await readFile(join(directory, identityFile));
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return;
-    throw error;
-  }
+  const text = await unlessMissing(readFile(join(directory, identityFile)));
+  if (text === undefined) return;
   await writeSynced(join(aside, identityFile), text);
 }
 

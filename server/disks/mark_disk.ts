@@ -1,6 +1,6 @@
 import { lchown, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { hasCode } from '../../base/system_errors.ts';
+import { unlessMissing } from '../../base/system_errors.ts';
 import type { Config } from '../config/config.ts';
 import { UsageError } from '../errors.ts';
 import { directoriesOf, nameOf, type DataDirectory } from './directories.ts';
@@ -79,9 +79,9 @@ async function needsMark(directory: DataDirectory, disk: string): Promise<boolea
   if (found !== noMark) throw new UsageError(`${directory.path} can't be used: ${found.reason}`);
   // The path may be that of the directory itself, which a new disk doesn't have yet.
   const mountPoint = resolve(directory.path) === disk ? dirname(disk) : disk;
-  if ((await namesIn(mountPoint)) === undefined)
+  if ((await unlessMissing(readdir(mountPoint))) === undefined)
     throw new UsageError(`${mountPoint} doesn't exist; mount the new disk there, or create the folder`);
-  const names = (await namesIn(directory.path))?.filter((name) => name !== 'lost+found') ?? [];
+  const names = (await unlessMissing(readdir(directory.path)))?.filter((name) => name !== 'lost+found') ?? [];
   if (names.length === 0) return true;
   throw new UsageError(
     `${directory.path} has no mark and isn't empty (${names.slice(0, 5).join(', ')}); nothing was changed`,
@@ -97,7 +97,8 @@ async function requireMounted(
   disk: string,
   { config, directories }: { readonly config: Config; readonly directories: readonly DataDirectory[] },
 ): Promise<void> {
-  if (!(await isOnSystemDisk((await namesIn(disk)) === undefined ? dirname(disk) : disk))) return;
+  if (!(await isOnSystemDisk((await unlessMissing(readdir(disk))) === undefined ? dirname(disk) : disk)))
+    return;
   const others = directoriesOf({ nodes: config.nodes, dbs: [] }).filter(
     ({ host, path }) => host === directories[0]?.host && !directories.some((one) => one.path === path),
   );
@@ -106,16 +107,6 @@ async function requireMounted(
     throw new NotMountedError(
       `no disk is mounted at ${disk}: it is on the system disk, unlike ${other.path}; mount the new disk first`,
     );
-  }
-}
-
-/** Returns the entries of a directory; undefined if it doesn't exist. */
-async function namesIn(path: string): Promise<string[] | undefined> {
-  try {
-    return await readdir(path);
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return undefined;
-    throw error;
   }
 }
 

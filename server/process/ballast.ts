@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Logger } from '../../base/logger.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
-import { hasCode, isNoSpace } from '../../base/system_errors.ts';
+import { isNoSpace, unlessMissing } from '../../base/system_errors.ts';
 
 interface BallastSizes {
   /**
@@ -80,7 +80,7 @@ export class Ballast {
   }
 
   async #dropIn(directory: string): Promise<void> {
-    const free = await freeBytes(directory);
+    const free = await unlessMissing(freeSpaceOf(directory));
     if (free === undefined || free >= this.#sizes.ballastBytes) return;
     const path = join(directory, name);
     if ((await sizeOf(path)) === 0) return;
@@ -93,7 +93,7 @@ export class Ballast {
 
   async #createIn(directory: string, devices: Set<number>): Promise<void> {
     const { ballastBytes, roomyBytes } = this.#sizes;
-    const free = await freeBytes(directory);
+    const free = await unlessMissing(freeSpaceOf(directory));
     if (free === undefined) return;
     const { dev } = await stat(directory);
     // One ballast is enough for a disk.
@@ -116,21 +116,6 @@ function* zeros(bytes: number): Generator<Buffer> {
   for (let left = bytes; left > 0; left -= pieceBytes) yield piece.subarray(0, left);
 }
 
-/** Returns the free space of a directory's disk; undefined if the directory does not exist. */
-async function freeBytes(directory: string): Promise<number | undefined> {
-  try {
-    return await freeSpaceOf(directory);
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return undefined;
-    throw error;
-  }
-}
-
 async function sizeOf(path: string): Promise<number> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return 0;
-    throw error;
-  }
+  return (await unlessMissing(stat(path)))?.size ?? 0;
 }

@@ -12,7 +12,7 @@ import {
   type FileHandle,
 } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hasCode } from '../../../base/system_errors.ts';
+import { hasCode, unlessMissing } from '../../../base/system_errors.ts';
 
 const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = constants;
 
@@ -44,12 +44,8 @@ export class HeldDirectory {
   /** Opens a subdirectory. Undefined if the name doesn't exist, or belongs to a file or a symbolic link. */
   async enter(name: string): Promise<HeldDirectory | undefined> {
     const path = this.#at(name);
-    try {
-      return new HeldDirectory(await open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW), path);
-    } catch (error) {
-      if (hasCode(error, 'ENOENT', 'ENOTDIR', 'ELOOP')) return undefined;
-      throw error;
-    }
+    const handle = await unlessMissing(open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW), 'ENOTDIR', 'ELOOP');
+    return handle && new HeldDirectory(handle, path);
   }
 
   /** Creates a directory durably. Resolves with false if the name is already used. */
@@ -104,12 +100,8 @@ export class HeldDirectory {
   }
 
   async kindOf(name: string): Promise<EntryKind | undefined> {
-    try {
-      return kindFrom(await lstat(this.#at(name)));
-    } catch (error) {
-      if (hasCode(error, 'ENOENT', 'ENOTDIR')) return undefined;
-      throw error;
-    }
+    const stats = await unlessMissing(lstat(this.#at(name)), 'ENOTDIR');
+    return stats && kindFrom(stats);
   }
 
   /**

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { syncDirectory, writeSynced } from '../../../base/files/durable_files.ts';
 import { freeSpaceOf } from '../../../base/files/free_space.ts';
 import { makeDirectory } from '../../../base/files/durable_directories.ts';
-import { hasCode } from '../../../base/system_errors.ts';
+import { unlessMissing } from '../../../base/system_errors.ts';
 import { ArchiveUnavailableError, type ArchiveStore } from './archive_store.ts';
 
 /** Four times the free space at which a replica on the same disk would begin to refuse writes. */
@@ -58,14 +58,5 @@ export class DirectoryStore implements ArchiveStore {
     await makeDirectory(this.location);
     for (const name of await this.list()) if (temporaryName.test(name)) await this.delete(name);
     this.#isPrepared = true;
-  }
-}
-
-async function unlessMissing<T>(reading: Promise<T>): Promise<T | undefined> {
-  try {
-    return await reading;
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return undefined;
-    throw error;
   }
 }
