@@ -3,6 +3,7 @@ import { createServer as createHttps } from 'node:https';
 import { getRequestListener } from '@hono/node-server';
 import { limitCalls, limitConnections } from '../base/http/connection_limits.ts';
 import { answerHalfClosed } from '../base/http/half_closed.ts';
+import { listenOn } from '../base/http/listen.ts';
 import { explainPlainHttp } from '../base/http/plain_http.ts';
 import { TrustedProxies, type ProxySettings } from '../base/http/proxy/trusted_proxies.ts';
 import { serverNameOptions, type CertificateFor } from '../base/http/server_names.ts';
@@ -69,13 +70,7 @@ export async function serveAdmin(
       options.logger.warn({ maxConnections }, 'the admin listener refused a connection: too many are open'),
   });
   proxies?.attach(server);
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(options.port, options.host, () => {
-      server.off('error', reject);
-      resolve();
-    });
-  });
+  await listenOn(server, { port: options.port, host: options.host });
   server.on('error', (error) => options.logger.error({ err: error }, 'the admin listener failed'));
   return {
     port: options.port,

@@ -1,5 +1,6 @@
 import { limitCalls, limitConnections } from '../base/http/connection_limits.ts';
 import { answerHalfClosed } from '../base/http/half_closed.ts';
+import { listenOn } from '../base/http/listen.ts';
 import { explainPlainHttp } from '../base/http/plain_http.ts';
 import type { Logger } from '../base/logger.ts';
 import { TrustedProxies, type ProxySettings } from '../base/http/proxy/trusted_proxies.ts';
@@ -7,7 +8,7 @@ import { serverNameOptions, type CertificateFor } from '../base/http/server_name
 import { ConnectionSpread, type PortSharer } from '../base/threads/connection_spread.ts';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
-import type { AddressInfo, Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { getRequestListener, type HttpBindings } from '@hono/node-server';
 import type { S3App } from './app.ts';
@@ -187,18 +188,15 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
   server.prependListener('tlsClientError', (_error, socket: Duplex) => socket.destroy());
   server.on('clientError', (error, socket) => answerRejected(error, { socket, limits }));
 
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    const { port, host } = options;
-    server.listen({ port, host, reusePort: spread !== undefined }, () => {
-      server.off('error', reject);
-      resolve();
-    });
+  const port = await listenOn(server, {
+    port: options.port,
+    host: options.host,
+    reusePort: spread !== undefined,
   });
   server.on('error', (error) => options.logger.error({ err: error }, 'S3 server failed'));
 
   return {
-    port: (server.address() as AddressInfo).port,
+    port,
     adopt: (socket) => spread?.adopt(socket),
     rebalance: () => spread?.rebalance(),
     async close(graceMs) {

@@ -10,9 +10,9 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2';
-import type { AddressInfo } from 'node:net';
 import { formatAddress } from '../../base/http/address.ts';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
+import { listenOn } from '../../base/http/listen.ts';
 import { connectAny } from '../connect_any.ts';
 import type {
   AcceptStream,
@@ -122,7 +122,7 @@ export async function listenHttp2(
       },
     });
   });
-  const port = await listenAny(options, (address) => bind(server, options.port, address));
+  const port = await listenAny(options, (host) => listenOn(server, { port: options.port, host }));
   server.on('error', (error: Error) => {
     options.logger?.warn({ error: error.message }, 'the HTTP/2 listener reports an error');
   });
@@ -144,16 +144,6 @@ export class Http2ByteStream extends DuplexByteStream {
       if (!error && !this.#stream.destroyed && !this.#stream.closed) bufferPool.sent(chunk);
     });
   }
-}
-
-function bind(server: Http2SecureServer, port: number, address: string): Promise<number> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(port, address, () => {
-      server.off('error', reject);
-      resolve((server.address() as AddressInfo).port);
-    });
-  });
 }
 
 function closeServer(server: Http2SecureServer, sessions: Set<ServerHttp2Session>): Promise<void> {

@@ -3,6 +3,7 @@ import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { limitCalls, limitConnections, type OpenConnections } from '../../../base/http/connection_limits.ts';
 import { answerHalfClosed } from '../../../base/http/half_closed.ts';
+import { listenOn } from '../../../base/http/listen.ts';
 import { explainPlainHttp } from '../../../base/http/plain_http.ts';
 import { listenAny } from '../../../transport/listen_any.ts';
 import { databaseApp, type AppOptions } from './app.ts';
@@ -59,7 +60,7 @@ export async function listenRest(options: ListenerOptions): Promise<RestListener
     onRefused: () =>
       options.logger.warn({ maxConnections }, 'the REST listener refused a connection: too many are open'),
   });
-  await listenAny(options, (address) => bind(server, options.port, address));
+  await listenAny(options, (host) => listenOn(server, { port: options.port, host }));
   server.on('error', (error) => options.logger.error({ error: error.message }, 'the REST listener failed'));
   return {
     host: options.host,
@@ -67,16 +68,6 @@ export async function listenRest(options: ListenerOptions): Promise<RestListener
     reloadCertificates: (tls) => server.setSecureContext({ ...tls, minVersion: 'TLSv1.3' }),
     close: () => closeServer(server, connections),
   };
-}
-
-function bind(server: Server, port: number, address: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(port, address, () => {
-      server.off('error', reject);
-      resolve();
-    });
-  });
 }
 
 async function closeServer(server: Server, connections: OpenConnections): Promise<void> {
