@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http';
 import type { Credential } from './credentials.ts';
 import type { SigningKey } from './signature.ts';
 
@@ -10,6 +11,31 @@ export interface SignedRequest {
   readonly rawQuery: string;
   /** Names in lower case; repeated headers keep their order. */
   readonly headers: ReadonlyMap<string, readonly string[]>;
+}
+
+/** Returns the parts of a request that its signature covers. */
+export function signedRequest(request: IncomingMessage): SignedRequest {
+  const target = request.url ?? '/';
+  const question = target.indexOf('?');
+  return {
+    method: request.method ?? 'GET',
+    rawPath: question < 0 ? target : target.slice(0, question),
+    rawQuery: question < 0 ? '' : target.slice(question + 1),
+    headers: headersByName(request.rawHeaders),
+  };
+}
+
+/** Groups headers by their names in lower case. `rawHeaders` alternates names and values, as in node:http. */
+export function headersByName(rawHeaders: readonly string[]): SignedRequest['headers'] {
+  const headers = new Map<string, string[]>();
+  for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
+    const name = (rawHeaders[at] ?? '').toLowerCase();
+    const value = rawHeaders[at + 1] ?? '';
+    const values = headers.get(name);
+    if (values === undefined) headers.set(name, [value]);
+    else values.push(value);
+  }
+  return headers;
 }
 
 /** The caller, and how to check the payload while it is read. */

@@ -1,10 +1,10 @@
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
+import { signedRequest } from '../../auth/request.ts';
 import type { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { requestClient } from '../../base/http/request_client.ts';
 import { OwnAccess } from '../../iam/login/own_access.ts';
 import { requestValues } from '../../iam/query/protocol.ts';
-import { signedRequest } from '../http/authenticate.ts';
 import { auditAction, auditedAs, clientOf } from '../http/login.ts';
 import { proofOf } from '../http/session_proof.ts';
 import { chosenKey, termsEdit } from '../keys/api.ts';

@@ -9,7 +9,7 @@ import {
   type CredentialStore,
 } from '../../auth/credentials.ts';
 import { AuthError } from '../../auth/errors.ts';
-import type { PayloadCheck, SignedRequest } from '../../auth/request.ts';
+import { signedRequest, type PayloadCheck } from '../../auth/request.ts';
 import { parseAuthorizationHeader, querySignatureVersion } from '../../auth/signature_claim.ts';
 import type { Logger } from '../../base/logger.ts';
 import { isListenersHost } from './listener_host.ts';
@@ -154,24 +154,4 @@ export function claimedKey({ headers: { authorization } }: IncomingMessage): str
     if (error instanceof AuthError) return '';
     throw error;
   }
-}
-
-/** Returns the parts of a request that its signature covers. */
-export function signedRequest(request: IncomingMessage): SignedRequest {
-  const target = request.url ?? '/';
-  const question = target.indexOf('?');
-  const headers = new Map<string, string[]>();
-  for (let i = 0; i + 1 < request.rawHeaders.length; i += 2) {
-    const name = (request.rawHeaders[i] ?? '').toLowerCase();
-    const value = request.rawHeaders[i + 1] ?? '';
-    const values = headers.get(name);
-    if (values === undefined) headers.set(name, [value]);
-    else values.push(value);
-  }
-  return {
-    method: request.method ?? 'GET',
-    rawPath: question === -1 ? target : target.slice(0, question),
-    rawQuery: question === -1 ? '' : target.slice(question + 1),
-    headers,
-  };
 }

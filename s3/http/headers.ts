@@ -1,3 +1,5 @@
+import { headersByName } from '../../auth/request.ts';
+
 /** The headers of a request. Names are in lower case, values are as sent, and repeated headers keep their order. */
 export class RequestHeaders {
   readonly map: ReadonlyMap<string, readonly string[]>;
@@ -8,15 +10,7 @@ export class RequestHeaders {
 
   /** @param rawHeaders alternating names and values, as in node:http's `rawHeaders`. */
   static fromRaw(rawHeaders: readonly string[]): RequestHeaders {
-    const map = new Map<string, string[]>();
-    for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
-      const name = (rawHeaders[at] ?? '').toLowerCase();
-      const value = rawHeaders[at + 1] ?? '';
-      const values = map.get(name);
-      if (values === undefined) map.set(name, [value]);
-      else values.push(value);
-    }
-    return new RequestHeaders(map);
+    return new RequestHeaders(headersByName(rawHeaders));
   }
 
   static fromWeb(headers: Headers): RequestHeaders {

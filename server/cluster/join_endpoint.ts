@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { parse } from 'smol-toml';
+import { signedRequest } from '../../auth/request.ts';
 import { readConfigText } from '../config/config_text.ts';
 import { formatAddress } from '../../base/http/address.ts';
 import { given } from '../../base/given.ts';
@@ -12,7 +13,6 @@ import { authenticate } from '../../auth/authenticate.ts';
 import { AuthError } from '../../auth/errors.ts';
 import { staticCredentials } from '../../auth/static_credentials.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
-import { signedRequest } from '../../admin/http/authenticate.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { adminUsesTls } from '../config/roles.ts';

@@ -1,8 +1,7 @@
 import type { IncomingMessage } from 'node:http';
-import { equalInConstantTime, sha256Hex } from '../../../auth/signature.ts';
+import { signedRequest, type Authenticated, type SignedRequest } from '../../../auth/request.ts';
+import { emptySha256, equalInConstantTime, sha256Hex } from '../../../auth/signature.ts';
 import { AuthError } from '../../../auth/errors.ts';
-import type { Authenticated, SignedRequest } from '../../../auth/request.ts';
-import { emptySha256 } from '../../../auth/signature.ts';
 import { ApiError } from './api_error.ts';
 import { hasBody, readBody } from './request_body.ts';
 import type { UnverifiedBodies } from '../../../base/http/unverified_bodies.ts';
@@ -73,24 +72,4 @@ async function unverifiedBody(
       ),
   };
   return options.unverified.within(body, () => readBody(incoming, options));
-}
-
-function signedRequest(incoming: IncomingMessage): SignedRequest {
-  const target = incoming.url ?? '/';
-  const question = target.indexOf('?');
-  const headers = new Map<string, string[]>();
-  const { rawHeaders } = incoming;
-  for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
-    const name = (rawHeaders[i] ?? '').toLowerCase();
-    const value = rawHeaders[i + 1] ?? '';
-    const values = headers.get(name);
-    if (values === undefined) headers.set(name, [value]);
-    else values.push(value);
-  }
-  return {
-    method: incoming.method ?? 'GET',
-    rawPath: question < 0 ? target : target.slice(0, question),
-    rawQuery: question < 0 ? '' : target.slice(question + 1),
-    headers,
-  };
 }
