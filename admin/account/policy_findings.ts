@@ -5,6 +5,7 @@ import { hasTooManyWildcards, maxPolicyBytes, parsePolicy } from '../../auth/pol
 import { describePlace, statementSpans } from '../../auth/policy/places.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
 import { actionMistake } from '../../auth/policy/vocabulary.ts';
+import { isTable } from '../../base/text/declaration_problems.ts';
 import { accessPolicies } from '../../s3/access/condition_keys.ts';
 import type { PolicyDraft, PolicyFinding } from './policy_api.ts';
 
@@ -23,7 +24,7 @@ export function policyFindings(draft: PolicyDraft): PolicyFinding[] {
 
   const { Version, Statement = [] } = (JSON.parse(document) ?? {}) as Fields;
   const spans = statementSpans(document);
-  const statements = [Statement].flat().filter(isObject);
+  const statements = [Statement].flat().filter(isTable);
   // One by one, each statement could use up the limit that bounds the work on a whole policy.
   if (refusal !== undefined && draft.kind !== 'bucket' && hasTooManyWildcards(statements))
     return [{ severity: 'error', line: 1, message: refusal }];
@@ -48,10 +49,6 @@ export function policyFindings(draft: PolicyDraft): PolicyFinding[] {
     findings.push({ severity: 'error', line, message });
   }
   return findings.sort((a, b) => a.line - b.line);
-}
-
-function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function refusalOf({ kind, document, bucket = '' }: PolicyDraft): string | undefined {

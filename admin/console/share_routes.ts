@@ -1,6 +1,7 @@
 import { Hono } from 'hono';
 import { z } from 'zod';
 import { given } from '../../base/given.ts';
+import { isDotSegment } from '../../iam/store/path_names.ts';
 import { auditAction, auditedAs, clientOf } from '../http/login.ts';
 import type { AdminEnv } from '../options.ts';
 import type { Link } from './api.ts';
@@ -48,13 +49,9 @@ export function shareRoutes({ sessions, region, clock, logger }: RouteOptions): 
   return app;
 }
 
-function isDots(segment: string): boolean {
-  return segment === '.' || segment === '..';
-}
-
 /** Encodes a key for a URL. Slashes are encoded too if a browser would otherwise resolve dots between them. */
 function keyPath(key: string): string {
-  if (isDots(key)) throw new ConsoleError('InvalidArgument', `key: no URL can name the key '${key}'`);
+  if (isDotSegment(key)) throw new ConsoleError('InvalidArgument', `key: no URL can name the key '${key}'`);
   const segments = key.split('/');
-  return segments.map(encodeURIComponent).join(segments.some(isDots) ? '%2F' : '/');
+  return segments.map(encodeURIComponent).join(segments.some(isDotSegment) ? '%2F' : '/');
 }

@@ -7,6 +7,7 @@ import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { native } from '../../base/native.ts';
 import { hasCode, isNoDescriptor, isNoSpace, unlessMissing } from '../../base/system_errors.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
+import { toHex } from '../../s3db/key_bytes.ts';
 import { openLineageFile } from './open_lineage_file.ts';
 import type { Operation } from '../../s3db/database.ts';
 import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
@@ -124,7 +125,7 @@ export class ContentFiles implements DataStore {
     // A release that can't read format 2 can't read inline content either.
     const format = this.#inlineBytes > 0 ? 2 : directory.format;
     const shape = { format, contentId, run: directory.run, blockBytes: this.#blockBytes };
-    const temporary = `${directory.path}/tmp/${hexOf(contentId)}`;
+    const temporary = `${directory.path}/tmp/${toHex(contentId)}`;
     const file = new NewFile({ final: pathOf(directory, shape), temporary }, this.#newFiles);
     try {
       const sizeBytes = await writeBlocks(file, body, { ...options, ...shape, runBytes: this.#runBytes });
@@ -203,7 +204,7 @@ export class ContentFiles implements DataStore {
       return await this.#fileSystem.open(pathOf(this.directory, place), 'read');
     } catch (error) {
       if (!hasCode(error, 'ENOENT', 'ENOTDIR')) throw error;
-      throw new ContentMissingError(`no file holds content ${hexOf(place.contentId)}`, { cause: error });
+      throw new ContentMissingError(`no file holds content ${toHex(place.contentId)}`, { cause: error });
     }
   }
 
@@ -265,7 +266,7 @@ export class FileDataStore extends ContentFiles {
 }
 
 function pathOf(directory: ContentDirectory, stored: StoredContent): string {
-  const name = hexOf(stored.contentId);
+  const name = toHex(stored.contentId);
   return `${directory.path}/${name.slice(0, 2)}/${name}-${stored.run}`;
 }
 
@@ -286,10 +287,6 @@ function decodePlace(locator: Locator): Place {
     sizeBytes: fields.integer('sizeBytes'),
     blockBytes: fields.integer('blockBytes'),
   };
-}
-
-function hexOf(contentId: Uint8Array): string {
-  return Buffer.from(contentId).toString('hex');
 }
 
 function parseName(name: string): StoredContent | undefined {

@@ -1,11 +1,10 @@
 import { jsonFields } from '../../base/text/json_fields.ts';
+import { asBuffer, toHex } from '../key_bytes.ts';
 import { ClientEndpoint, type Answer as HttpAnswer, type Call } from './client_endpoint.ts';
 import type { ScanRequest } from '../database.ts';
 import { InvalidRequestError, StorageFullError, UnknownOutcomeError } from '../errors.ts';
-import { asBuffer } from '../key_bytes.ts';
 import { formatRequestId } from '../request_id.ts';
 import { binaryBatchType, binaryPageType, decodePage } from '../wire/binary_page.ts';
-import { toHex } from '../wire/json_batch.ts';
 import type { Answer, DatabaseCall, Reply, ReplicaLink } from '../wire/replica_link.ts';
 
 type RestCall = Exclude<DatabaseCall, { kind: 'gets' }>;

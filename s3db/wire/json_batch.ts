@@ -1,6 +1,6 @@
 import type { Batch, Condition, Operation, ScanPage } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
-import { asBuffer } from '../key_bytes.ts';
+import { asBuffer, toHex } from '../key_bytes.ts';
 
 /** Decodes a batch from the JSON of the REST service, with keys in hex and values in base64. */
 export function batchFromJson(text: string): Batch {
@@ -37,10 +37,6 @@ export function fromHex(text: unknown, what: string): Uint8Array {
     throw new InvalidRequestError(`${what} must be hex`);
   }
   return new Uint8Array(Buffer.from(text, 'hex'));
-}
-
-export function toHex(bytes: Uint8Array): string {
-  return asBuffer(bytes).toString('hex');
 }
 
 function toBase64(bytes: Uint8Array): string {

@@ -1,3 +1,4 @@
+import { isTable } from '../../base/text/declaration_problems.ts';
 import { UsageError } from '../errors.ts';
 
 /** Expands ranges such as `node{0...4}` in a parsed config, before it is validated. docs/deploy/cluster.md has the rules. */
@@ -122,8 +123,4 @@ function checkCount(count: number, where: string): void {
   if (count > maxEntries) {
     throw new UsageError(`${where}: the ranges give ${count} entries; at most ${maxEntries} are allowed`);
   }
-}
-
-function isTable(value: unknown): value is Table {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

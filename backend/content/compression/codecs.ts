@@ -1,5 +1,6 @@
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
+import { asBuffer } from '../../../s3db/key_bytes.ts';
 import {
   defaultLevel,
   type Compression,
@@ -135,8 +136,4 @@ function readVarint(block: Buffer): number {
     if (byte < 0x80) return value;
   }
   throw new RangeError('a Snappy block has no valid length');
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }

@@ -1,5 +1,7 @@
 import { parse, TomlError } from 'smol-toml';
+import { isTable } from '../../../base/text/declaration_problems.ts';
 import { pastedInLine } from '../../../base/text/pasted_characters.ts';
+import { toHex } from '../../../s3db/key_bytes.ts';
 import { KeyNotFoundError, KeyringError } from './errors.ts';
 import { fingerprintOf, keyBytes } from './wrapping.ts';
 
@@ -124,7 +126,7 @@ export class Keyring {
     const keys = this.#withId(name.id);
     const found = keys.find((key) => Buffer.compare(key.fingerprint, name.fingerprint) === 0);
     if (found !== undefined) return found;
-    const shown = `'${name.id}' (fingerprint ${hex(name.fingerprint)})`;
+    const shown = `'${name.id}' (fingerprint ${toHex(name.fingerprint)})`;
     throw new KeyNotFoundError(
       keys.length === 0
         ? `the key ${shown} is not in ${this.source}`
@@ -194,7 +196,7 @@ function readMaterials(
     if (material !== undefined) return ringKey(at.id, material);
     throw malformed(at.source, `${at.where}.${i === 0 ? 'key' : `previous[${i - 1}]`} is no key; ${shape}`);
   });
-  if (new Set(all.map((key) => hex(key.fingerprint))).size < all.length) {
+  if (new Set(all.map((key) => toHex(key.fingerprint))).size < all.length) {
     throw malformed(at.source, `${at.where} has the same key twice`);
   }
   return all;
@@ -252,14 +254,6 @@ function refuseUnknown(
   }
 }
 
-function isTable(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
 function malformed(source: string, message: string): KeyringError {
   return new KeyringError('malformed', source, message);
-}
-
-function hex(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('hex');
 }

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { Operation } from '../../../s3db/database.ts';
+import { deleteRow } from '../../state/state_rows.ts';
 import { encodeLocator, type ContentLayout } from '../locator.ts';
 import {
   domainLevels,
@@ -26,7 +27,7 @@ export function isCrowded(members: readonly DomainNode[], content: ContentLayout
 export function crowdingOperation(members: readonly DomainNode[], content: ContentLayout): Operation {
   return isCrowded(members, content)
     ? crowdedOperation(content, encodeLocator(content))
-    : { type: 'delete', table: 'state', key: crowdedKey(content) };
+    : deleteRow(crowdedKey(content));
 }
 
 /** Returns whether `a` survives fewer failures than `b` on some level. */

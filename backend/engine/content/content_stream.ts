@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { UnavailableError } from '../../../s3db/errors.ts';
+import { bytesEqual } from '../../../s3db/key_bytes.ts';
 import {
   ContentDamagedError,
   ContentMismatchError,
@@ -253,16 +254,12 @@ async function placeNow(
 }
 
 function samePlace(a: PlacedContent, b: PlacedContent): boolean {
-  return sameBytes(a.locator, b.locator) && isDeepStrictEqual(a.remote, b.remote);
+  return bytesEqual(a.locator, b.locator) && isDeepStrictEqual(a.remote, b.remote);
 }
 
 function sameKey(a: PlacedContent, b: PlacedContent): boolean {
   const none = new Uint8Array(0);
-  return sameBytes(a.sealed?.key?.wrapped ?? none, b.sealed?.key?.wrapped ?? none);
-}
-
-function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return Buffer.compare(a, b) === 0;
+  return bytesEqual(a.sealed?.key?.wrapped ?? none, b.sealed?.key?.wrapped ?? none);
 }
 
 function piecesOf(row: ContentRow, range: ByteRange): Piece[] {
