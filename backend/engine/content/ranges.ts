@@ -1,4 +1,4 @@
-import type { RangeRequest } from '../../backend.ts';
+import type { HeadObjectRequest, RangeRequest } from '../../backend.ts';
 import type { ContentRow } from '../rows/content_row.ts';
 import { refuse } from '../context.ts';
 
@@ -8,12 +8,18 @@ export interface ByteRange {
   readonly end: number;
 }
 
+/** Returns the part or range that a request asks for; undefined for the whole object. */
+export function rangeOf(request: HeadObjectRequest, content: ContentRow): ByteRange | undefined {
+  if (request.partNumber !== undefined) return resolvePart(content, request.partNumber);
+  return request.range === undefined ? undefined : resolveRange(request.range, content.sizeBytes);
+}
+
 /**
  * Returns the first and last byte that the client's range selects. Undefined for the last bytes of an empty object: RFC
  * 9110 section 14.1.2 calls that range satisfiable, and it is the whole object.
  * @throws BackendError InvalidRange when it selects no byte of the object
  */
-export function resolveRange(range: RangeRequest, sizeBytes: number): ByteRange | undefined {
+function resolveRange(range: RangeRequest, sizeBytes: number): ByteRange | undefined {
   if ('suffix' in range) {
     if (range.suffix <= 0) refuseRange(sizeBytes);
     if (sizeBytes === 0) return undefined;
@@ -34,7 +40,7 @@ export function rangeBytes(range: ByteRange): number {
  * Returns the range of the part with this number.
  * @throws BackendError InvalidPartNumber when there is no such part
  */
-export function resolvePart(content: ContentRow, partNumber: number): ByteRange {
+function resolvePart(content: ContentRow, partNumber: number): ByteRange {
   let start = 0;
   for (const part of content.parts ?? [{ partNumber: 1, sizeBytes: content.sizeBytes }]) {
     if (part.partNumber === partNumber) return { start, end: start + part.sizeBytes - 1 };

@@ -9,13 +9,13 @@ import type {
 } from '../../backend.ts';
 import { contentOf, type OpenedContent } from '../content/find_content.ts';
 import { mayHaveMoved, openContent } from '../content/content_stream.ts';
+import { rangeBytes, rangeOf } from '../content/ranges.ts';
 import type { EngineContext } from '../context.ts';
 import { expirationField } from './expiration.ts';
 import { findVersion } from '../versions/find_version.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkReaderKey, encryptionField } from '../content/protection.ts';
 import { checkReadPreconditions, type ConditionedObject } from './preconditions.ts';
-import { rangeBytes, resolvePart, resolveRange, type ByteRange } from '../content/ranges.ts';
 import type { ContentRow, PartOfContent } from '../rows/content_row.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { versioningOf } from '../versions/versioning.ts';
@@ -123,11 +123,6 @@ function headOf(request: HeadObjectRequest, version: VersionRow, content: Conten
       : { parts: partPage(content.parts, { ...request.parts, checksum }) }),
     ...given({ range }),
   };
-}
-
-function rangeOf(request: HeadObjectRequest, content: ContentRow): ByteRange | undefined {
-  if (request.partNumber !== undefined) return resolvePart(content, request.partNumber);
-  return request.range === undefined ? undefined : resolveRange(request.range, content.sizeBytes);
 }
 
 /** Returns a page of an object's parts. */

@@ -4,6 +4,7 @@ import type { FileHandle } from 'node:fs/promises';
 import type * as api from '../../backend.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import { commit } from '../../engine/commit.ts';
+import { rangeOf, type ByteRange } from '../../engine/content/ranges.ts';
 import {
   answersSame,
   assemble,
@@ -15,9 +16,8 @@ import {
 import type { ChosenPart } from '../../engine/uploads/composite_checksum.ts';
 import { openContent } from '../../engine/content/content_stream.ts';
 import { checkReaderKey } from '../../engine/content/protection.ts';
-import type { EngineContext } from '../../engine/context.ts';
+import { refuse, type EngineContext } from '../../engine/context.ts';
 import { partPage } from '../../engine/objects/get_object.ts';
-import { refuse } from '../../engine/context.ts';
 import { contentIdOf, mintId } from '../../engine/ids.ts';
 import { storeVerified, type IngestedContent } from '../../engine/content/ingest.ts';
 import { checkKey } from '../../engine/object_keys.ts';
@@ -27,7 +27,6 @@ import {
   checkReadPreconditions,
   checkWritePreconditions,
 } from '../../engine/objects/preconditions.ts';
-import { resolvePart, resolveRange, type ByteRange } from '../../engine/content/ranges.ts';
 import type { BucketRow } from '../../engine/rows/bucket_row.ts';
 import { completedUploads } from '../../engine/rows/upload_rows.ts';
 import { checkVersionId } from '../../engine/versions/version_ids.ts';
@@ -469,14 +468,6 @@ function headOf(request: api.HeadObjectRequest, object: Pick<TreeObject, 'facts'
 function typedMetadata(metadata: api.ObjectMetadata, key: string): api.ObjectMetadata {
   const contentType = metadata.system.contentType ?? typeOfName(key);
   return contentType === undefined ? metadata : { ...metadata, system: { ...metadata.system, contentType } };
-}
-
-function rangeOf(
-  request: api.HeadObjectRequest,
-  content: Parameters<typeof resolvePart>[0],
-): ByteRange | undefined {
-  if (request.partNumber !== undefined) return resolvePart(content, request.partNumber);
-  return request.range === undefined ? undefined : resolveRange(request.range, content.sizeBytes);
 }
 
 function summaryOf(object: TreeObject, bucket: BucketRow): api.ObjectSummary {
