@@ -19,6 +19,17 @@ export async function unlessMissing<T>(
   }
 }
 
+/** Waits for an operation. Resolves with false if it fails with one of these codes, and with true if it succeeds. */
+export async function succeeds(operation: Promise<unknown>, ...codes: readonly string[]): Promise<boolean> {
+  try {
+    await operation;
+    return true;
+  } catch (error) {
+    if (hasCode(error, ...codes)) return false;
+    throw error;
+  }
+}
+
 /** Whether an error means that the process or the system has too many open files. It can go away by itself. */
 export function isNoDescriptor(error: unknown): boolean {
   return hasCode(error, 'EMFILE', 'ENFILE');

@@ -1,5 +1,5 @@
 import { chmod, type FileHandle } from 'node:fs/promises';
-import { hasCode } from '../system_errors.ts';
+import { succeeds } from '../system_errors.ts';
 
 /** Owner, group and permissions of a file. */
 export interface FileRights {
@@ -55,13 +55,7 @@ export async function inheritGroup(
  * example because the file belongs to another user.
  */
 export async function changeMode(path: string, mode: number): Promise<boolean> {
-  try {
-    await chmod(path, mode);
-    return true;
-  } catch (error) {
-    if (hasCode(error, 'EPERM', 'EROFS', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS')) return false;
-    throw error;
-  }
+  return succeeds(chmod(path, mode), 'EPERM', 'EROFS', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS');
 }
 
 /**
@@ -80,11 +74,5 @@ async function changeOwner(
   file: FileHandle,
   owner: { readonly uid: number; readonly gid: number },
 ): Promise<boolean> {
-  try {
-    await file.chown(owner.uid, owner.gid);
-    return true;
-  } catch (error) {
-    if (hasCode(error, 'EPERM', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS')) return false;
-    throw error;
-  }
+  return succeeds(file.chown(owner.uid, owner.gid), 'EPERM', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS');
 }

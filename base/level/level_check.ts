@@ -1,7 +1,7 @@
 import { open, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MalformedBytesError } from '../bytes/byte_codec.ts';
-import { hasCode } from '../system_errors.ts';
+import { hasCode, unlessMissing } from '../system_errors.ts';
 import { LevelDamagedError } from './damage.ts';
 import { readLogFile } from './log_file.ts';
 import { firstManifest, readManifest, type LevelVersion, type TableFacts } from './manifest.ts';
@@ -33,7 +33,7 @@ export type LiveTable = NumberedFile & TableFacts;
 export async function checkAllButTables(
   directory: string,
 ): Promise<{ readonly tables: readonly LiveTable[]; readonly names: readonly string[] }> {
-  const names = await namesIn(directory);
+  const names = (await unlessMissing(readdir(directory))) ?? [];
   const present = filesAmong(names);
   if (!names.includes('CURRENT')) {
     if (present.logs.length + present.tables.size + present.manifests === 0) return { tables: [], names };
@@ -62,15 +62,6 @@ interface LevelFiles {
   readonly logs: readonly NumberedFile[];
   readonly tables: ReadonlyMap<number, string>;
   readonly manifests: number;
-}
-
-async function namesIn(directory: string): Promise<readonly string[]> {
-  try {
-    return await readdir(directory);
-  } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return [];
-    throw error;
-  }
 }
 
 function filesAmong(names: readonly string[]): LevelFiles {

@@ -12,7 +12,7 @@ import {
   type FileHandle,
 } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hasCode, unlessMissing } from '../../../base/system_errors.ts';
+import { hasCode, succeeds, unlessMissing } from '../../../base/system_errors.ts';
 
 const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = constants;
 
@@ -162,24 +162,12 @@ export class HeldDirectory {
 
   /** Deletes a file. Resolves with false if it didn't exist. */
   async unlink(name: string): Promise<boolean> {
-    try {
-      await unlink(this.#at(name));
-      return true;
-    } catch (error) {
-      if (hasCode(error, 'ENOENT', 'ENOTDIR')) return false;
-      throw error;
-    }
+    return succeeds(unlink(this.#at(name)), 'ENOENT', 'ENOTDIR');
   }
 
   /** Deletes a directory. Resolves with false if it isn't empty or doesn't exist. */
   async removeEmpty(name: string): Promise<boolean> {
-    try {
-      await rmdir(this.#at(name));
-      return true;
-    } catch (error) {
-      if (hasCode(error, 'ENOTEMPTY', 'EEXIST', 'ENOENT', 'ENOTDIR', 'EBUSY')) return false;
-      throw error;
-    }
+    return succeeds(rmdir(this.#at(name)), 'ENOTEMPTY', 'EEXIST', 'ENOENT', 'ENOTDIR', 'EBUSY');
   }
 
   /** Makes changes of the directory's entries durable. */
