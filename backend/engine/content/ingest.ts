@@ -1,15 +1,14 @@
 import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { given } from '../../../base/given.ts';
 import { createHmac } from 'node:crypto';
-import type { ChecksumAlgorithm, IncomingBody } from '../../backend.ts';
+import type { Checksum, ChecksumAlgorithm, IncomingBody } from '../../backend.ts';
 import { CHECKSUM_BYTES, type Checksummer } from '../../content/checksums/checksums.ts';
 import type { Md5 } from '../../content/checksums/md5_pool.ts';
 import type { DataStore, WrittenContent } from '../../data_store.ts';
 import type { VaultWritten, WrapUnder } from '../../content/frames/vault.ts';
 import type { SseRow } from '../../content/encryption/sse_row.ts';
 import type { Protection } from './protection.ts';
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 
 const md5Bytes = 16;
 
@@ -35,6 +34,16 @@ export interface IngestedContent {
   readonly under: () => WrapUnder | undefined;
   /** Raw checksums by algorithm: those that were requested and the one that the client sent. */
   readonly checksums: ReadonlyMap<ChecksumAlgorithm, Uint8Array>;
+}
+
+/** Returns the content's checksum in an algorithm as a field of a row or response, if it was computed. */
+export function checksumField(
+  content: Pick<IngestedContent, 'checksums'>,
+  algorithm: ChecksumAlgorithm,
+): { readonly checksum?: Checksum } {
+  const raw = content.checksums.get(algorithm);
+  if (raw === undefined) return {};
+  return { checksum: { algorithm, type: 'FULL_OBJECT', value: Buffer.from(raw).toString('base64') } };
 }
 
 interface IngestRequest {

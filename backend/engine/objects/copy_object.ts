@@ -7,11 +7,10 @@ import type {
   ObjectMetadata,
   ObjectSource,
 } from '../../backend.ts';
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { checksumField, ingest, maxSinglePutBytes } from '../content/ingest.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { findObject, openObject, type FoundObject } from './get_object.ts';
 import { contentIdOf, mintId } from '../ids.ts';
-import { ingest, maxSinglePutBytes } from '../content/ingest.ts';
 import { endStream } from '../../../base/async/owned_stream.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkLockAsked } from '../versions/object_lock.ts';
@@ -58,7 +57,6 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
       signal: request.signal,
     }),
   );
-  const raw = content.checksums.get(algorithm);
   const tags = request.tags ?? found.head.tags;
   const written = await commitContent(context, {
     ...request,
@@ -68,9 +66,7 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
     ...given({ tags }),
     target,
     content,
-    ...(raw === undefined
-      ? {}
-      : { checksum: { algorithm, type: 'FULL_OBJECT', value: Buffer.from(raw).toString('base64') } }),
+    ...checksumField(content, algorithm),
   });
   const sourceVersionId = found.head.versionId;
   return sourceVersionId === undefined ? written : { ...written, sourceVersionId };

@@ -1,8 +1,8 @@
 import type { ObjectWritten, PutObjectRequest } from '../../backend.ts';
+import { checksumField, ingest } from '../content/ingest.ts';
 import type { EngineContext } from '../context.ts';
 import { commitContent, ownershipOf } from './commit_content.ts';
 import { contentIdOf, mintId } from '../ids.ts';
-import { ingest } from '../content/ingest.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkForeign } from '../versions/insert_version.ts';
 import { checkLockAsked } from '../versions/object_lock.ts';
@@ -37,15 +37,12 @@ export async function putObject(context: EngineContext, request: PutObjectReques
     }),
     signal: request.signal,
   });
-  const raw = content.checksums.get(algorithm);
   return commitContent(context, {
     ...request,
     event: request.isForm === true ? 'ObjectCreated:Post' : 'ObjectCreated:Put',
     storageClass,
     target,
     content,
-    ...(raw === undefined
-      ? {}
-      : { checksum: { algorithm, type: 'FULL_OBJECT', value: Buffer.from(raw).toString('base64') } }),
+    ...checksumField(content, algorithm),
   });
 }

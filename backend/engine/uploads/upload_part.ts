@@ -1,6 +1,5 @@
 import { given } from '../../../base/given.ts';
 import type {
-  Checksum,
   IncomingBody,
   PartWritten,
   UploadPartCopyRequest,
@@ -8,13 +7,18 @@ import type {
   UploadRequest,
 } from '../../backend.ts';
 import { commit, CommitUnknownError } from '../commit.ts';
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import {
+  checksumField,
+  discard,
+  ingest,
+  maxSinglePutBytes,
+  type IngestedContent,
+} from '../content/ingest.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { ingestFrom, sourceRequest } from '../objects/copy_object.ts';
 import { makeGarbage } from '../versions/version_change.ts';
 import { findObject, openObject } from '../objects/get_object.ts';
 import { contentIdOf, mintId } from '../ids.ts';
-import { discard, ingest, maxSinglePutBytes, type IngestedContent } from '../content/ingest.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkSourcePreconditions } from '../objects/preconditions.ts';
 import { checkUploadKey, encryptionField, protectionOfPart, sealContent } from '../content/protection.ts';
@@ -116,7 +120,7 @@ async function writePart(
       etag: Buffer.from(content.md5).toString('hex'),
       lastModifiedMs: mtimeMs,
       ...encryptionField(sse),
-      ...checksumOf(content, part.body.checksum?.algorithm ?? algorithm),
+      ...checksumField(content, part.body.checksum?.algorithm ?? algorithm),
     };
   } catch (error) {
     if (!(error instanceof CommitUnknownError)) await discard(context, content);
@@ -174,15 +178,6 @@ async function proposePart(
     ],
     result: mtimeMs,
   };
-}
-
-function checksumOf(
-  content: IngestedContent,
-  algorithm: Checksum['algorithm'],
-): { readonly checksum?: Checksum } {
-  const raw = content.checksums.get(algorithm);
-  if (raw === undefined) return {};
-  return { checksum: { algorithm, type: 'FULL_OBJECT', value: Buffer.from(raw).toString('base64') } };
 }
 
 /**

@@ -4,6 +4,7 @@ import type { FileHandle } from 'node:fs/promises';
 import type * as api from '../../backend.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import { commit } from '../../engine/commit.ts';
+import { checksumField, storeVerified, type IngestedContent } from '../../engine/content/ingest.ts';
 import { rangeOf, type ByteRange } from '../../engine/content/ranges.ts';
 import {
   answersSame,
@@ -19,7 +20,6 @@ import { checkReaderKey } from '../../engine/content/protection.ts';
 import { refuse, type EngineContext } from '../../engine/context.ts';
 import { partPage } from '../../engine/objects/get_object.ts';
 import { contentIdOf, mintId } from '../../engine/ids.ts';
-import { storeVerified, type IngestedContent } from '../../engine/content/ingest.ts';
 import { checkKey } from '../../engine/object_keys.ts';
 import { OwnedStream } from '../../../base/async/owned_stream.ts';
 import {
@@ -140,13 +140,10 @@ export class TreeBucket {
       },
       (id, body, options) => this.#staging.write(id, body, options),
     );
-    const raw = content.checksums.get(algorithm);
     const facts: FileFacts = {
       etag: Buffer.from(content.md5).toString('hex'),
       metadata: request.metadata,
-      ...(raw === undefined
-        ? {}
-        : { checksum: { algorithm, type: 'FULL_OBJECT', value: Buffer.from(raw).toString('base64') } }),
+      ...checksumField(content, algorithm),
     };
     return this.#locks.run(request.key, () =>
       this.#orRemove(content.written.locator, async () => {
