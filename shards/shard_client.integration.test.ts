@@ -238,9 +238,7 @@ describe.each([
   it('can be given up by a signal', async () => {
     const client = await connect();
     const controller = new AbortController();
-    const put = client
-      .with({ signal: controller.signal })
-      .put(key('a', 0), { epoch: 1n, blockSizeBytes: 1024 }, endless());
+    const put = client.put(key('a', 0), { epoch: 1n, blockSizeBytes: 1024 }, endless(), controller.signal);
     setTimeout(() => controller.abort(), 50);
     await expect(put).rejects.toMatchObject({ code: 'cancelled' });
   });

@@ -56,8 +56,6 @@ export type { LineageMark, MarkChange };
 interface ShardClientOptions {
   /** Time limit for each answer. Its body may take longer, see `CallOptions.deadlineMs`. Default 10 s. */
   readonly deadlineMs?: number;
-  /** Aborts all calls that are under way. */
-  readonly signal?: AbortSignal;
   /** Connection to the same node for the shards of `background`. Default: the one for all other calls. */
   readonly backgroundPeer?: Pick<Peer, 'call'> | undefined;
 }
@@ -96,13 +94,11 @@ export class ShardClient implements ShardStorage {
   readonly #peer: Peer;
   readonly #backgroundPeer: Pick<Peer, 'call'>;
   readonly #deadlineMs: number;
-  readonly #signal: AbortSignal | undefined;
 
   constructor(peer: Peer, options: ShardClientOptions = {}) {
     this.#peer = peer;
     this.#backgroundPeer = options.backgroundPeer ?? peer;
     this.#deadlineMs = options.deadlineMs ?? 10_000;
-    this.#signal = options.signal;
   }
 
   get peer(): Peer {
@@ -111,16 +107,6 @@ export class ShardClient implements ShardStorage {
 
   get state(): PeerState {
     return this.#peer.state;
-  }
-
-  /** Returns a client for the same store with other options. Options that are missing stay as they are. */
-  with(options: ShardClientOptions): ShardClient {
-    return new ShardClient(this.#peer, {
-      deadlineMs: this.#deadlineMs,
-      backgroundPeer: this.#backgroundPeer,
-      ...given({ signal: this.#signal }),
-      ...options,
-    });
   }
 
   /** Stores a shard. Chunks of the body must not be modified after they were yielded. */
@@ -277,7 +263,7 @@ export class ShardClient implements ShardStorage {
       return await peer.call(method, request, {
         deadlineMs: this.#deadlineMs,
         lane: options.lane ?? 'small',
-        ...given({ signal: anyOf(this.#signal, options.signal) }),
+        ...given({ signal: options.signal }),
       });
     } catch (error) {
       throw fromRemote(error, options.shard);
@@ -300,11 +286,6 @@ function scanAnswerLimit(shards: number): Parameters<typeof readWhole>[1] {
     bytes: shards * statBytes,
     error: () => new TransportError('protocol', 'a scan gave more than was asked for'),
   };
-}
-
-function anyOf(...signals: readonly (AbortSignal | undefined)[]): AbortSignal | undefined {
-  const present = signals.filter((signal) => signal !== undefined);
-  return present.length > 1 ? AbortSignal.any(present) : present[0];
 }
 
 /** The body of a put. Its beginning may have been read ahead to find out whether the whole body is small. */

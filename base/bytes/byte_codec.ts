@@ -97,10 +97,6 @@ export class ByteReader {
     this.#at = at;
   }
 
-  get position(): number {
-    return this.#at;
-  }
-
   get remaining(): number {
     return this.#bytes.length - this.#at;
   }

@@ -227,11 +227,6 @@ export class ListFields {
     return value instanceof Uint8Array ? value : this.#damaged();
   }
 
-  /** Reads an array of numbers. */
-  numbers(): number[] {
-    return this.#array().map((value) => (typeof value === 'number' ? value : this.#damaged()));
-  }
-
   /** Reads an array of arrays. Calls `read` for each inner array. Returns an empty array if the field is missing. */
   lists<T>(read: (fields: ListFields) => T): T[] {
     if (this.#at >= this.#fields.length) return [];

@@ -1,4 +1,4 @@
-import type { Entry, HardState, LogIndex, Message, ReplicaId, SnapshotMeta, Term } from '../raft/types.ts';
+import type { Entry, HardState, LogIndex, Message, SnapshotMeta, Term } from '../raft/types.ts';
 import type { Outcome } from '../tables/request_memory.ts';
 
 export interface StoredRange {
@@ -55,8 +55,6 @@ export interface RaftNetwork {
    * and handles it as a `snapshot` message. Resolves within a deadline with whether that succeeded.
    */
   sendSnapshot(message: Extract<Message, { type: 'snapshot' }>): Promise<boolean>;
-  /** Registers a listener for peers that became unreachable. This is only a hint for the core. */
-  onUnreachable?(listener: (peer: ReplicaId) => void): void;
 }
 
 /** Time and scheduling, so that a simulator can control both. */

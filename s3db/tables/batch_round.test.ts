@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { applyBatches, checkConditions } from './batch_round.ts';
+import { applyBatches, BatchRound } from './batch_round.ts';
 import type { Batch, Condition, Operation } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import { getRow, maxBatchItems, maxKeyBytes, openBytesLevel, type BytesLevel } from './level_tables.ts';
@@ -40,6 +40,14 @@ const batch = (conditions: Condition[], ...operations: Operation[]): Batch => ({
 async function value(key: string): Promise<string | undefined> {
   const row = await getRow(level, 't', bytes(key));
   return row === undefined ? undefined : Buffer.from(row).toString('latin1');
+}
+
+/** Returns the index of the first condition that does not hold; undefined if all hold. */
+async function checkConditions(
+  level: BytesLevel,
+  conditions: readonly Condition[],
+): Promise<number | undefined> {
+  return new BatchRound(level).evaluate({ conditions, operations: [] });
 }
 
 describe('applyBatches', () => {

@@ -122,17 +122,6 @@ export class BatchRound {
 }
 
 /**
- * Returns the index of the first condition that does not hold; undefined if all hold.
- * @throws ValueDamagedError
- */
-export async function checkConditions(
-  level: BytesLevel,
-  conditions: readonly Condition[],
-): Promise<number | undefined> {
-  return new BatchRound(level).evaluate({ conditions, operations: [] });
-}
-
-/**
  * Applies batches in order, each completely or not at all, in one Level write. The write is durable when this resolves,
  * unless `sync` is false. Only one such call may run at a time. Returns one result per batch, in the same order: a
  * ConditionFailedError if the batch was not applied.

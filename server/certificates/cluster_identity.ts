@@ -15,8 +15,6 @@ import { certificateName } from '../../transport/peer_name.ts';
 export interface ClusterIdentity {
   readonly clusterId: string;
   readonly secret: Uint8Array;
-  /** Returns the DNS name in the certificate of a process: `node-3.<cluster id>.s3d` for `node-3`. */
-  serverName(peer: string): string;
   /**
    * Reads the certificate of a host of the config from its files. Each call reads them again, so that SIGHUP can load
    * new ones.
@@ -61,7 +59,6 @@ export function identityWith(
     secret,
     used: () => [...periods.values()],
     noteUsed: (period) => void periods.set(period.file, period),
-    serverName: (peer) => certificateName(peer, clusterId),
     certificate: async (host, peers = []) => {
       const names = peers.map((peer) => certificateName(peer, clusterId));
       const found = await explain(loadIdentity(filesOf(flags, config, host), { nowMs: Date.now(), names }));

@@ -49,10 +49,6 @@ export class ShardFetch {
     void this.#run();
   }
 
-  get over(): boolean {
-    return this.#over;
-  }
-
   /** Returns whether the cut for this stripe part was requested and has not arrived yet. */
   expects(part: number): boolean {
     return !this.#over && this.#options.cuts.some((cut, i) => i >= this.#done && cut.part === part);
