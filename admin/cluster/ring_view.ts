@@ -1,3 +1,5 @@
+import type { Partition } from '../../backend/distributed/placement/ring_ranges.ts';
+import type { Transfer } from '../../backend/distributed/transfer/transfers.ts';
 import type { NodeList, Ring } from './api.ts';
 
 /** Division of the hash ring among the shard nodes. RING.md explains the terms. */
@@ -9,16 +11,7 @@ export interface RingView {
   /** False if the partitions are estimated from a sample of the ring. */
   readonly isExact: boolean;
   /** Partitions, the largest first. */
-  readonly partitions: readonly PartitionView[];
-}
-
-/** All ranges of the ring whose content belongs on the same nodes. */
-interface PartitionView {
-  readonly set?: number;
-  /** Share of all content, from 0 to 1. */
-  readonly share: number;
-  /** Node IDs in ascending order. */
-  readonly holders: readonly number[];
+  readonly partitions: readonly Partition[];
 }
 
 /** Erasure set with the current state of its nodes. */
@@ -43,11 +36,7 @@ export interface MovingView {
   /** Nodes that all shards must leave. */
   readonly leaving: readonly { readonly node: number; readonly why: string }[];
   /** Shards that are being moved or come next. `from` is null for shards that had no node. */
-  readonly transfers: readonly {
-    readonly from: number | null;
-    readonly to: number;
-    readonly shards: number;
-  }[];
+  readonly transfers: readonly Transfer[];
 }
 
 /** A free ring of many nodes has thousands of partitions. */

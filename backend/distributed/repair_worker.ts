@@ -1,9 +1,6 @@
 import type { Job } from '../../base/async/job.ts';
 import { backoffMs } from '../../base/async/backoff.ts';
-import type { Clock } from '../../base/time/clock.ts';
-import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
-import type { GlobalState } from '../state/global_state.ts';
 import type { LeasedRun } from '../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../jobs/leased_loop.ts';
 import type { Rebalancer } from './rebalance/rebalancer.ts';
@@ -24,12 +21,6 @@ export interface RepairWorkerOptions extends RepairQueueOptions {
   readonly spreader?: Pick<Spreader, 'turn'> & { readonly job?: Job };
   /** Called with each job before it starts. */
   readonly onJob?: ((job: Job) => void) | undefined;
-  readonly state: GlobalState;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly randomBytes: (count: number) => Uint8Array;
-  /** Name of this process in the lease row. */
-  readonly holder: string;
   /** Pause after a pass over the queue in milliseconds (default 5 s). */
   readonly idleMs?: number;
   /** Length of the lease in milliseconds (default 30 s). */

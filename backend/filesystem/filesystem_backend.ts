@@ -3,7 +3,6 @@ import type { Logger } from '../../base/logger.ts';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { TablesMemory } from '../../s3db/tables/level_tables.ts';
-import type { Owner } from '../backend.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { openEngine, openEngineAndContext, type Engine, type EngineOptions } from '../engine/engine.ts';
 import type { ConfiguredBucket } from '../engine/buckets/buckets.ts';
@@ -85,14 +84,8 @@ export interface SharedFiles {
   readonly status: SharedArrayBuffer;
 }
 
-/** Bucket from `[[buckets]]` in the configuration. */
-export interface FilesystemBucket extends ConfiguredBucket {
-  readonly name: string;
-  readonly owner: Owner;
-  readonly public: boolean;
-  /** Existing directory that is served as the bucket. */
-  readonly pathname?: string;
-}
+/** Bucket from `[[buckets]]` in the configuration. Its `pathname` must be an existing directory. */
+export type FilesystemBucket = ConfiguredBucket;
 
 /**
  * Opens the engine on LevelDB and files, for a single process on one host. Buckets with a `pathname` are served from

@@ -1,44 +1,20 @@
 import { Job } from '../../base/async/job.ts';
 import { systemClock } from '../../base/time/clock.ts';
-import type { Logger } from '../../base/logger.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
-import type { GlobalState } from '../state/global_state.ts';
 import { LeasedLoop } from '../jobs/leased_loop.ts';
 import type { Destination } from './destination.ts';
-import { DestinationQueue, patienceOf, type QueueObservation } from './destination_queue.ts';
+import { DestinationQueue, patienceOf, type QueueOptions } from './destination_queue.ts';
 import { destinationOfPrefix, queueEnd, queuePrefix } from './queue_rows.ts';
 import { stateKey } from '../state/keys.ts';
 
-export interface DeliveryOptions {
-  readonly state: GlobalState;
+export interface DeliveryOptions extends Omit<QueueOptions, 'job'> {
   readonly destinations: readonly Destination[];
-  /** Returns milliseconds since 1970. */
-  readonly clock: () => number;
-  readonly randomBytes: (length: number) => Uint8Array;
-  readonly logger: Logger;
   /** Name of this process in the lease row. */
   readonly holder: string;
-  /**
-   * Maximum number of queued events per destination. Beyond it, the oldest events of the accounts with the most events
-   * are dropped.
-   */
-  readonly maxQueued: number;
-  /** Age after which an undelivered event is dropped, if delivery was also tried for at least `patienceMs`. */
-  readonly retentionMs: number;
-  /**
-   * Minimum time for which delivery is tried before old events are dropped. Default: an hour, or `retentionMs` if that
-   * is shorter.
-   */
-  readonly patienceMs?: number;
-  readonly observe?: (observation: QueueObservation) => void;
   /** Polling interval of the queues in milliseconds. */
   readonly intervalMs?: number;
   /** Time after which other gateways take over from one that no longer answers. */
   readonly leaseMs?: number;
-  /** Time limit for one delivery. */
-  readonly timeoutMs?: number;
-  /** Shortest and longest pause after a failed delivery. The pause doubles with each failure. */
-  readonly backOffMs?: { readonly first: number; readonly longest: number };
 }
 
 const trimOthersEveryMs = 60_000;

@@ -35,17 +35,29 @@ export interface QueueObservation {
   readonly queued?: number;
 }
 
-interface QueueOptions {
+export interface QueueOptions {
   readonly job?: Job;
   readonly state: GlobalState;
+  /** Returns milliseconds since 1970. */
   readonly clock: () => number;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly logger: Logger;
+  /**
+   * Maximum number of queued events per destination. Beyond it, the oldest events of the accounts with the most events
+   * are dropped.
+   */
   readonly maxQueued: number;
+  /** Age after which an undelivered event is dropped, if delivery was also tried for at least `patienceMs`. */
   readonly retentionMs: number;
+  /**
+   * Minimum time for which delivery is tried before old events are dropped. Default: an hour, or `retentionMs` if that
+   * is shorter.
+   */
   readonly patienceMs?: number;
   readonly observe?: (observation: QueueObservation) => void;
+  /** Time limit for one delivery. */
   readonly timeoutMs?: number;
+  /** Shortest and longest pause after a failed delivery. The pause doubles with each failure. */
   readonly backOffMs?: { readonly first: number; readonly longest: number };
 }
 

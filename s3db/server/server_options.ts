@@ -1,8 +1,8 @@
 import type { Admission } from '../../base/async/admission.ts';
+import type { Driver, ServerTls } from '../../transport/driver.ts';
 import type { DbAddress } from '../cluster/db_address.ts';
 import type { ReplicaList } from '../cluster/replica_list.ts';
 import type { Registry } from 'prom-client';
-import type { Driver } from '../../transport/driver.ts';
 import type { DriverName } from '../../transport/drivers/select.ts';
 import type { CommandForms } from '../wire/command.ts';
 import type { DriverTiming } from '../driver/driver.ts';
@@ -34,11 +34,7 @@ export interface S3dbServerOptions extends DbAddress {
    * Certificate, key and CA in PEM format. The certificate must be valid for the name under which other replicas know
    * this one, `db-<id>.<cluster>.s3d`, and for the host name of the REST service.
    */
-  readonly tls: {
-    readonly cert: string | Buffer;
-    readonly key: string | Buffer;
-    readonly ca: string | Buffer;
-  };
+  readonly tls: ServerTls;
   readonly region: string;
   readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string };
   readonly transport: {

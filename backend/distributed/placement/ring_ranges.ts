@@ -2,7 +2,7 @@ import { ringOfSets, type CompleteSet } from './erasure_sets.ts';
 import { Ring, type RingMember } from './placement.ts';
 
 /** All ranges of the ring whose content belongs on the same nodes. */
-interface Partition {
+export interface Partition {
   /** Erasure set of the holders. Absent on the free ring. */
   readonly set?: number;
   /** Share of all content, from 0 to 1. */

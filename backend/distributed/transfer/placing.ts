@@ -2,40 +2,31 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { inSlices, slicesOf } from '../../../base/async/in_slices.ts';
-import type { Clock } from '../../../base/time/clock.ts';
-import type { Logger } from '../../../base/logger.ts';
 import type { Pace } from '../../../base/async/pace.ts';
 import type { Condition } from '../../../s3db/database.ts';
 import { maxGatheredRows } from '../../../s3db/gathered_reads.ts';
 import { maxBatchBytes, maxBatchShards } from '../../../shards/shard_storage.ts';
 import type { ContentId, Locator } from '../../data_store.ts';
-import type { GlobalState } from '../../state/global_state.ts';
-import type { ContentIndex, LocatorChange } from '../content_index.ts';
+import type { LocatorChange } from '../content_index.ts';
 import type { Epochs } from '../epochs.ts';
 import type { CodecFactory } from '../erasure/codec_factory.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../locator.ts';
-import type { Membership, ShardNode, Timing } from '../ports.ts';
+import type { ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
 import { withDeadline } from '../waiting.ts';
 import { crowdingOperation } from './crowding.ts';
 import { isSmall, storedBytes, type RepairContext, type ShardTarget } from './repair_content.ts';
+import type { RepairPorts } from './repair_ports.ts';
 import { findRetiredOfMany, notRetired, retireOperation, type IsRetired } from './retired_rows.ts';
 import { transferShards, Transfer } from './shard_transfer.ts';
 
 /** Dependencies for repairing and moving shards. */
-export interface RepairerOptions {
-  readonly contents: ContentIndex;
+export interface RepairerOptions extends RepairPorts {
   readonly epochs: Epochs;
   readonly codecs: CodecFactory;
-  readonly state: GlobalState;
-  /** Returns all members. */
-  readonly nodes: Membership;
   /** Returns the members that may get rebuilt shards of the content, in order of preference. */
   readonly order: (content: ContentLayout) => readonly ShardNode[];
   readonly pace: Pace;
-  readonly clock: Clock;
-  readonly timing: Timing;
-  readonly logger: Logger;
 }
 
 /** Number of groups of one call that are worked on at a time. A large content is a group by itself. */

@@ -8,6 +8,7 @@ import type { Membership, Timing } from '../ports.ts';
 export interface RepairPorts {
   readonly contents: ContentIndex;
   readonly state: GlobalState;
+  /** Returns all members. */
   readonly nodes: Membership;
   readonly clock: Clock;
   readonly timing: Timing;
