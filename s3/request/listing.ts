@@ -55,6 +55,14 @@ export function lastModifiedElement({ lastModifiedMs, isImported }: ObjectSummar
   );
 }
 
+export function contentsElement(
+  object: ObjectSummary,
+  options: { readonly encoding: NameEncoding; readonly withOwner: boolean },
+): string {
+  const owner = options.withOwner ? ownerElement('Owner', object.owner) : '';
+  return parent('Contents', options.encoding.name('Key', object.key), summaryElements(object), owner);
+}
+
 /** Returns the elements that `<Contents>` and `<Version>` share. */
 export function summaryElements(summary: ObjectSummary): string {
   const { checksum } = summary;

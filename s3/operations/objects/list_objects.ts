@@ -2,16 +2,10 @@ import { given } from '../../../base/given.ts';
 import { controlsAccess } from '../../authorization.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
-import {
-  commonPrefixes,
-  nameEncoding,
-  ownerElement,
-  refusePosition,
-  summaryElements,
-} from '../../request/listing.ts';
+import { commonPrefixes, contentsElement, nameEncoding, refusePosition } from '../../request/listing.ts';
 import { optional, pageSize } from '../../request/parameters.ts';
 import { listingAccess, tagFilterHeaders } from '../../request/tag_filter.ts';
-import { element, parent, root } from '../../xml/write.ts';
+import { element, root } from '../../xml/write.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjects.html */
 export const listObjects: Operation = {
@@ -47,14 +41,7 @@ export const listObjects: Operation = {
       encoding.name('Delimiter', delimiter),
       element('EncodingType', encoding.type),
       element('IsTruncated', truncated),
-      ...page.objects.map((object) =>
-        parent(
-          'Contents',
-          encoding.name('Key', object.key),
-          summaryElements(object),
-          ownerElement('Owner', object.owner),
-        ),
-      ),
+      ...page.objects.map((object) => contentsElement(object, { encoding, withOwner: true })),
       commonPrefixes(page.prefixes, encoding),
     );
     return xmlReply(body, { headers: tagFilterHeaders(call) });

@@ -6,16 +6,15 @@ import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import {
   commonPrefixes,
+  contentsElement,
   continuationToken,
   nameEncoding,
-  ownerElement,
   readContinuationToken,
   refusePosition,
-  summaryElements,
 } from '../../request/listing.ts';
 import { invalidArgument, optional, pageSize } from '../../request/parameters.ts';
 import { listingAccess, tagFilterHeaders } from '../../request/tag_filter.ts';
-import { element, parent, root } from '../../xml/write.ts';
+import { element, root } from '../../xml/write.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectsV2.html */
 export const listObjectsV2: Operation = {
@@ -46,14 +45,7 @@ export const listObjectsV2: Operation = {
       encoding.name('Delimiter', delimiter),
       element('EncodingType', encoding.type),
       element('IsTruncated', truncated),
-      ...page.objects.map((object) =>
-        parent(
-          'Contents',
-          encoding.name('Key', object.key),
-          summaryElements(object),
-          withOwner ? ownerElement('Owner', object.owner) : '',
-        ),
-      ),
+      ...page.objects.map((object) => contentsElement(object, { encoding, withOwner })),
       commonPrefixes(page.prefixes, encoding),
     );
     return xmlReply(body, { headers: tagFilterHeaders(call) });
