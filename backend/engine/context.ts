@@ -1,7 +1,6 @@
 import type { LRUCache } from 'lru-cache';
 import type { Logger } from '../../base/logger.ts';
-import type { BackendErrorCode } from '../errors.ts';
-import { BackendError } from '../errors.ts';
+import { BackendError, type BackendErrorCode } from '../errors.ts';
 import type { ObjectCache } from '../content/cache/object_cache.ts';
 import type { CompressionOptions } from '../content/compression/rules.ts';
 import type { Checksums } from '../content/checksums/checksums.ts';

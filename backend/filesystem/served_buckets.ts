@@ -1,8 +1,7 @@
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type * as api from '../backend.ts';
 import { BackendError } from '../errors.ts';
-import type { EngineContext } from '../engine/context.ts';
-import { refuse } from '../engine/context.ts';
+import { refuse, type EngineContext } from '../engine/context.ts';
 import type { Engine } from '../engine/engine.ts';
 import {
   ingestFrom,

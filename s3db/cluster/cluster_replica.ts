@@ -1,7 +1,7 @@
 import type { Admission } from '../../base/async/admission.ts';
 import { given } from '../../base/given.ts';
 import { randomUUID } from 'node:crypto';
-import type { Handlers } from '../../transport/transport.ts';
+import type { Handlers, Peer } from '../../transport/transport.ts';
 import { turnOn } from '../state/cluster_rows.ts';
 import { encodeBatch } from '../wire/command.ts';
 import { CommandVersionGate } from './command_version_gate.ts';
@@ -11,7 +11,6 @@ import type { Logger } from '../../base/logger.ts';
 import type { AddressBook } from './address_book.ts';
 import { followMethod, handOver, joinCluster, joinHandler, joinMethod } from './membership.ts';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
-import type { Peer } from '../../transport/transport.ts';
 import { SpaceReclaim } from '../tables/space_reclaim.ts';
 import { FollowerSpace } from './follower_space.ts';
 import { diskHandler, diskMethod, peerHasRoom } from './disk_call.ts';

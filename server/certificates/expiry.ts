@@ -1,5 +1,4 @@
-import type { Registry } from 'prom-client';
-import { Gauge } from 'prom-client';
+import { Gauge, type Registry } from 'prom-client';
 import type { Logger } from '../../base/logger.ts';
 import { dayMs } from './authority.ts';
 

@@ -12,8 +12,7 @@ import type { ShardNode, Timing } from '../ports.ts';
 import type { SlowNodes } from '../slow_nodes.ts';
 import type { HedgeDelay } from './hedge_delay.ts';
 import { ShardFetch, ShardSizeError } from './shard_fetch.ts';
-import { shardLength } from '../stripes.ts';
-import type { StripePart } from '../stripes.ts';
+import { shardLength, type StripePart } from '../stripes.ts';
 
 interface WindowOptions {
   readonly content: ContentLayout;

@@ -4,8 +4,7 @@ import { essential, type Operation } from '../../../s3db/database.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/time/clock.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import { encodeLocator } from '../locator.ts';
-import type { ContentLayout } from '../locator.ts';
+import { encodeLocator, type ContentLayout } from '../locator.ts';
 import { repairOperation } from '../transfer/repair_rows.ts';
 
 /** Time for which the same content is not reported again. */

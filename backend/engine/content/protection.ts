@@ -14,8 +14,7 @@ import type { SealedRow } from '../../content/frames/sealed_row.ts';
 import type { VaultWriteOptions, VaultWritten, WrapUnder } from '../../content/frames/vault.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { bucketEncryption } from '../../content/encryption/bucket_encryption.ts';
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 
 const saltBytes = 16;
 const etagKeyBytes = 32;

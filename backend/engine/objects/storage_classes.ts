@@ -1,5 +1,4 @@
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { knownClasses } from '../known_classes.ts';
 import { STANDARD } from '../versions/current_version.ts';
 

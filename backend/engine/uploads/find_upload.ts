@@ -1,8 +1,7 @@
 import { given } from '../../../base/given.ts';
 import type { Condition, Operation } from '../../../s3db/database.ts';
 import type { ExistingUpload, UploadRequest } from '../../backend.ts';
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { parseUploadId } from '../ids.ts';
 import { uploadKey } from '../rows/row_keys.ts';
 import {

@@ -1,7 +1,6 @@
 import type { ListPartsRequest, PartPage } from '../../backend.ts';
 import { checkUploadKey, encryptionField } from '../content/protection.ts';
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { isConfirmed } from '../read_bucket.ts';
 import { checkKey } from '../object_keys.ts';
 import { scanParts } from './read_parts.ts';

@@ -1,7 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ListUploadsRequest, UploadPage } from '../../backend.ts';
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { parseUploadId, uploadIdText } from '../ids.ts';
 import { orderedStartAfter, prefixesOf } from '../objects/list_versions.ts';
 import { checkListingText } from '../object_keys.ts';

@@ -1,5 +1,4 @@
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { readTarget, readVersion, type Target, type TargetName } from './targets.ts';

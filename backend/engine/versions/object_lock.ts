@@ -1,7 +1,6 @@
 import type { Authorize, Bucket, ObjectLock, Retention } from '../../backend.ts';
 import { defaultRetentionAt, lockConfigurationOf } from '../../object_lock_configuration.ts';
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { existingObject } from './targets.ts';
 

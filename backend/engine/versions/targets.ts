@@ -1,8 +1,7 @@
 import { given } from '../../../base/given.ts';
 import type { BucketRequest, ExistingObject, VersionIdentity } from '../../backend.ts';
 import type { Condition } from '../../../s3db/database.ts';
-import type { EngineContext } from '../context.ts';
-import { refuse } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { currentKey, markerKey, versionIdKey, versionKey } from '../rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../rows/version_row.ts';

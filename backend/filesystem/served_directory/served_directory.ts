@@ -1,6 +1,5 @@
 import { readdir } from 'node:fs/promises';
-import type { EngineContext } from '../../engine/context.ts';
-import { refuse } from '../../engine/context.ts';
+import { refuse, type EngineContext } from '../../engine/context.ts';
 import { OWN_DIRECTORY } from './key_paths.ts';
 import { TreeBucket } from './tree_bucket.ts';
 import { stateKey } from '../../state/keys.ts';

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { link, open, rename, rm, stat, type FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { essential } from '../../../s3db/database.ts';
+import { essential, type Operation } from '../../../s3db/database.ts';
 import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
 import {
   decodeBackup,
@@ -11,7 +11,6 @@ import {
   type BackupRow,
 } from '../../../s3db/state/backup_file.ts';
 import { encodeBatch } from '../../../s3db/wire/command.ts';
-import type { Operation } from '../../../s3db/database.ts';
 import { syncDirectory } from '../../../base/files/durable_files.ts';
 import { restoreIdOf } from '../../../s3db/backup/restore.ts';
 import type { UsedKey } from '../../../backend/content/encryption/key_register.ts';
