@@ -1,6 +1,7 @@
 import type { Logger } from '../base/logger.ts';
 import type { Buffer } from 'node:buffer';
 import type { CreditBudget } from './body_reader.ts';
+import type { ListenPlace } from './listen_any.ts';
 import type { Resolve } from './resolve.ts';
 
 /**
@@ -56,16 +57,7 @@ export interface ClientTls {
   readonly insecureSkipVerify?: boolean;
 }
 
-export interface DriverListenOptions {
-  /** DNS name or IP address to listen on. */
-  readonly host: string;
-  /** IP address to listen on instead of `host`, which stays the address that peers connect to. */
-  readonly bind?: string | undefined;
-  readonly port: number;
-  /** DNS resolver. Default: the system's. */
-  readonly resolve?: Resolve;
-  /** Time limit for resolving the name. Default 15 s. */
-  readonly resolveMs?: number;
+export interface DriverListenOptions extends ListenPlace {
   /** Certificate, key and CA. Required by all drivers except `pipe`. */
   readonly tls?: ServerTls;
   readonly logger?: Pick<Logger, 'info' | 'warn'>;

@@ -9,9 +9,10 @@ import { resolveHost, type Resolve } from './resolve.ts';
 export interface ListenPlace {
   /** DNS name or IP address of this machine. */
   readonly host: string;
-  /** IP address to listen on instead. `host` is then not looked up. */
+  /** IP address to listen on instead. `host` is then not looked up, but stays the address that peers connect to. */
   readonly bind?: string | undefined;
   readonly port: number;
+  /** DNS resolver. Default: the system's. */
   readonly resolve?: Resolve | undefined;
   /** Time limit for resolving the name. Default 15 s. */
   readonly resolveMs?: number | undefined;
