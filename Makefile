@@ -75,6 +75,8 @@ check-wasm: $(INSTALLED)
 	@$(MAKE) --silent $(addprefix -W ,$(wildcard backend/content/checksums/assembly/*.ts backend/distributed/erasure/assembly/*.ts)) $(WASM)
 	git diff --exit-code --stat -- $(WASM) # compiled again from its sources; 'git add' what has changed
 
+# These tools keep most of what they allocate, and copy it less often in a larger young generation.
+check-source: export NODE_OPTIONS += --max-semi-space-size=64
 check-source: sbom
 	tsc -p tsconfig.json
 	tsc -p console

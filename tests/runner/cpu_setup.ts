@@ -18,7 +18,7 @@ function cpuSeconds(): { own: number; children: number } {
 
 if (existsSync('/proc/self/stat')) {
   const before = cpuSeconds();
-  // eslint-disable-next-line no-empty-pattern -- Vitest demands a pattern for the first parameter.
+  // Vitest demands a pattern for the first parameter.
   afterAll(({}, file) => {
     const { own, children } = cpuSeconds();
     file.meta.cpuSeconds = { own: own - before.own, children: children - before.children };
