@@ -28,7 +28,7 @@ it('prints which tests were skipped, and why', () => {
 it('makes the run of CI fail for a skipped test that is not listed', () => {
   const { status, out } = run('1');
   expect(status).toBe(1);
-  expect(out).toMatch(new RegExp(`allowed.ts:\n${other}$`));
+  expect(out).toMatch(new RegExp(`allowed_skips.ts:\n${other}$`));
 });
 
 it('says nothing about tests that were not chosen', () => {

@@ -3,6 +3,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { quotaRoutes } from '../../../admin/buckets/quota_routes.ts';
 import { administrators } from '../../../admin/http/authenticate.ts';
 import { Sessions } from '../../../admin/http/sessions.ts';
 import { serveAdmin } from '../../../admin/server.ts';
@@ -58,6 +59,7 @@ async function openStore() {
       console: { sessions, credentials, clock },
     },
     view: {},
+    featureRoutes: [quotaRoutes],
     authenticate: administrators({ credentials, region, clock }),
     usages: () => Promise.resolve([]),
     mayReadMetrics: () => false,
