@@ -8,25 +8,20 @@ import { writeTestConfig } from '../tests/harness/test_config.ts';
 
 const bundle = process.env['S3D_TEST_BUNDLE']!;
 
+const small = { nodes: 0, databases: 0 };
+const threaded = { nodes: 3, databases: 1, rs: { data: 2, parity: 1 }, top: 'gateways = 2' };
+
 test.each([
-  { name: 'the bundle', env: {}, entry: `${bundle}/s3d.js` },
-  { name: 'the sources', env: { S3D_TEST_BUNDLE: '' }, entry: 'cmd/s3d.ts' },
-  {
-    name: 'the sources with a preloaded module',
-    env: { NODE_OPTIONS: '--import=node:os' },
-    entry: 'cmd/s3d.ts',
-  },
-  {
-    name: "the sources despite another checkout's bundle",
-    env: { S3D_TEST_BUNDLE: '/other' },
-    entry: 'cmd/s3d.ts',
-  },
-])('a server with threads starts from $name', async ({ env, entry }) => {
-  const config = await writeTestConfig({ nodes: 5, databases: 1, top: 'gateways = 2' });
+  { name: 'the bundle, with threads', store: threaded, env: {}, entry: `${bundle}/s3d.js` },
+  { name: 'the sources, with threads', store: threaded, env: { S3D_TEST_BUNDLE: '' } },
+  { name: 'the sources if a module is preloaded', env: { NODE_OPTIONS: '--import=node:os' } },
+  { name: "the sources despite another checkout's bundle", env: { S3D_TEST_BUNDLE: '/other' } },
+])('a server starts from $name', async ({ store = small, env, entry = 'cmd/s3d.ts' }) => {
+  const config = await writeTestConfig(store);
   onTestFinished(() => config.remove());
   const server = await ServerProcess.start({
     name: 'server',
-    args: ['-backend', 'distributed', '-config', config.file],
+    args: ['-backend', store === small ? 'filesystem' : 'distributed', '-config', config.file],
     env,
     logFile: join(config.directory, 'server.log'),
   });

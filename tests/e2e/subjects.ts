@@ -26,6 +26,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   export: ['cmd/commands/export/', 's3/client/', 's3/settings/'],
   first_cluster: setup,
   full_disks: [...disks, 'backend/engine/garbage/'],
+  install: [...installation, 'index.ts', 'server/embed.ts', 'sdk/*/*.{json,toml}', 'sdk/*/src/*'],
   locks: ['s3db/locks/', 'admin/locks/', 'cmd/commands/lock/'],
   maintenance: ['admin/maintenance/', 'admin/cluster/', 'cmd/commands/maintenance/', 'server/status/'],
   membership: members,

@@ -1,5 +1,5 @@
 /**
- * Node.js loads this before a real `s3d` (`--import`), in each of its threads. Threads beside the main one watch the
+ * Node.js loads this before a real `s3d` (`--require`), in each of its threads. Threads beside the main one watch the
  * file `S3D_TEST_THREAD_FILE`. The first one that finds the word `crash` or `hang` in it removes the file and does that.
  */
 import { readFileSync, rmSync } from 'node:fs';

@@ -30,7 +30,7 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
       args: ['-config', config.file],
       logFile: join(config.directory, 'log'),
       env: {
-        NODE_OPTIONS: `--import ${preload}`,
+        NODE_OPTIONS: `--require ${preload}`,
         TMPDIR: join(config.directory, 'tmp'),
         S3D_TEST_THREAD_FILE: join(config.directory, 'thread'),
       },

@@ -66,7 +66,7 @@ test.each([
     ...launch(config),
     env: {
       ...(await fakeCores(64, config.directory)),
-      NODE_OPTIONS: `--import ${preload}`,
+      NODE_OPTIONS: `--require ${preload}`,
       S3D_TEST_THREAD_FILE: path('thread'),
     },
   });
