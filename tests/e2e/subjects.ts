@@ -24,6 +24,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   disks,
   erasure_sets: members,
   export: ['cmd/commands/export/', 's3/client/', 's3/settings/'],
+  failures: [...quorum, ...members, ...disks, 'backend/engine/', 'transport/'],
   first_cluster: setup,
   full_disks: [...disks, 'backend/engine/garbage/'],
   install: [...installation, 'index.ts', 'server/embed.ts', 'sdk/*/*.{json,toml}', 'sdk/*/src/*'],
