@@ -22,6 +22,10 @@ import { rclone } from './clients/rclone.ts';
 import { backends, closePlace, openPlace, type Place } from './servers.ts';
 
 const MiB = 1 << 20;
+/** Clients meet the same S3 layer on each backend, and the contract tests compare the backends below it. */
+const stores = backends.filter(
+  ({ backend }) => process.env['S3D_TEST_SHORT'] !== '1' || backend === 'distributed',
+);
 
 /** What a presigned URL gives to a client without credentials. */
 async function download(url: string, endpoint: Endpoint): Promise<string> {
@@ -37,7 +41,7 @@ async function download(url: string, endpoint: Endpoint): Promise<string> {
   });
 }
 
-describe.each(backends)('real clients against the $backend backend', ({ start }) => {
+describe.each(stores)('real clients against the $backend backend', ({ start }) => {
   let place: Place;
   let work: string;
   let writeTo: Endpoint;
