@@ -12,7 +12,10 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { JobBoard } from '../process/job_board.ts';
 
-/** What a feature adds to a gateway. The functions up to `worker` run in each thread with an engine, the others in the main thread. */
+/**
+ * Hooks by which a feature extends a gateway. `check`, `observer` and `worker` are called in each thread that has an
+ * engine. The other hooks are called only in the main thread.
+ */
 export interface Feature<Worker extends EngineWorker | undefined = undefined> {
   /** Runs before the engine opens. Throws a UsageError if the config can't be used. */
   check?(context: ProcessContext): void;

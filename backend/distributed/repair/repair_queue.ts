@@ -197,7 +197,7 @@ export class RepairQueue {
     const id = Buffer.from(randomBytes(8)).toString('hex');
     if (!(await shift.goesOn())) return undefined;
     this.#hasRound = true;
-    // Those who work on the last round go over to this one after their current batch.
+    // Gateways that still work on the previous round switch to this one after their current batch.
     await roundRow.write(state, { ...plan, id, nextSpare: noSpare, waiting: 0 });
     while (await shift.goesOn()) {
       const round = await roundRow.read(state);
