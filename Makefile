@@ -80,7 +80,7 @@ check-source: export NODE_OPTIONS += --max-semi-space-size=64
 check-source: sbom
 	tsc -p tsconfig.json
 	tsc -p console
-	eslint . --max-warnings 0
+	oxlint
 	prettier --check .
 	npm run --silent boundaries
 	npm run --silent dead

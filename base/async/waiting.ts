@@ -21,7 +21,7 @@ export function withTimeout<T, L = never>(promise: Promise<T>, timeout: Timeout<
       try {
         resolve(late());
       } catch (error) {
-        // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- passes on what `late` throws
+        // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- passes on what `late` throws
         reject(error);
       }
     });

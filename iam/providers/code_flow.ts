@@ -112,7 +112,7 @@ export class CodeFlow {
     const method = takesForm ? openid.ClientSecretPost : openid.ClientSecretBasic;
     const authentication = secret === undefined ? openid.None() : method(secret);
     const configuration = new openid.Configuration(metadata, client.id, undefined, authentication);
-    // eslint-disable-next-line @typescript-eslint/no-deprecated -- `checkReach` decides where HTTP is allowed
+    // oxlint-disable-next-line typescript/no-deprecated -- `checkReach` decides where HTTP is allowed
     openid.allowInsecureRequests(configuration);
     configuration[openid.customFetch] = (url, { method, headers, body }) =>
       boundedFetch(new URL(url), {

@@ -105,7 +105,7 @@ function decodeUtf8(bytes: Uint8Array): string {
 
 function parse(source: string): Record<string, XmlNode | readonly XmlNode[]> {
   try {
-    // eslint-disable-next-line @typescript-eslint/no-deprecated -- its successor is a package of its own, which we don't have
+    // oxlint-disable-next-line typescript/no-deprecated -- its successor is a package of its own, which we don't have
     if (XMLValidator.validate(source) === true) {
       return parser.parse(source) as Record<string, XmlNode | readonly XmlNode[]>;
     }

@@ -87,7 +87,7 @@ class DelayedFile implements File {
 const path = process.env[controlVariable];
 if (path !== undefined) {
   const control = new Control(path);
-  // eslint-disable-next-line @typescript-eslint/unbound-method -- it is called with the file system it belongs to
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with the file system it belongs to
   const { open } = NodeFileSystem.prototype;
   NodeFileSystem.prototype.open = async function (name, mode): Promise<File> {
     return new DelayedFile(await open.call(this, name, mode), control);
