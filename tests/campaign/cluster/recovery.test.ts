@@ -16,7 +16,7 @@ async function violationsOf(holders: readonly number[]): Promise<string[]> {
       placeOf: (node: number) => ({ host: String(Math.floor(node / 10)) }),
       callAdmin: async () => ({ status: 200, body: Buffer.from(JSON.stringify({ protection })) }),
     },
-    wholeness: { look: async () => ({ holders: [holders], unanswered: 0 }) },
+    wholeness: { look: async () => ({ holders: [holders], missing: [], unanswered: 0 }) },
     log: () => undefined,
     onViolation: (what: string) => violations.push(what),
   };

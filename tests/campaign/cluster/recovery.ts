@@ -106,7 +106,7 @@ export async function checkProtection(scene: Scene, out: readonly Bay[] = []): P
     const answers = await Promise.all(fleet.runningGateways.map((gateway) => healthOf(fleet, gateway)));
     const claims = answers.flatMap(({ protection }) => protection ?? []);
     if (claims.length < answers.length) return 'a gateway does not say what may fail';
-    const { holders, unanswered } = await wholeness.look({
+    const { holders, missing, unanswered } = await wholeness.look({
       readAll: false,
       without: out.map(({ node }) => node),
     });
@@ -121,7 +121,9 @@ export async function checkProtection(scene: Scene, out: readonly Bay[] = []): P
     const comparison = `by the shards of ${holders.length} contents, ${text(real)} may fail; gateways say ${[...new Set(said.map(text))].join(' or ')}`;
     const details = [...new Set(claims.map((claim) => JSON.stringify(claim)))].join(' or ');
     if (said.some((claim) => levels.some((level) => (claim[level] ?? -1) > (real[level] ?? -1)))) {
-      onViolation(`too much is promised: ${comparison}: ${details}`);
+      onViolation(
+        `too much is promised: ${comparison}: ${details}; missing: ${missing.slice(0, 10).join(', ')}`,
+      );
       return undefined;
     }
     const isBest =

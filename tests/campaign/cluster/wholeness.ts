@@ -5,6 +5,10 @@ import { DistributedState } from '../../../backend/distributed/distributed_state
 import { decodeLocator } from '../../../backend/distributed/locator.ts';
 import { decodeMembers, membersKey, type Member } from '../../../backend/distributed/members/members.ts';
 import { shardLength } from '../../../backend/distributed/stripes.ts';
+import { decodeContent } from '../../../backend/engine/rows/content_row.ts';
+import { contentIdOfDeleted, deletedPrefix } from '../../../backend/engine/rows/row_keys.ts';
+import type { GlobalState } from '../../../backend/state/global_state.ts';
+import { scanPages } from '../../../backend/state/state_rows.ts';
 import { dialPeer, type DialedPeer } from '../../../transport/peer.ts';
 import { ShardClient } from '../../../shards/shard_client.ts';
 import type { Fleet } from './fleet.ts';
@@ -122,10 +126,7 @@ export class Wholeness {
       );
       startAfter = page.next;
     } while (startAfter !== undefined);
-    for (const { contentId, locator, lacks, nodes } of suspects) {
-      // If the content was deleted or moved during the check, the result doesn't count.
-      const now = await index.find(contentId);
-      if (now === undefined || Buffer.compare(now, locator) !== 0) continue;
+    for (const { lacks, locator, nodes } of await stillLive(this.#state, suspects)) {
       missing.push(...lacks);
       hold(locator, nodes);
     }
@@ -180,6 +181,35 @@ export class Wholeness {
     }
     return new ShardClient(peer, { deadlineMs: 30_000 });
   }
+}
+
+/** Leaves out content that was deleted or moved since it was listed, because its shards may be gone for that reason. */
+export async function stillLive<Content extends { contentId: Uint8Array; locator: Uint8Array }>(
+  state: GlobalState,
+  contents: readonly Content[],
+): Promise<Content[]> {
+  if (contents.length === 0) return [];
+  // A part's row is removed before that of its object, so the objects are read first.
+  const deleted = await partsOfDeleted(state);
+  const index = new EngineContentIndex(state);
+  const found = await mapConcurrently(contents, contentsAtOnce, async (content) => {
+    if (deleted.has(Buffer.from(content.contentId).toString('hex'))) return [];
+    const now = await index.find(content.contentId);
+    return now !== undefined && Buffer.compare(now, content.locator) === 0 ? [content] : [];
+  });
+  return found.flat();
+}
+
+/** Only the object is marked as deleted. Garbage collection removes the shards of its parts before their rows. */
+async function partsOfDeleted(state: GlobalState): Promise<Set<string>> {
+  const parts = new Set<string>();
+  for await (const { items } of scanPages(state, { table: 'objects', prefix: deletedPrefix(), limit: 500 })) {
+    const objects = items.flatMap(({ key }) => contentIdOfDeleted(key) ?? []);
+    for (const row of await mapConcurrently(objects, contentsAtOnce, (id) => state.get('objects', id)))
+      for (const { contentId } of (row && decodeContent(row).parts) ?? [])
+        parts.add(Buffer.from(contentId).toString('hex'));
+  }
+  return parts;
 }
 
 /** Returns undefined if the node answers with an error or not at all. */
