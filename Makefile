@@ -58,15 +58,16 @@ cluster: $(WASM) ## eight processes on this machine from cluster.toml (or CLUSTE
 
 ##@ Check a change
 .PHONY: test integration e2e check check-wasm check-source docs-check clients fingerprint
+TEST_OPTIONS := $(addprefix S3D_TEST_SEED=,$(SEED)) S3D_TEST_SHORT=$(SHORT)
 
 test: $(WASM) ## unit, contract and simulator tests, without processes or sockets; SEED=n gives the property tests other inputs
-	$(addprefix S3D_TEST_SEED=,$(SEED)) vitest run --project 'unit*'
+	$(TEST_OPTIONS) vitest run --project 'unit*'
 
 integration: $(WASM) ## tests with sockets, processes and real timeouts; it skips a few until 'make clients' has run
-	PATH="$(CURDIR)/artifacts/clients/venv/bin:$$PATH" $(addprefix S3D_TEST_SEED=,$(SEED)) vitest run --project integration
+	PATH="$(CURDIR)/artifacts/clients/venv/bin:$$PATH" $(TEST_OPTIONS) vitest run --project 'integration*'
 
 e2e: $(WASM) ## real processes and real clients (aws-cli, boto3, AWS SDK, rclone); SHORT=1 runs most console tests on one backend
-	$(addprefix S3D_TEST_SEED=,$(SEED)) S3D_TEST_SHORT=$(SHORT) vitest run --config tests/e2e/vitest.config.ts
+	$(TEST_OPTIONS) vitest run --config tests/e2e/vitest.config.ts
 
 check: check-wasm check-source ## types, lint, format, import boundaries, dead code, compiled WebAssembly, licences
 
@@ -75,12 +76,11 @@ check-wasm: $(INSTALLED)
 	@$(MAKE) --silent $(addprefix -W ,$(wildcard backend/content/checksums/assembly/*.ts backend/distributed/erasure/assembly/*.ts)) $(WASM)
 	git diff --exit-code --stat -- $(WASM) # compiled again from its sources; 'git add' what has changed
 
+# oxlint has TypeScript's checker built in, and checks the types of all code in an eighth of tsc's time.
 # These tools keep most of what they allocate, and copy it less often in a larger young generation.
 check-source: export NODE_OPTIONS += --max-semi-space-size=64
 check-source: sbom
-	tsc -p tsconfig.json
-	tsc -p console
-	oxlint
+	oxlint --type-aware --type-check
 	prettier --check .
 	npm run --silent boundaries
 	npm run --silent dead

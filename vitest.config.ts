@@ -17,32 +17,31 @@ const common = {
 const unit = {
   ...common,
   setupFiles: [...common.setupFiles, 'tests/runner/unit_setup.ts'],
+  globalSetup: ['tests/runner/ram_disk_setup.ts'],
   // One worker more than cores uses the time that the others wait for the disk.
   maxWorkers: Math.min(availableParallelism() + 1, 8),
 };
-const unitFiles = filesOf('unit');
+const integration = {
+  ...common,
+  globalSetup: ['tests/runner/bundle_setup.ts'],
+  // Many of these tests wait for processes and timers, so three files at once keep two cores busy.
+  maxWorkers: 3,
+  sequence: { groupOrder: 1 },
+};
+
+/** Workers are reused where they can be, so that each loads and compiles the source once. */
+function projectsOf(tier: 'unit' | 'integration', options: object): { test: object }[] {
+  const files = filesOf(tier);
+  return [
+    { test: { ...options, name: tier, include: files.filter((f) => !needsOwnWorker(f)), isolate: false } },
+    { test: { ...options, name: `${tier}-alone`, include: files.filter(needsOwnWorker) } },
+  ];
+}
 
 /** The tiers of `make test` and `make integration`. That of `make e2e` is in tests/e2e/vitest.config.ts. */
 export default defineConfig({
   test: {
     reporters: ['default', new FileTimes(), new SkippedTests(allowedSkips)],
-    projects: [
-      // Workers are reused, so that each loads and compiles the source once.
-      {
-        test: { ...unit, name: 'unit', include: unitFiles.filter((f) => !needsOwnWorker(f)), isolate: false },
-      },
-      { test: { ...unit, name: 'unit-alone', include: unitFiles.filter(needsOwnWorker) } },
-      {
-        test: {
-          ...common,
-          name: 'integration',
-          include: filesOf('integration'),
-          globalSetup: ['tests/runner/bundle_setup.ts'],
-          // Many of these tests wait for processes and timers, so three files at once keep two cores busy.
-          maxWorkers: 3,
-          sequence: { groupOrder: 1 },
-        },
-      },
-    ],
+    projects: [...projectsOf('unit', unit), ...projectsOf('integration', integration)],
   },
 });

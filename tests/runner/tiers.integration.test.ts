@@ -7,7 +7,7 @@ import { root, tierOf } from './tiers.ts';
 /** Arguments of vitest in `make test`, `make integration`, `make e2e` and `make e2e-large`. */
 const targets = {
   unit: ['--project', 'unit*'],
-  integration: ['--project', 'integration'],
+  integration: ['--project', 'integration*'],
   e2e: ['--config', 'tests/e2e/vitest.config.ts'],
   'e2e-large': ['--config', 'tests/e2e-large/vitest.config.ts'],
 };

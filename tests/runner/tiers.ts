@@ -23,7 +23,7 @@ export function filesOf(tier: ReturnType<typeof tierOf>): string[] {
 }
 
 /**
- * Returns whether a unit test needs a worker of its own: it replaces modules, which a reused worker may have loaded, or
+ * Returns whether a test needs a worker of its own: it replaces modules, which a reused worker may have loaded, or
  * it measures memory, as the contract of backends does.
  */
 export function needsOwnWorker(file: string): boolean {
