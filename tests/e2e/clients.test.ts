@@ -12,6 +12,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { isShortRun } from '../../base/testing/short_run.ts';
 import { otherKeys } from '../harness/test_config.ts';
 import { aws, s3api } from './clients/aws_cli.ts';
 import { awsSdk } from '../harness/aws_sdk.ts';
@@ -23,9 +24,7 @@ import { backends, closePlace, openPlace, type Place } from './servers.ts';
 
 const MiB = 1 << 20;
 /** Clients meet the same S3 layer on each backend, and the contract tests compare the backends below it. */
-const stores = backends.filter(
-  ({ backend }) => process.env['S3D_TEST_SHORT'] !== '1' || backend === 'distributed',
-);
+const stores = backends.filter(({ backend }) => !isShortRun || backend === 'distributed');
 
 /** What a presigned URL gives to a client without credentials. */
 async function download(url: string, endpoint: Endpoint): Promise<string> {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
+import { isShortRun } from '../../base/testing/short_run.ts';
 import { FileTimes } from '../runner/file_times.ts';
 import { fingerprint } from '../runner/fingerprint.ts';
 import { PassedFiles } from '../runner/passed_files.ts';
@@ -36,7 +37,7 @@ const passed = new PassedFiles(join(root, '.ci/passed/e2e'), async (file) => {
 // Other runs may choose backends or single tests, so only those of `.ci/run` use the record.
 const isRecorded = process.env['S3D_TEST_RECORD'] === '1';
 const unchanged = isRecorded ? await passed.unchanged(all) : [];
-const leftOut = process.env['S3D_TEST_SHORT'] === '1' ? unchanged : [];
+const leftOut = isShortRun ? unchanged : [];
 for (const file of leftOut) process.stdout.write(`has passed with the same inputs: ${file}\n`);
 const files = all.filter((file) => !leftOut.includes(file));
 

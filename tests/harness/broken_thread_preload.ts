@@ -20,6 +20,6 @@ if (!isMainThread && file !== '') {
   setInterval(() => {
     const word = read();
     if (word === 'crash') throw new Error('this thread was told to crash');
-    while (word === 'hang');
+    if (word === 'hang') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
   }, 20).unref();
 }

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
@@ -17,7 +18,7 @@ describe('a node with require_mark', { timeout: 400_000 }, () => {
     disk = join(config.basePath, 'shards/node-2');
     const text = await readFile(config.file, 'utf8');
     await writeFile(config.file, text.replace('path = "shards/node-2/"', '$&\nrequire_mark = true'));
-    await s3d('certs', '-config', config.file);
+    await runInProcess(['certs', '-config', config.file]);
   }, 60_000);
   afterEach(() => rm(join(config.basePath, 'shards'), { recursive: true, force: true }));
   afterAll(() => config.remove());

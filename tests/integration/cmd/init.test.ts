@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { logLines } from '../../harness/log_lines.ts';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
@@ -184,7 +185,8 @@ describe('a first start in an empty folder', { timeout: 400_000 }, () => {
       const logFile = join(parent, name);
       const server = await ServerProcess.start({ name, args: [], cwd: folder, logFile });
       servers.push(server);
-      await expect.poll(() => s3d('admin', 'health'), { timeout: 120_000 }).toMatchObject({ code: 0 });
+      const health = () => runInProcess(['admin', 'health', '-config', file]);
+      await expect.poll(health, { interval: 500, timeout: 120_000 }).toMatchObject({ code: 0 });
       expect(
         (await logLines(logFile)).filter(({ level }) => level !== 'info'),
         name,

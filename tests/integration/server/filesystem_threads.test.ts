@@ -15,6 +15,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { putRandom, sha256OfObject } from '../../e2e/clients/objects.ts';
 import { awsSdk } from '../../harness/aws_sdk.ts';
 import { logLines } from '../../harness/log_lines.ts';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, writeTestConfig, type TestConfig } from '../../harness/test_config.ts';
@@ -123,7 +124,7 @@ describe('the filesystem backend with `gateways = 2`', { timeout: 120_000 }, () 
     await s3.send(new PutBucketLoggingCommand({ Bucket, BucketLoggingStatus }));
     const records = async () => {
       await anonymousStatuses('/logged/k');
-      const { stdout } = await runS3d(['admin', 'jobs', '-json', '-config', config.file]);
+      const { stdout } = await runInProcess(['admin', 'jobs', '-json', '-config', config.file]);
       const { jobs } = JSON.parse(stdout) as { jobs: { name: string; done: number }[] };
       return jobs.find(({ name }) => name === 'access-log')?.done;
     };
@@ -131,7 +132,7 @@ describe('the filesystem backend with `gateways = 2`', { timeout: 120_000 }, () 
   });
 
   test('knows new and removed keys at once in each thread', async () => {
-    const user = (...args: string[]) => runS3d(['admin', 'user', ...args, '-config', config.file]);
+    const user = (...args: string[]) => runInProcess(['admin', 'user', ...args, '-config', config.file]);
     const { stdout } = await user('add', 'ann', '-account', '111111111111');
     const [, accessKeyId = '', secretAccessKey = ''] = /"(.+)"\n.*"(.+)"/.exec(stdout) ?? [];
     const read = () =>

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { CreateBucketCommand, ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { runS3d } from '../../harness/run_s3d.ts';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { type TestConfig, testKeys, writeTestConfig } from '../../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from '../../harness/aws_sdk.ts';
@@ -17,7 +17,8 @@ import { logLines } from '../../harness/log_lines.ts';
 const preload = fileURLToPath(new URL('../../harness/broken_thread_preload.ts', import.meta.url));
 const connections = 40;
 
-describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
+// On a busy machine, s3d waits several times as long before it concludes that a thread hangs.
+describe('a process with `gateways = 3`', { timeout: 600_000 }, () => {
   let config: TestConfig;
   let server: ServerProcess;
   let watcher: FSWatcher;
@@ -45,7 +46,7 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
   };
   const log = () => logLines(join(config.directory, 'log'));
   const admin = async (...words: string[]): Promise<string> => {
-    const result = await runS3d(['admin', ...words, '-config', config.file]);
+    const result = await runInProcess(['admin', ...words, '-config', config.file]);
     expect(result.code, result.stderr).toBe(0);
     return result.stdout;
   };
@@ -115,17 +116,8 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
   });
 
   test('knows new and removed keys at once in each thread', async () => {
-    const added = await runS3d([
-      'admin',
-      'user',
-      'add',
-      'ann',
-      '-account',
-      '111111111111',
-      '-config',
-      config.file,
-    ]);
-    const [, accessKeyId = '', secretAccessKey = ''] = /"(.+)"\n.*"(.+)"/.exec(added.stdout) ?? [];
+    const added = await admin('user', 'add', 'ann', '-account', '111111111111');
+    const [, accessKeyId = '', secretAccessKey = ''] = /"(.+)"\n.*"(.+)"/.exec(added) ?? [];
     const keys = { accessKeyId, secretAccessKey };
     const askAll = (): Promise<string[]> =>
       Promise.all(
@@ -139,7 +131,7 @@ describe('a process with `gateways = 3`', { timeout: 240_000 }, () => {
         ),
       );
     expect(new Set(await askAll())).toEqual(new Set(['answered']));
-    await runS3d(['admin', 'user', 'remove', 'ann', '-config', config.file]);
+    await admin('user', 'remove', 'ann');
     expect(new Set(await askAll())).toEqual(new Set(['InvalidAccessKeyId']));
   });
 

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { writeTestConfig, type TestConfig, type TestConfigOptions } from '../../harness/test_config.ts';
@@ -71,7 +72,7 @@ describe('a second s3d', { timeout: 400_000 }, () => {
 
   test('on the folder of a shard node or a database is refused likewise', async () => {
     const config = await makeConfig({ nodes: 5, databases: 2 });
-    await s3d('certs', '-config', config.file);
+    await runInProcess(['certs', '-config', config.file]);
     const node = ['-config', config.file, '-backend', 'distributed', '-node', '0', '-log-level', 'info'];
     const first = await startUntil(config, 'shard store is open', node);
     const refusedNode = await s3d(...node);
@@ -151,7 +152,7 @@ describe('a port that another process has is named with its key', { timeout: 400
     else holder.bind(port, '127.0.0.1');
     await once(holder, 'listening');
     try {
-      if (args.length > 0) await s3d('certs', '-config', config.file);
+      if (args.length > 0) await runInProcess(['certs', '-config', config.file]);
       const { code, stderr } = await s3d('-config', config.file, '-log-level', 'error', ...args);
       expect(stderr).toMatch(/^s3d: [^\n]*\n$/);
       expect(stderr).toContain(`port ${port} `);
