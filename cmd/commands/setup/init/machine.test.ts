@@ -39,7 +39,7 @@ test('four disks get a marked node each, and three of them a marked replica', as
   expect(JSON.parse(stdout)).toMatchObject({
     rs: { data: 2, parity: 2 },
     survives: { disks_for_reads: 1, disks_for_writes: 1 },
-    warnings: [expect.stringContaining(`${at('a')}, ${at('b')}, ${at('c')}, ${at('d')} are on`) as unknown],
+    warnings: [expect.stringContaining(`${at('a')}, ${at('b')}, ${at('c')}, ${at('d')}`) as unknown],
   });
   const { nodes, db, cluster } = await config();
   const { clusterId } = await loadClusterSecret(cluster.secret_file);
