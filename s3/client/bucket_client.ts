@@ -8,7 +8,7 @@ import { S3Error } from '../errors.ts';
 import { encodeForListing } from '../http/percent.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';
 import { RequestError } from './errors.ts';
-import { httpSender, type HttpAnswer, type HttpSender } from './http_sender.ts';
+import { httpSender, type HttpAnswer, type HttpSender } from '../../base/http/http_sender.ts';
 import { signedHeaders, type Signer } from './signing.ts';
 
 /** Where a store listens, and how requests to it are signed. */

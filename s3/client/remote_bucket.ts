@@ -24,7 +24,7 @@ import { readXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 import { contentMd5, type BucketCall, type BucketClient } from './bucket_client.ts';
 import { RequestError } from './errors.ts';
-import type { HttpAnswer } from './http_sender.ts';
+import type { HttpAnswer } from '../../base/http/http_sender.ts';
 import { readListing, unquoted } from './listing.ts';
 import {
   fullPageKeys,

@@ -5,7 +5,7 @@ import type { RemoteAccess, RemoteConnection } from '../../backend/remotes/store
 import { given } from '../../base/given.ts';
 import type { Pace } from '../../base/async/pace.ts';
 import { BucketClient, type BucketAccess } from './bucket_client.ts';
-import { httpSender, type HttpSender } from './http_sender.ts';
+import { httpSender, type HttpSender } from '../../base/http/http_sender.ts';
 import { S3RemoteBucket } from './remote_bucket.ts';
 
 /** Calls that a client waits for have their own connections, so that they never queue behind a migration. */

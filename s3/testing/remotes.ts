@@ -10,7 +10,7 @@ import {
 import { abortable } from '../../base/async/waiting.ts';
 import type { S3App } from '../app.ts';
 import { BucketClient } from '../client/bucket_client.ts';
-import type { HttpAnswer, HttpRequest } from '../client/http_sender.ts';
+import type { HttpAnswer, HttpRequest } from '../../base/http/http_sender.ts';
 import { S3RemoteBucket } from '../client/remote_bucket.ts';
 import { splitTarget } from '../http/target.ts';
 import { alice, region } from './harness.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { decodeHeaderText } from '../../../s3/request/header_text.ts';
 import type { BucketCall, BucketClient } from '../../../s3/client/bucket_client.ts';
-import type { HttpAnswer } from '../../../s3/client/http_sender.ts';
+import type { HttpAnswer } from '../../../base/http/http_sender.ts';
 import { TransferError } from './errors.ts';
 import { preservedHeaders, type RecordOf } from './records.ts';
 

@@ -1,8 +1,8 @@
 import { request as requestHttp, type Agent, type ClientRequest, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { Readable } from 'node:stream';
-import { hasCode } from '../../base/system_errors.ts';
-import { given } from '../../base/given.ts';
+import { hasCode } from '../system_errors.ts';
+import { given } from '../given.ts';
 
 export interface HttpRequest {
   readonly origin: URL;

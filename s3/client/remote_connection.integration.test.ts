@@ -8,7 +8,7 @@ import type { RemoteBucket } from '../../backend/remotes/remote.ts';
 import { endStream, OwnedStream } from '../../base/async/owned_stream.ts';
 import { decodeHeaderText } from '../request/header_text.ts';
 import { BucketClient } from './bucket_client.ts';
-import { httpSender } from './http_sender.ts';
+import { httpSender } from '../../base/http/http_sender.ts';
 import { S3RemoteBucket } from './remote_bucket.ts';
 import { connectRemote } from './remote_connection.ts';
 
