@@ -13,15 +13,12 @@ async function ask(
   onTestFinished(() => void server.close());
   const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   const key = { service: 's3d-admin', region: 'r', accessKeyId: 'AK', secretAccessKey: 'secret' };
-  return sendSigned(
-    { ...key, ...options, url, method: 'GET', path: '/' },
-    { read: readAnswer, lost: ({ message }) => new Error(`lost: ${message}`) },
-  );
+  return readAnswer(await sendSigned({ ...key, ...options, url, method: 'GET', path: '/' }));
 }
 
 test('a listener that falls silent within its answer ends the call', async () => {
   const answer = ask((_, response) => response.write('{'), { silenceMs: 50 });
-  await expect(answer).rejects.toThrow('lost: no answer in 50 ms');
+  await expect(answer).rejects.toThrow('silent for 0.05 s');
 });
 
 test('an answer above the limit is refused', async () => {

@@ -1,7 +1,6 @@
-import { request as requestHttp, type IncomingMessage } from 'node:http';
-import { request as requestHttps } from 'node:https';
 import aws4 from 'aws4';
 import { given } from '../base/given.ts';
+import { httpSender, type HttpAnswer } from '../base/http/http_sender.ts';
 import { tlsExpected } from '../base/http/plain_http.ts';
 import { readWhole } from '../base/bytes/read_whole.ts';
 import { sha256Hex } from './signature.ts';
@@ -31,14 +30,7 @@ export interface SignedCall {
   readonly silenceMs?: number | null;
 }
 
-interface Handlers<T> {
-  readonly read: (response: IncomingMessage) => T | Promise<T>;
-  /** Returns the error to throw when the connection fails before `read` has ended. */
-  readonly lost: (cause: Error) => Error;
-}
-
 export const maxAnswerBytes = 64 * 1024 ** 2;
-const recheckMs = 1000;
 
 /** Thrown for an answer of more than `maxAnswerBytes`. */
 export class AnswerTooLongError extends Error {
@@ -46,8 +38,11 @@ export class AnswerTooLongError extends Error {
   override readonly message = 'the answer is too long';
 }
 
-/** Signs a request with SigV4 and sends it once. Returns what `read` makes of the answer, whatever its status. */
-export function sendSigned<T>(call: SignedCall, { read, lost }: Handlers<T>): Promise<T> {
+/**
+ * Signs a request with SigV4 and sends it once. Resolves when the answer begins, whatever its status.
+ * @throws the error of the connection
+ */
+export async function sendSigned(call: SignedCall): Promise<HttpAnswer> {
   const { url, method, path, service, region, accessKeyId, secretAccessKey, ca, servername, signal } = call;
   const { keepAlive = false, silenceMs = 30_000 } = call;
   const body = call.body === undefined ? '' : JSON.stringify(call.body);
@@ -60,46 +55,22 @@ export function sendSigned<T>(call: SignedCall, { read, lost }: Handlers<T>): Pr
     { host: url.host, method, path, service, region, body, headers: unsigned },
     { accessKeyId, secretAccessKey, ...given({ sessionToken: call.sessionToken }) },
   );
-  const options = given({
-    ca,
-    servername,
-    signal,
-    timeout: silenceMs ?? undefined,
-    agent: keepAlive ? undefined : false,
+  const send = httpSender({ ca, servername, idleMs: silenceMs, agent: keepAlive ? undefined : false });
+  const answer = await send({
+    ...{ origin: url, method, path, signal },
+    headers: headers as Record<string, string>,
+    body: body === '' ? undefined : Buffer.from(body),
   });
-  return new Promise((resolve, reject) => {
-    const outgoing = (url.protocol === 'https:' ? requestHttps : requestHttp)(url, {
-      method,
-      path,
-      headers,
-      ...options,
-    });
-    outgoing.on('response', (response) => {
-      if (response.statusMessage === tlsExpected) {
-        reject(lost(new Error('it expects https://')));
-        outgoing.destroy();
-      } else void Promise.resolve(response).then(read).then(resolve, reject);
-    });
-    outgoing.on('error', (error) => reject(lost(error)));
-    outgoing.once('socket', (socket) => {
-      if (silenceMs === null) return;
-      socket.on('timeout', () => {
-        // This process may have been the silent one, while a pager blocked its output. Then bytes wait to be read.
-        const { bytesRead } = socket;
-        setTimeout(() => {
-          if (socket.bytesRead === bytesRead) outgoing.destroy(new Error(`no answer in ${silenceMs} ms`));
-        }, recheckMs).unref();
-      });
-    });
-    outgoing.end(body);
-  });
+  if (answer.statusMessage !== tlsExpected) return answer;
+  answer.destroy();
+  throw new Error('it expects https://');
 }
 
 /**
  * Reads a whole answer as text.
  * @throws AnswerTooLongError, or the error of the connection
  */
-export async function readAnswer(response: IncomingMessage): Promise<string> {
+export async function readAnswer(response: HttpAnswer): Promise<string> {
   const bytes = await readWhole(response, { bytes: maxAnswerBytes, error: () => new AnswerTooLongError() });
   return new TextDecoder().decode(bytes);
 }

@@ -1,8 +1,7 @@
 /** Asks other gateways with the caller's own session, so that a browser sees them all over one connection. */
-import { once } from 'node:events';
-import { get as getHttp, type IncomingMessage } from 'node:http';
-import { get as getHttps } from 'node:https';
+import type { IncomingMessage } from 'node:http';
 import { readLines } from '../../base/bytes/read_lines.ts';
+import { httpSender, type HttpRequest } from '../../base/http/http_sender.ts';
 import { ageOf } from '../history/store_jobs.ts';
 import { claimsSession, sessionHeaders } from '../http/session_proof.ts';
 import { invalidParameter } from '../http/validation.ts';
@@ -51,39 +50,34 @@ export async function chooseGateways(
     throw invalidParameter('gateway', `there are more than ${maxPeers}; name one`);
   const { pathname, searchParams } = new URL(incoming.url ?? '', own.adminUrl);
   searchParams.delete('gateway');
-  const request = { headers: sessionHeaders(incoming), ca: await peerAuthorities?.() };
-  const target = `${pathname}?${searchParams.toString()}`;
+  const path = `${pathname}?${searchParams.toString()}`;
+  const request = { method: 'GET', path, headers: sessionHeaders(incoming), body: undefined };
+  const ca = await peerAuthorities?.();
   return {
     own: chosen.includes(own) ? { gateway: own.name } : undefined,
     peers: chosen
       .filter((report) => report !== own)
       .map(({ name, adminUrl }) => ({
         name,
-        ask: (signal) => ask(adminUrl + target, { ...request, signal }),
+        ask: (signal) => ask(adminUrl, { ...request, ca, signal }),
       })),
   };
 }
 
 async function* ask(
   url: string,
-  options: {
-    readonly headers: Record<string, string>;
-    readonly ca: string[] | undefined;
-    readonly signal: AbortSignal;
-  },
+  { ca, ...request }: Omit<HttpRequest, 'origin'> & { readonly ca: string[] | undefined },
 ): AsyncGenerator<string> {
-  // A listener with TLS never sends a session on without it.
-  const get = options.ca === undefined ? getHttp : getHttps;
-  const request = get(url, { ...options, agent: false, timeout: silenceMs });
-  request.on('timeout', () => request.destroy(new Error(`no answer in ${silenceMs / 1000} seconds`)));
-  // An error after the head also ends the body, which reports it.
-  request.on('error', () => undefined);
+  const origin = new URL(url);
+  // A listener with TLS never sends a session on without it, and one without TLS has no CA to check a peer by.
+  const protocol = ca === undefined ? 'http:' : 'https:';
+  if (origin.protocol !== protocol) throw new Error(`unlike this gateway, it doesn't use ${protocol}//`);
+  const response = await httpSender({ ca, agent: false, idleMs: silenceMs })({ ...request, origin });
   try {
-    const [response] = (await once(request, 'response')) as [IncomingMessage];
     if (response.statusCode !== 200) throw new Error(`it answered with status ${response.statusCode}`);
     yield* readLines(response.setEncoding('utf8'), maxLineLength);
   } finally {
-    request.destroy();
+    response.destroy();
   }
 }
 

@@ -1,5 +1,5 @@
-import { request as requestHttp, type Agent, type ClientRequest, type IncomingMessage } from 'node:http';
-import { request as requestHttps } from 'node:https';
+import { request as requestHttp, type ClientRequest, type IncomingMessage } from 'node:http';
+import { request as requestHttps, type RequestOptions } from 'node:https';
 import type { Readable } from 'node:stream';
 import { hasCode } from '../system_errors.ts';
 import { given } from '../given.ts';
@@ -14,18 +14,16 @@ export interface HttpRequest {
   readonly signal: AbortSignal | undefined;
 }
 
-export type HttpAnswer = Readable & Pick<IncomingMessage, 'statusCode' | 'headers'>;
+export type HttpAnswer = Readable & Pick<IncomingMessage, 'statusCode' | 'statusMessage' | 'headers'>;
 
 /** Sends a request, and resolves when the answer begins. It follows no redirect. */
 export type HttpSender = (request: HttpRequest) => Promise<HttpAnswer>;
 
-interface SenderOptions {
-  /** How long the server may keep a request waiting, which includes the wait for a connection. */
-  readonly idleMs: number;
+interface SenderOptions extends Pick<RequestOptions, 'agent' | 'ca' | 'servername' | 'lookup'> {
+  /** How long the server may keep a request waiting, also for a connection. Null if each request has a deadline instead. */
+  readonly idleMs: number | null;
   /** Whether a read is sent again if the server closes a kept connection just as it leaves. For callers that don't retry. */
   readonly repeatsReads?: boolean;
-  readonly agent?: Agent;
-  readonly ca?: string | undefined;
 }
 
 const checksPerIdleTime = 4;
@@ -78,10 +76,10 @@ class Attempt {
 
   run(): Promise<HttpAnswer> {
     const { origin, method, path, body, signal } = this.#request;
-    const { agent, ca } = this.#options;
+    const { agent, ca, servername, lookup } = this.#options;
     const expects = shouldExpectContinue(this.#request);
     const headers = expects ? { ...this.#request.headers, expect: '100-continue' } : this.#request.headers;
-    const options = { method, path, headers, maxHeaderSize, ...given({ agent, ca }) };
+    const options = { method, path, headers, maxHeaderSize, ...given({ agent, ca, servername, lookup }) };
     const outgoing = (origin.protocol === 'https:' ? requestHttps : requestHttp)(origin, options);
     this.#outgoing = outgoing;
     outgoing.on('response', (answer) => {
@@ -140,6 +138,7 @@ class Attempt {
   /** Unlike a socket's timeout, this doesn't blame the server while our own reader or writer is slow. */
   #watchSilence(outgoing: ClientRequest): void {
     const { idleMs } = this.#options;
+    if (idleMs === null) return;
     let movedBytes = 0;
     let silentChecks = 0;
     this.#watchdog = setInterval(() => {

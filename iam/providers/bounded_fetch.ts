@@ -1,10 +1,9 @@
 /** The only way in which a gateway talks to an OIDC provider. */
 import { lookup } from 'node:dns';
-import { request as httpRequest, type IncomingMessage } from 'node:http';
-import { request as httpsRequest } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Clock } from '../../base/time/clock.ts';
 import { readPemFile } from '../../base/files/text_file.ts';
+import { httpSender } from '../../base/http/http_sender.ts';
 import { networkMatcher } from '../../base/http/networks.ts';
 import { readWhole } from '../../base/bytes/read_whole.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
@@ -62,22 +61,22 @@ export interface Fetch {
 
 /** Sends one request, and reads its answer within the limits of size and time. It follows no redirect. */
 export async function boundedFetch(url: URL, options: Fetch): Promise<Response> {
-  const { from, clock, method = 'GET', headers = {}, body } = options;
+  const { from, clock, method = 'GET', headers } = options;
+  const body = options.body === undefined ? undefined : Buffer.from(options.body);
   checkReach(url, from.reach);
   const ending = new AbortController();
   const exchange = async (): Promise<Response> => {
-    const settings = {
-      method,
-      // Kubernetes serves its keys only to a client that accepts their own type.
-      headers: { accept: 'application/json, application/jwk-set+json', ...headers },
+    const send = httpSender({
+      idleMs: null,
       agent: false,
-      signal: ending.signal,
-      ...(from.caFile === undefined ? {} : { ca: await readPemFile(from.caFile) }),
-      ...(from.reach === 'public' ? { lookup: publicLookup } : {}),
-    };
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-      const request = url.protocol === 'https:' ? httpsRequest : httpRequest;
-      request(url, settings, resolve).on('error', reject).end(body);
+      ca: from.caFile === undefined ? undefined : await readPemFile(from.caFile),
+      lookup: from.reach === 'public' ? publicLookup : undefined,
+    });
+    const length = body && { 'content-length': String(body.length) };
+    const answer = await send({
+      ...{ origin: url, method, path: url.pathname + url.search, body, signal: ending.signal },
+      // Kubernetes serves its keys only to a client that accepts their own type.
+      headers: { accept: 'application/json, application/jwk-set+json', ...length, ...headers },
     });
     const bytes = await readWhole(answer, {
       bytes: maxAnswerBytes,

@@ -119,20 +119,18 @@ export class RestLocks implements LockApi {
     const { method, path, body, waitMs = 0, timeoutMs = defaultTimeoutMs } = call;
     const timeout = AbortSignal.timeout(Math.ceil(waitMs + timeoutMs));
     const signal = call.signal === undefined ? timeout : AbortSignal.any([timeout, call.signal]);
-    const lost = (cause: unknown): Error => {
+    const lost = (cause: unknown): never => {
       const { code, message } = cause as NodeJS.ErrnoException;
       const text = `${url.origin} gave no answer: ${timeout.aborted ? 'timed out' : message}`;
-      return code === 'ECONNREFUSED'
+      throw code === 'ECONNREFUSED'
         ? new UnavailableError(text, { cause })
         : new UnknownOutcomeError(text, { cause });
     };
-    const response = await sendSigned(
-      { ...access, method, path, body, signal, silenceMs: null, keepAlive: true },
-      { read: (opened) => opened, lost },
-    );
+    const request = { ...access, method, path, body, signal, silenceMs: null, keepAlive: true };
+    const response = await sendSigned(request).catch(lost);
     const answer = await readAnswer(response)
       .then((text): unknown => JSON.parse(text))
-      .catch((error: unknown) => Promise.reject(lost(error)));
+      .catch(lost);
     if (response.statusCode !== 200) throw errorOfAnswer(response.statusCode ?? 0, answer ?? {});
     return answer;
   }

@@ -1,4 +1,4 @@
-import { readAnswer, sendSigned, type SignedCall } from '../../../auth/signed_call.ts';
+import { AnswerTooLongError, readAnswer, sendSigned, type SignedCall } from '../../../auth/signed_call.ts';
 import { kindOfStatus, UsageError } from '../../../server/errors.ts';
 
 /**
@@ -8,10 +8,9 @@ import { kindOfStatus, UsageError } from '../../../server/errors.ts';
  */
 export async function callAdmin(call: SignedCall): Promise<object> {
   const { url } = call;
-  const { status, answer } = await sendSigned(call, {
-    read: async (response) => ({ status: response.statusCode ?? 0, answer: await readAnswer(response) }),
-    lost: (cause) => unreachable(url, cause),
-  });
+  const { status, answer } = await sendSigned(call)
+    .then(async (response) => ({ status: response.statusCode ?? 0, answer: await readAnswer(response) }))
+    .catch((cause: unknown) => Promise.reject(failedCall(url, cause)));
   let parsed: object;
   try {
     parsed = JSON.parse(answer) as object;
@@ -30,8 +29,10 @@ export async function callAdmin(call: SignedCall): Promise<object> {
   return parsed;
 }
 
-/** Returns the error for a connection to an admin listener that failed, with what may help. */
-export function unreachable(url: URL, cause: unknown): UsageError {
+/** Returns the error for a call to an admin listener that got no whole answer, with what may help. */
+export function failedCall(url: URL, cause: unknown): UsageError {
+  if (cause instanceof AnswerTooLongError)
+    return new UsageError(`${url.host}: ${cause.message}`, { kind: 'failure' });
   const { message = '', code = 'no answer' } = cause as Partial<NodeJS.ErrnoException>;
   const hint = /SELF_SIGNED|UNABLE_TO_(?:GET_ISSUER|VERIFY)/.test(code)
     ? "-tls-ca or AWS_CA_BUNDLE must name the store's certs/ca.pem"

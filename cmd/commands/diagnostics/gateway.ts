@@ -1,10 +1,10 @@
-import type { IncomingMessage } from 'node:http';
 import { AnswerTooLongError, maxAnswerBytes, readAnswer, sendSigned } from '../../../auth/signed_call.ts';
 import { adminService } from '../../../admin/http/authenticate.ts';
 import { formatAddress, portOfUrl } from '../../../base/http/address.ts';
+import type { HttpAnswer } from '../../../base/http/http_sender.ts';
 import type { Call } from '../../cli/call.ts';
 import { kindOfStatus, UsageError } from '../../../server/errors.ts';
-import { unreachable } from '../client/https_call.ts';
+import { failedCall } from '../client/https_call.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { readStoreAccess, type StoreAccess } from '../client/store_access.ts';
 
@@ -53,21 +53,19 @@ export class Gateway {
     for await (const chunk of this.#chunks(await this.#open(path, request))) {
       const lines = (rest + chunk).split('\n');
       rest = lines.pop() ?? '';
-      if (rest.length > maxAnswerBytes) throw this.#failure(new AnswerTooLongError());
+      if (rest.length > maxAnswerBytes) throw failedCall(this.url, new AnswerTooLongError());
       for (const line of lines) yield this.#parse(line) as T;
     }
   }
 
-  async #open(path: string, { query = {}, signal, alsoStatus }: Request): Promise<IncomingMessage> {
+  async #open(path: string, { query = {}, signal, alsoStatus }: Request): Promise<HttpAnswer> {
     const { url } = this;
     const search = Object.entries(query)
       .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]))
       .join('&');
     const target = search === '' ? path : `${path}?${search}`;
-    const response = await sendSigned(
-      { ...this.#access, url, method: 'GET', path: target, service: adminService, signal },
-      { read: (opened) => opened, lost: (cause) => this.#failure(cause) },
-    );
+    const call = { ...this.#access, url, method: 'GET', path: target, service: adminService, signal };
+    const response = await sendSigned(call).catch((error: unknown) => Promise.reject(failedCall(url, error)));
     const status = response.statusCode ?? 0;
     if (status < 400 || status === alsoStatus) return response;
     const text = await this.#text(response);
@@ -81,21 +79,16 @@ export class Gateway {
     throw new UsageError(`${this.name}: ${message} (${status})${hint ?? ''}`, { kind: kindOfStatus(status) });
   }
 
-  async *#chunks(response: IncomingMessage): AsyncGenerator<string, void> {
+  async *#chunks(response: HttpAnswer): AsyncGenerator<string, void> {
     try {
       yield* response.setEncoding('utf8');
     } catch (error) {
-      throw this.#failure(error);
+      throw failedCall(this.url, error);
     }
   }
 
-  #text(response: IncomingMessage): Promise<string> {
-    return readAnswer(response).catch((error: unknown) => Promise.reject(this.#failure(error)));
-  }
-
-  #failure(cause: unknown): UsageError {
-    if (!(cause instanceof AnswerTooLongError)) return unreachable(this.url, cause);
-    return new UsageError(`${this.name}: ${cause.message}`, { kind: 'failure' });
+  #text(response: HttpAnswer): Promise<string> {
+    return readAnswer(response).catch((error: unknown) => Promise.reject(failedCall(this.url, error)));
   }
 
   #parse(text: string): unknown {
