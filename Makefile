@@ -76,11 +76,13 @@ check-wasm: $(INSTALLED)
 	@$(MAKE) --silent $(addprefix -W ,$(wildcard backend/content/checksums/assembly/*.ts backend/distributed/erasure/assembly/*.ts)) $(WASM)
 	git diff --exit-code --stat -- $(WASM) # compiled again from its sources; 'git add' what has changed
 
-# oxlint has TypeScript's checker built in, and checks the types of all code in an eighth of tsc's time.
+# oxlint has TypeScript's checker built in, and checks the types of all code in an eighth of tsc's time. It checks
+# each file once, so tsc checks that the modules which the console shares with the server also fit a browser.
 # These tools keep most of what they allocate, and copy it less often in a larger young generation.
 check-source: export NODE_OPTIONS += --max-semi-space-size=64
 check-source: sbom
 	oxlint --type-aware --type-check
+	tsc -p console
 	prettier --check .
 	npm run --silent boundaries
 	npm run --silent dead
