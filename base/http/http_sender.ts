@@ -90,10 +90,14 @@ class Attempt {
       this.#result.resolve(answer);
     });
     outgoing.on('error', (error) => {
-      // An answer that has begun reports its own failure.
-      if (this.#answer === undefined) this.#fail(error);
+      // node:http would take an answer without a length for whole, although its connection broke.
+      if (this.#answer?.complete !== true) this.#fail(error);
     });
-    outgoing.on('close', () => this.#release());
+    outgoing.on('close', () => {
+      // After the status 101, node:http emits neither an answer nor an error.
+      if (this.#answer === undefined) this.#fail(new Error('the connection closed without an answer'));
+      else this.#release();
+    });
     signal?.addEventListener('abort', this.#onAbort);
     this.#watchSilence(outgoing);
     if (body === undefined) outgoing.end();
