@@ -25,7 +25,7 @@ const adminTasks: Readonly<Record<string, readonly string[]>> = {
   'Look after buckets and objects': ['bucket', 'uploads', 'object'],
   'Give and check access': ['user', 'key', 'access'],
   'Change settings, or apply a declared state': ['config', 'apply'],
-  'Add, replace and remove shard nodes': ['node', 'set'],
+  "Add, move and remove shard nodes ('s3d disk replace' replaces a failed disk)": ['node', 'set'],
   'Steer repair and other background jobs': ['jobs', 'heal', 'scrub', 'rebalance', 'audit'],
   'Migrate, replicate and use tiers': ['remote', 'migrate', 'replication', 'tier'],
   'Run, back up and restore the database': ['db'],
