@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
+import { messageOf } from '../../../base/text/error_causes.ts';
 import { visibleLine } from '../../../base/text/visible_text.ts';
 import { holdLock, type HeldLock, type HoldOptions } from '../../../s3db/locks/held_lock.ts';
 import type { LockApi } from '../../../s3db/locks/lock_api.ts';
@@ -38,7 +39,7 @@ export async function runLocked(locks: LockApi, options: HoldOptions & Command):
     return await supervise(lock, options);
   } finally {
     await lock.release().catch((error: unknown) => {
-      warn(`lock ${lock.name} was not released, and expires after its TTL: ${String(error)}`);
+      warn(`lock ${lock.name} was not released, and expires after its TTL: ${messageOf(error)}`);
     });
   }
 }
