@@ -99,5 +99,5 @@ export const lastUpgradeMs = 600_000;
 
 /** Shortest time between two checks of deadlines. */
 export const sweepMs = 20;
-/** How long a closing server waits for handlers that were told to stop. */
+/** How long a closing server waits for handlers that were told to stop, and a closing connection for its peer. */
 export const closeGraceMs = 2000;

@@ -10,6 +10,7 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2';
+import type { Socket } from 'node:net';
 import { formatAddress } from '../../base/http/address.ts';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { listenOn } from '../../base/http/listen.ts';
@@ -26,6 +27,7 @@ import type {
 import { TransportError, messageOf } from '../errors.ts';
 import { handshakeMs } from '../limits.ts';
 import { listenAny } from '../listen_any.ts';
+import { destroyAfterGrace, limitClosing, socketOf } from './closing.ts';
 import { DuplexByteStream } from './duplex.ts';
 import {
   bindingOf,
@@ -92,6 +94,7 @@ export async function listenHttp2(
     },
   });
   server.maxConnections = maxConnections;
+  const beginClosing = limitClosing(server);
   server.on('session', (session) => {
     sessions.add(session);
     session.setLocalWindowSize(http2ConnectionWindowBytes);
@@ -126,7 +129,13 @@ export async function listenHttp2(
   server.on('error', (error: Error) => {
     options.logger?.warn({ error: error.message }, 'the HTTP/2 listener reports an error');
   });
-  return { host: options.host, port, server, close: () => closeServer(server, sessions) };
+  const close = (): Promise<void> =>
+    new Promise((resolve, reject) => {
+      beginClosing();
+      server.close((error) => (error === undefined ? resolve() : reject(error)));
+      for (const session of sessions) session.destroy();
+    });
+  return { host: options.host, port, server, close };
 }
 
 /** Returns the blocks of shards to the pool when they are sent, which saves most of the garbage collection. */
@@ -144,16 +153,6 @@ export class Http2ByteStream extends DuplexByteStream {
       if (!error && !this.#stream.destroyed && !this.#stream.closed) bufferPool.sent(chunk);
     });
   }
-}
-
-function closeServer(server: Http2SecureServer, sessions: Set<ServerHttp2Session>): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.close((error) => {
-      if (error === undefined) resolve();
-      else reject(error);
-    });
-    for (const session of sessions) session.destroy();
-  });
 }
 
 /**
@@ -210,12 +209,14 @@ function connectError(error: unknown): TransportError {
 class Http2Connection implements Connection {
   readonly via = 'http2';
   readonly #session: ClientHttp2Session;
+  readonly #socket: Socket;
   #closed = false;
   #error: Error | undefined;
   #onLost: ((error: Error) => void) | undefined;
 
   constructor(session: ClientHttp2Session) {
     this.#session = session;
+    this.#socket = socketOf(session);
     session.on('error', (error: Error) => (this.#error ??= error));
     session.on('goaway', () => session.destroy());
     session.on('close', () => {
@@ -235,6 +236,7 @@ class Http2Connection implements Connection {
 
   close(): Promise<void> {
     this.#closed = true;
+    destroyAfterGrace(this.#socket);
     return new Promise((resolve) => {
       if (this.#session.destroyed) {
         resolve();

@@ -1,10 +1,11 @@
-import type { ServerHttp2Stream } from 'node:http2';
+import type { Http2SecureServer, ServerHttp2Stream } from 'node:http2';
 import { given } from '../../base/given.ts';
 import type * as Http3 from '@currentspace/http3';
 import { formatAddress } from '../../base/http/address.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import { CreditBudget } from '../body_reader.ts';
 import { connectAny } from '../connect_any.ts';
+import { limitClosing } from './closing.ts';
 import { withPrivateTemp } from './private_temp.ts';
 import type {
   AcceptStream,
@@ -91,6 +92,7 @@ class Http3Listener implements Listener {
   readonly #options: DriverListenOptions;
   readonly #accept: AcceptStream;
   #server: Http3.Http3SecureServer | undefined;
+  #beginClosing: (() => void) | undefined;
   #tls: ServerTls | undefined;
   #port = 0;
 
@@ -138,6 +140,7 @@ class Http3Listener implements Listener {
       this.#options.logger?.warn({ error: error.message }, 'the HTTP/3 listener reports an error');
     });
     this.#server = server;
+    this.#beginClosing = limitClosing(server['_h2Server'] as Http2SecureServer);
     this.#tls = tls;
     this.#port = server.address()?.port ?? port;
   }
@@ -226,6 +229,7 @@ class Http3Listener implements Listener {
     this.#server = undefined;
     if (server === undefined) return Promise.resolve();
     this.#closing.add(server);
+    this.#beginClosing?.();
     return new Promise((resolve, reject) => {
       server.close((error) => (error === undefined ? resolve() : reject(error))).catch(reject);
     });

@@ -2,13 +2,13 @@
  * WebTransport sessions over HTTP/2. Only this file uses private fields of the library, to work around the faults that
  * `library.test.ts` reproduces. Check it when the library's version changes.
  */
-import assert from 'node:assert';
 import type { Buffer } from 'node:buffer';
 import type { EventEmitter } from 'node:events';
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
-import { TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import { messageOf } from '../../errors.ts';
 import { kib } from '../../limits.ts';
+import { socketOf } from '../closing.ts';
 import { http2ConnectionWindowBytes, http2StreamWindowBytes } from '../http.ts';
 import { type Library, type LibrarySession, windows } from './library.ts';
 import { webTransportPath } from './offer.ts';
@@ -123,13 +123,6 @@ function sessionOn(
   socket.on('error', (error: Error) => session.close(error.message));
   socket.on('close', () => session.close('the WebTransport connection was closed'));
   return session;
-}
-
-/** Returns the real socket. `connection.socket` is a proxy that can't destroy it, but chainable methods return it. */
-function socketOf(connection: Http2Session): TLSSocket {
-  const socket = connection.socket.setMaxListeners(connection.socket.getMaxListeners());
-  assert(socket instanceof TLSSocket);
-  return socket;
 }
 
 /** Makes invalid input end the session. The parser would throw from an event handler, which ends the process. */
