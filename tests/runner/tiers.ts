@@ -23,10 +23,10 @@ export function filesOf(tier: ReturnType<typeof tierOf>): string[] {
 }
 
 /**
- * Returns whether a test needs a worker of its own: it replaces modules, which a reused worker may have loaded, or
- * it measures memory, as the contract of backends does.
+ * Returns whether a test needs a worker of its own: it replaces modules, which a reused worker may have loaded,
+ * it measures memory, as the contract of backends does, or it counts timers, which an earlier file's work may set.
  */
 export function needsOwnWorker(file: string): boolean {
-  const signs = /\bvi\.(?:mock|doMock|resetModules)\(|\bmemoryUsage\(|\bbackendContract\(/;
+  const signs = /\bvi\.(?:mock|doMock|resetModules|getTimerCount)\(|\bmemoryUsage\(|\bbackendContract\(/;
   return signs.test(readFileSync(join(root, file), 'utf8'));
 }
