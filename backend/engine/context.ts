@@ -41,11 +41,12 @@ export interface EngineContext {
   /** `source` is set by the worker that has one, before the engine serves requests. */
   readonly migration: { source?: MigrationSource | undefined };
   /**
-   * Resolves if every process of the store can read format version 3: foreign versions, remote content, replication and
-   * transitions. Call it before the first such row or setting is written.
+   * Resolves if every process of the store can read this format version. 3 has foreign versions, remote content,
+   * replication and transitions; 5 has what guards them against each other.
+   * Call it before the first such row or setting is written.
    * @throws BackendError ServiceUnavailable
    */
-  readonly requireFormat: () => Promise<void>;
+  readonly requireFormat: (version: 3 | 5) => Promise<void>;
   /** Compresses and encrypts content on its way to `data` and reverses this when reading. */
   readonly vault: Vault;
   readonly protection: ProtectionContext;

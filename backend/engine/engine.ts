@@ -74,7 +74,7 @@ export interface EngineOptions {
   /** Opens the remotes that the metadata names. Absent: there are none. */
   readonly remotes?: (state: GlobalState) => Remotes;
   /** See `EngineContext`. Absent: this is the store's only process. */
-  readonly requireFormat?: () => Promise<void>;
+  readonly requireFormat?: EngineContext['requireFormat'];
   readonly region: string;
   readonly logger: Logger;
   /** Minimum time between the deletion of content and the removal of its bytes. 0: remove them at once. */

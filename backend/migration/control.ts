@@ -211,7 +211,7 @@ export class MigrationControl {
     const context = this.#context;
     const { bucket: name } = request;
     checkBucketName(name);
-    await context.requireFormat();
+    await context.requireFormat(3);
     const source = await context.remotes.bucket(request, { isUrgent: true });
     if (context.protection.plainBuckets.has(name))
       refuseState(`Bucket ${name} serves a directory, so nothing can be migrated into it.`);

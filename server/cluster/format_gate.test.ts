@@ -20,8 +20,8 @@ it('refuses the new format until each older gateway is upgraded or gone', async 
   await report('a:1', { format: 3 });
   await report('b:1');
   const check = formatGate(state, () => 600_000);
-  await expect(check()).rejects.toThrow('An older version runs on b:1.');
-  await expect(formatGate(state, () => 900_000)()).resolves.toBeUndefined();
+  await expect(check(3)).rejects.toThrow('An older version runs on b:1.');
+  await expect(formatGate(state, () => 900_000)(3)).resolves.toBeUndefined();
   await report('b:1', { format: 3 });
-  await expect(check()).resolves.toBeUndefined();
+  await expect(check(3)).resolves.toBeUndefined();
 });

@@ -2,22 +2,23 @@ import { dayMs, trafficIntervalMs, type GatewayReport } from '../../admin/histor
 import { BackendError } from '../../backend/errors.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { readReports } from '../history/stored_history.ts';
-import { formatVersion } from '../version.ts';
 
 /**
- * Returns the check that every process with an object engine can read this program's format. Each of them writes a
+ * Returns the check that every process with an object engine can read a format version. Each of them writes a
  * report, and databases don't look into rows. Once it has passed, the check reads nothing: an older program that starts
  * later refuses the new rows by their record version.
  */
-export function formatGate(state: GlobalState, clock: () => number): () => Promise<void> {
-  let hasPassed = false;
-  return async () => {
-    if (hasPassed) return;
+export function formatGate(state: GlobalState, clock: () => number): (version: number) => Promise<void> {
+  let passed = 0;
+  return async (version) => {
+    if (version <= passed) return;
     const older = (await readReports(state)).filter(
-      (report) => (report.format ?? 2) < formatVersion && mayStillRun(report, clock()),
+      (report) => (report.format ?? 2) < version && mayStillRun(report, clock()),
     );
-    hasPassed = older.length === 0;
-    if (hasPassed) return;
+    if (older.length === 0) {
+      passed = Math.max(passed, version);
+      return;
+    }
     const names = older.slice(0, 5).map(({ name }) => name);
     throw new BackendError(
       'ServiceUnavailable',

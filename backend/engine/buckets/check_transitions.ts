@@ -28,7 +28,7 @@ export async function checkTransitions(
       StorageClassRequested: unknown,
     });
   }
-  await context.requireFormat();
+  await context.requireFormat(3);
   return tiers
     .filter((name) => classes.includes(name))
     .map((name) => ({ table: 'state', key: tierRows.at(name).key, exists: true }));

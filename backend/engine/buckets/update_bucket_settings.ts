@@ -50,5 +50,5 @@ async function checkReplication(context: EngineContext, setting: string | undefi
     if (!(error instanceof RemoteError) || error.code !== 'NoSuchRemote') throw error;
     refuse('InvalidArgument', error.message, { ArgumentName: 'Role' });
   }
-  await context.requireFormat();
+  await context.requireFormat(3);
 }

@@ -75,7 +75,7 @@ export class Tiers {
     const createdMs = Math.floor(context.clock());
     const tier = { name, remote, bucket, prefix: folderOf(asked.prefix), createdMs, isRecalled: false };
     const usage = sumOfUsage([]);
-    await context.requireFormat();
+    await context.requireFormat(3);
     return commit(context, async () => {
       const classes = await this.classes();
       if (classes.some((known) => known.name === name))

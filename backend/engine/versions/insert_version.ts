@@ -57,7 +57,7 @@ export async function checkForeign(
   const bucket = target.bucket.row;
   if (versionId !== NULL_VERSION && versioningOf(bucket) === 'Never') refuseUnversioned();
   if (foreign.lock !== undefined) requireLockOf(bucket);
-  await context.requireFormat();
+  await context.requireFormat(3);
   const found = await readExisting(context, target, versionId);
   const details = { Key: target.key, VersionId: versionId };
   if (found === undefined) {
