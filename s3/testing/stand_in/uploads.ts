@@ -1,0 +1,47 @@
+/** Multipart uploads. */
+import { hash } from 'node:crypto';
+import type { Bucket } from './bucket.ts';
+import { document, empty, fields, group, refuse, texts, type Call, type StandInAnswer } from './wire.ts';
+import { attributesOf, commit, etagOf } from './writes.ts';
+
+export function createUpload(bucket: Bucket, call: Call): StandInAnswer {
+  const attributes = attributesOf(bucket, call);
+  if (typeof attributes === 'string') return refuse(attributes);
+  const id = bucket.newId();
+  bucket.uploads.set(id, { key: call.key, attributes, parts: new Map() });
+  return document('InitiateMultipartUploadResult', fields({ UploadId: id }));
+}
+
+export function listUploads(bucket: Bucket, { query }: Call): StandInAnswer {
+  const prefix = query.get('prefix') ?? '';
+  const uploads = [...bucket.uploads]
+    .filter(([, { key }]) => key.startsWith(prefix))
+    .map(([id, { key }]) => group('Upload', { Key: key, UploadId: id }));
+  return document('ListMultipartUploadsResult', fields({ IsTruncated: false }) + uploads.join(''));
+}
+
+export function continueUpload(bucket: Bucket, call: Call): StandInAnswer {
+  const id = call.query.get('uploadId') ?? '';
+  const upload = bucket.uploads.get(id);
+  if (upload?.key !== call.key) return refuse('404 NoSuchUpload');
+  if (call.method === 'PUT') {
+    const etag = etagOf(call.body);
+    upload.parts.set(Number(call.query.get('partNumber')), { body: Buffer.from(call.body), etag });
+    return empty(200, { etag });
+  }
+  if (call.method === 'DELETE') {
+    bucket.uploads.delete(id);
+    return empty(204);
+  }
+  if (call.method !== 'POST') throw new Error("the stand-in doesn't list parts");
+  const parts = texts(call.body, 'PartNumber').flatMap((number) => upload.parts.get(Number(number)) ?? []);
+  const digests = parts.map(({ etag }) => etag.slice(1, -1)).join('');
+  if (digests !== texts(call.body, 'ETag').join('').replaceAll('"', '')) return refuse('400 InvalidPart');
+  const partSizes = parts.map(({ body }) => body.length);
+  const etag = `"${hash('md5', Buffer.from(digests, 'hex'))}-${parts.length}"`;
+  const body = Buffer.concat(parts.map((part) => part.body));
+  const answer = commit(bucket, call, { ...upload.attributes, body, etag, partSizes });
+  if (answer.status !== 200) return answer;
+  bucket.uploads.delete(id);
+  return document('CompleteMultipartUploadResult', fields({ ETag: etag }), answer.headers);
+}
