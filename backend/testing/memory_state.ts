@@ -8,6 +8,7 @@ import {
   type ScanRequest,
 } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
+import { commonPrefixOf } from '../../s3db/tables/scan.ts';
 import type { GlobalState, Table } from '../state/global_state.ts';
 import { refuseUndeclared } from '../state/key_guard.ts';
 
@@ -45,14 +46,24 @@ export class MemoryState implements GlobalState {
     this.#check();
     const prefix = name(request.table, request.prefix);
     const after = request.startAfter === undefined ? '' : name(request.table, request.startAfter);
-    const found = [...this.rows]
-      .filter(([key]) => key.startsWith(prefix) && key > after)
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([key, value]) => ({ key: Buffer.from(key.slice(request.table.length + 1), 'hex'), value }));
-    const items = found.slice(0, request.limit);
-    const last = items.at(-1);
-    const truncated = found.length > items.length;
-    return { items, prefixes: [], truncated, ...(truncated && last !== undefined ? { next: last.key } : {}) };
+    const found: { readonly key: Uint8Array; readonly value?: Uint8Array }[] = [];
+    const rows = [...this.rows].filter(([key]) => key.startsWith(prefix) && key > after);
+    for (const [text, value] of rows.sort(([a], [b]) => (a < b ? -1 : 1))) {
+      const key = Buffer.from(text.slice(request.table.length + 1), 'hex');
+      const common = commonPrefixOf(key, request);
+      const before = found.at(-1)?.key ?? request.startAfter;
+      if (common === undefined) found.push({ key, value });
+      else if (before === undefined || Buffer.compare(before, common) !== 0) found.push({ key: common });
+    }
+    const page = found.slice(0, request.limit);
+    const last = page.at(-1);
+    const truncated = found.length > page.length;
+    return {
+      items: page.flatMap(({ key, value }) => (value === undefined ? [] : [{ key, value }])),
+      prefixes: page.filter(({ value }) => value === undefined).map(({ key }) => key),
+      truncated,
+      ...(truncated && last !== undefined ? { next: last.key } : {}),
+    };
   }
 
   async batch(batch: Batch): Promise<void> {
