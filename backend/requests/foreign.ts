@@ -26,6 +26,11 @@ export interface ForeignVersion extends VersionIdentity {
   readonly kind: 'replica' | 'import' | 'content';
   /** Whether the sender of a replica got it by a migration. Both then list its time alike. */
   readonly isImported?: true;
+  /**
+   * Place of a replica at its sender. `current`: it is the newest version there. `overtaken`: this store has had a newer
+   * version or marker, so the replica must not bring back an object that is gone. Absent: neither is known.
+   */
+  readonly standing?: 'current' | 'overtaken' | undefined;
   /** Default: the ETag that the content gets here. */
   readonly etag?: string;
   /** Lock in the other store, in place of the request's. Its retention may have ended. */
