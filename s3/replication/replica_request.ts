@@ -35,7 +35,11 @@ export function replicaRequest(
     throw new S3Error('InvalidRequest', `This request can't have the header ${REPLICA_HEADER}.`);
   }
   const subject = { requestTags: write.tags, requestLock: foreign.lock };
-  const checks = [action, ...lockActions(foreign)].map((needed) => authorize(call, needed, subject));
+  // Such a change of tags can hide the object, which the right to tag alone must not allow.
+  const hides = changedVersion !== undefined && foreign.standing === 'overtaken';
+  const checks = [action, ...(hides ? ['s3:ReplicateObject'] : []), ...lockActions(foreign)].map((needed) =>
+    authorize(call, needed, subject),
+  );
   return {
     foreign,
     authorize: (bucket, object, upload) => {

@@ -6,6 +6,7 @@ import type { Change } from '../commit_many.ts';
 import type { EngineContext } from '../context.ts';
 import { markDeleted } from '../versions/current_version.ts';
 import type { VersionChange } from '../versions/version_change.ts';
+import { noteOvertaken } from '../versions/late_versions.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import { removeOnly, removeVersion, versionBefore } from '../versions/remove_version.ts';
 import { versionKey } from '../rows/row_keys.ts';
@@ -119,7 +120,16 @@ async function changeOf(
   evaluated: { readonly due: DueVersion; readonly version: ReadRow<VersionRow> },
 ): Promise<VersionChange> {
   const { due, version } = evaluated;
-  if (due.action === 'remove') return removeVersion(context, target, version);
+  if (due.action === 'remove') {
+    const removal = await removeVersion(context, target, version);
+    if (due.newest) return removal;
+    const note = await noteOvertaken(context, target, version);
+    return {
+      ...removal,
+      conditions: [...removal.conditions, ...note.conditions],
+      operations: [...removal.operations, ...note.operations],
+    };
+  }
   const bucket = target.bucket.row;
   if (versioningOf(bucket) === 'Never') return removeOnly(context, target, version.row);
   return markDeleted(context, target);

@@ -18,6 +18,7 @@ export async function updateObject(
   return updateVersion(context, {
     ...request,
     isReplicated: request.foreign !== undefined,
+    standing: request.foreign?.standing,
     change: (bucket, row) => {
       if (request.foreign !== undefined) return merged(context, request, { bucket, row });
       const lock = lockAfter(context, request, { bucket, row });

@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ChecksumAlgorithm, ChecksumType, ObjectLock, Owner, Tags } from '../../backend.ts';
-import type { ChangeTimes } from '../../requests/foreign.ts';
+import type { ChangeTimes, VersionIdentity } from '../../requests/foreign.ts';
 import {
   CorruptRecordError,
   decodeRecord,
@@ -62,6 +62,10 @@ export interface VersionRow {
   readonly changedMs?: ChangeTimes;
   /** Whether this is a delete marker that a lifecycle rule made. Such markers aren't replicated. */
   readonly isExpiry?: true;
+  /** Version that such a marker was put on. The marker hides no newer one. Absent before release 0.10. */
+  readonly expired?: VersionIdentity;
+  /** Whether a rule removed a newer version that had been replicated, while this one still waited. */
+  readonly isOvertaken?: true;
   /** Whether the bytes are still at the source of a migration. */
   readonly isAtSource?: true;
   /** Whether a migration brought the version. */
@@ -108,9 +112,11 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
       replication: replicationOf(fields, 'replication'),
       copies: fields.optionalArray('copies')?.map(copyOf),
       changedMs: changeTimesOf(fields.optionalMap('changedMs')),
+      expired: identityOf(fields.optionalMap('expired')),
     }),
     ...(fields.has('isImported') ? { isImported: true } : {}),
     ...(fields.has('isExpiry') ? { isExpiry: true } : {}),
+    ...(fields.has('isOvertaken') ? { isOvertaken: true } : {}),
     ...marksOf(fields),
     ...(fields.version === EXTENDED ? extensionsOf(fields) : {}),
   };
@@ -137,6 +143,15 @@ function copyOf(value: unknown): Copy {
     destination: fields.text('destination'),
     status,
     ...given({ versionId: fields.optionalText('versionId') }),
+  };
+}
+
+function identityOf(fields: RecordFields | undefined): VersionIdentity | undefined {
+  if (fields === undefined) return undefined;
+  return {
+    versionId: fields.text('versionId'),
+    mtimeMs: fields.integer('mtimeMs'),
+    ...given({ sequence: fields.optionalInteger('sequence') }),
   };
 }
 

@@ -7,7 +7,8 @@ import type { Growth } from '../../object_changes.ts';
 import { versionKey } from '../rows/row_keys.ts';
 import { encodeContent, type ContentRow } from '../rows/content_row.ts';
 import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
-import { headAbove, putHead } from './heads.ts';
+import { currentOf } from './find_version.ts';
+import { headAbove, putHead, withHead } from './heads.ts';
 import { insertVersion } from './insert_version.ts';
 import { queueNew } from './replication_queue.ts';
 import { dropVersion, type NewHead, type VersionChange, type VersionFields } from './version_change.ts';
@@ -68,9 +69,11 @@ export async function replaceCurrent(
       ...given({ lock: lockAt(target.bucket.row, version.lock, Math.max(mtimeMs, storedMs)) }),
     };
   };
-  const change = await (foreign === undefined
+  let change = await (foreign === undefined
     ? putOnTop(context, target, lockedAt)
     : insertVersion(context, target, { foreign, fields }));
+  if (foreign?.standing === 'overtaken' && target.current === undefined)
+    change = await keepDeleted(context, target, change);
   const content = encodeContent({
     sizeBytes: version.sizeBytes,
     metadata: version.metadata,
@@ -87,6 +90,18 @@ export async function replaceCurrent(
 }
 
 /**
+ * Extends a change that stores an overtaken replica: if it would be current, it expires in the same batch. The marker
+ * stands in for the newer versions that are gone, and yields to any that arrives.
+ */
+export async function keepDeleted(context: EngineContext, target: Target, change: NewHead): Promise<NewHead> {
+  // Unless versioning is enabled, a marker would replace the `null` version.
+  if (change.head.versionId !== change.row.versionId || versioningOf(target.bucket.row) !== 'Enabled')
+    return change;
+  const { head, operations } = await markDeleted(context, withHead(target, change.head));
+  return { ...change, head, operations: [...change.operations, ...operations] };
+}
+
+/**
  * Returns the operations that make a delete marker the newest version of the key, or insert a foreign one.
  * @param request absent if a lifecycle rule makes the marker
  */
@@ -94,7 +109,7 @@ export async function markDeleted(
   context: EngineContext,
   target: Target,
   request?: { readonly foreign?: ForeignVersion },
-): Promise<VersionChange> {
+): Promise<NewHead> {
   const foreign = request?.foreign;
   const fields: VersionFields = {
     contentId: new Uint8Array(0),
@@ -103,11 +118,15 @@ export async function markDeleted(
     owner: target.bucket.row.owner,
     storageClass: STANDARD,
     deleteMarker: true,
-    ...(request === undefined ? { isExpiry: true } : {}),
+    ...(request === undefined ? expiryOf(currentOf(target).row) : {}),
   };
   return foreign === undefined
     ? putOnTop(context, target, () => fields)
     : insertVersion(context, target, { foreign, fields });
+}
+
+function expiryOf({ versionId, mtimeMs, sequence }: VersionRow): Pick<VersionRow, 'isExpiry' | 'expired'> {
+  return { isExpiry: true, expired: { versionId, mtimeMs, ...given({ sequence }) } };
 }
 
 /**

@@ -24,6 +24,14 @@ export function headInstead(row: VersionRow, before: VersionRow): VersionRow {
   return { ...row, ...below, ...given({ insertions }) };
 }
 
+/** Returns the target as it is after `putHead`, for further operations of the same batch. */
+export function withHead({ current: _current, marker: _marker, ...target }: Target, row: VersionRow): Target {
+  const bytes = encodeVersion(row);
+  return row.deleteMarker === true
+    ? { ...target, marker: { key: target.markerKey, row, bytes } }
+    : { ...target, current: { key: target.currentKey, row, bytes } };
+}
+
 export function withoutNull(head: VersionRow): VersionRow {
   const { nullMtimeMs: _time, nullSequence: _sequence, ...rest } = head;
   return rest;

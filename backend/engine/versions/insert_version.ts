@@ -10,6 +10,7 @@ import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { storedAt } from '../store_time.ts';
 import { makeGarbage, type NewHead, type VersionFields } from './version_change.ts';
 import { headAbove, putHead, rewriteVersion } from './heads.ts';
+import { liftVersion } from './late_versions.ts';
 import { lockAt, requireLockOf } from './object_lock.ts';
 import { queueNew } from './replication_queue.ts';
 import { headOf, readNamed, readNull, readRow, unchanged, type Target } from './targets.ts';
@@ -135,7 +136,7 @@ async function insert(context: EngineContext, target: Target, version: VersionRo
   // A row key without a tie-breaker sorts before all others of its millisecond, so such a version gets one now.
   const tied = await readPlainAt(context, target, row.mtimeMs);
   const head = headAfter(headOf(target)?.row, { row, tied: tied?.row });
-  return {
+  return liftVersion(context, target, {
     row,
     head,
     growth: { bytes: row.sizeBytes, versions: row.deleteMarker === true ? 0 : 1 },
@@ -152,7 +153,7 @@ async function insert(context: EngineContext, target: Target, version: VersionRo
       ...entries,
       ...(isOwnId(row.versionId) ? [] : allowForeignIds(target)),
     ],
-  };
+  });
 }
 
 async function readPlainAt(

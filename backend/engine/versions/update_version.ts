@@ -1,14 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Bucket } from '../../backend.ts';
+import type { Bucket, ForeignVersion } from '../../backend.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { stampChanges } from './attributes.ts';
+import { keepDeleted } from './current_version.ts';
+import { liftVersion, someVersions } from './late_versions.ts';
+import type { NewHead } from './version_change.ts';
 import { queueChanged } from './replication_queue.ts';
 import { rewriteVersion } from './heads.ts';
 import { currentOf, objectOf } from './find_version.ts';
 import { checkKey } from '../object_keys.ts';
 import type { VersionRow } from '../rows/version_row.ts';
-import { readTarget, readVersionTarget, unchanged, type TargetName } from './targets.ts';
+import { readTarget, readVersionTarget, unchanged, type Target, type TargetName } from './targets.ts';
 import { rowUnchanged } from '../read_bucket.ts';
 import { versioningOf } from './versioning.ts';
 
@@ -16,6 +19,7 @@ interface VersionUpdate extends TargetName {
   readonly versionId?: string;
   /** Whether another store made the change. It then has its times, and isn't sent back. */
   readonly isReplicated?: boolean;
+  readonly standing?: ForeignVersion['standing'];
   /** Returns the changed row. Throws to refuse. Called again if another writer changed the version first. */
   readonly change: (bucket: Bucket, row: VersionRow) => VersionRow;
 }
@@ -42,17 +46,40 @@ export async function updateVersion(
       request.isReplicated !== true && (row.replication !== undefined || bucket.settings.has('replication'));
     const stamped = needsTimes ? stampChanges(changed, { before: row, nowMs: context.clock() }) : undefined;
     const queued = stamped && queueChanged(context, target, { before: row, row: stamped });
+    const stored = queued?.row ?? changed;
+    const change = await applyStanding(context, target, {
+      standing: request.standing,
+      change: {
+        ...rewriteVersion(target, stored),
+        row: stored,
+        conditions,
+        growth: { bytes: 0, versions: 0 },
+      },
+    });
     return {
-      conditions,
+      conditions: change.conditions,
       // The end of a legal hold or of a retention must be possible, or the version can't be deleted.
       freesSpace: !isDeepStrictEqual(changed.lock, row.lock) && row.lock !== undefined,
-      operations: [
-        ...rewriteVersion(target, queued?.row ?? changed).operations,
-        ...(queued?.operations ?? []),
-      ],
+      operations: [...change.operations, ...(queued?.operations ?? [])],
       result: versioningOf(bucket) === 'Never' ? {} : { versionId: row.versionId },
     };
   });
+}
+
+/** Corrects the place of a replica that is already here, by what its sender says of it. */
+async function applyStanding(
+  context: EngineContext,
+  target: Target,
+  { standing, change }: { readonly standing: ForeignVersion['standing']; readonly change: NewHead },
+): Promise<NewHead> {
+  if (standing === 'overtaken' && change.row.replication === 'REPLICA') {
+    const [, below] = await someVersions(context, { bucket: target.bucket.row.name, key: target.key });
+    const wasDeleted = below === undefined || below.row.deleteMarker === true;
+    return wasDeleted ? keepDeleted(context, target, change) : change;
+  }
+  // An insertion below the head leaves both traces. Without them, each marker above the version has seen it.
+  const mayBeUnseen = change.row.sequence !== undefined && change.head.insertions !== undefined;
+  return standing === 'current' && mayBeUnseen ? liftVersion(context, target, change) : change;
 }
 
 async function readNewest(context: EngineContext, request: TargetName) {
