@@ -29,6 +29,7 @@ export function encodeReplica(version: Omit<ForeignVersion, 'kind' | 'rows'>): R
     sequence: version.sequence,
     etag: version.etag,
     imported: version.isImported,
+    standing: version.standing,
     mode: lock?.retention?.mode,
     until: lock?.retention?.untilMs,
     hold: lock?.legalHold,
@@ -60,6 +61,7 @@ export function decodeReplica(text: string): ForeignVersion {
     ...given({
       sequence: numberOf(fields, 'sequence'),
       etag: fields.get('etag') ?? undefined,
+      standing: (['current', 'overtaken'] as const).find((known) => known === fields.get('standing')),
       lock: lockOf(fields),
       changedMs: Object.keys(changedMs).length === 0 ? undefined : changedMs,
     }),

@@ -2,6 +2,7 @@ import { copyOn } from '../engine/versions/replication_queue.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { isSameVersion, lookAt, unfit } from './destination.ts';
 import { encodeReplica } from './protocol.ts';
+import { standingOf } from './standing.ts';
 import { upload, type Transfer } from './upload.ts';
 
 /** Above this size, a HEAD costs less than sending a version that the destination already has. */
@@ -28,17 +29,22 @@ export async function sendToS3d(transfer: Transfer): Promise<string> {
 
 async function createCopy(transfer: Transfer): Promise<void> {
   const { remote, key, row, signal } = transfer;
-  const headers = encodeReplica(row);
+  const standing = await standingOf(transfer);
+  const headers = encodeReplica({ ...row, standing });
   const { versionId = 'null' } = await (row.deleteMarker === true
     ? remote.delete({ key, headers, signal })
     : upload(transfer, { headers }));
   if (versionId !== row.versionId) {
     throw unfit("the destination didn't keep the version's ID; upgrade all of its gateways");
   }
+  // During the upload, the destination may have sent a marker here and then removed its own.
+  if (standing !== 'overtaken' && (await standingOf(transfer)) === 'overtaken')
+    await updateCopy(transfer, 'overtaken');
 }
 
 /** Sends the tags and lock. Returns false if the destination doesn't have the version. */
-async function updateCopy({ remote, key, row, signal }: Transfer): Promise<boolean> {
+async function updateCopy(transfer: Transfer, news?: 'overtaken'): Promise<boolean> {
+  const { remote, key, row, signal } = transfer;
   const name = { key, versionId: row.versionId, signal };
   const found = await lookAt(remote, name);
   if (found === undefined) return false;
@@ -47,7 +53,13 @@ async function updateCopy({ remote, key, row, signal }: Transfer): Promise<boole
     throw unfit(`the destination has other content as version ${row.versionId}; delete one of the two`);
   }
   if (found !== 'marker') {
-    await remote.putTags({ ...name, tags: row.tags ?? new Map(), headers: encodeReplica(row) });
+    // A copy from an earlier attempt isn't called overtaken, because a client there may have made it current again.
+    const standing = news ?? ((await standingOf(transfer)) === 'current' ? 'current' : undefined);
+    await remote.putTags({
+      ...name,
+      tags: row.tags ?? new Map(),
+      headers: encodeReplica({ ...row, standing }),
+    });
   }
   return true;
 }
