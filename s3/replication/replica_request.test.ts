@@ -99,6 +99,7 @@ test.each<[string, string, () => Promise<TestRequest>]>([
   ['a lock', 's3:PutObjectRetention', async () => locked],
   ['a lock', 's3:PutObjectLegalHold', async () => locked],
   ['a change of tags', 's3:ReplicateTags', () => changeOf({ changedMs: { tags: 1 } })],
+  ['hiding an overtaken replica', 's3:ReplicateObject', () => changeOf({ standing: 'overtaken' })],
   ['the end of a hold', 's3:PutObjectLegalHold', () => changeOf({ changedMs: { legalHold: 1 } })],
   [
     'the end of a retention',
