@@ -61,6 +61,16 @@ export function foreignVersionCases(backend: () => Backend): void {
   }
 
   describe('versions of another store', () => {
+    it('keeps an overtaken replica deleted until a newer one arrives', async () => {
+      const where = await versionedKey();
+      const older = { kind: 'replica', versionId: 'older', mtimeMs: longAgoMs, isMarker: false } as const;
+      const newer = { ...older, versionId: 'newer', mtimeMs: longAgoMs + 1 };
+      await insert(where, { ...older, standing: 'overtaken' });
+      await refusal(get(backend(), where), 'NoSuchKey');
+      await insert(where, newer);
+      await expectHistory(where, [older, newer]);
+    });
+
     it('have the same order however they arrive, and can be read and deleted by their IDs', async () => {
       const property = fc.property(histories, fc.boolean(), async (versions, isAtOnce) => {
         const where = await versionedKey();
