@@ -1,5 +1,5 @@
 /** What a stand-in keeps. */
-import type { Product, Quirk, StandInKind } from './quirks.ts';
+import { dialects, hasQuirk, type Dialect, type Quirk, type StandInKind } from './quirks.ts';
 import type { Headers } from './wire.ts';
 
 export interface StandInOptions {
@@ -11,7 +11,7 @@ export interface StandInOptions {
 
 /** What the headers of a write say about an object. */
 export interface Attributes {
-  readonly metadata: Headers;
+  metadata: Headers;
   tags: readonly (readonly [string, string])[];
   retention?: { readonly mode: string; readonly untilMs: number } | undefined;
   legalHold?: string | undefined;
@@ -23,11 +23,12 @@ export interface Content extends Attributes {
   /** With its quotes. */
   readonly etag: string;
   readonly partSizes?: readonly number[];
+  readonly uploadId?: string;
 }
 
 export interface Version extends Content {
   readonly versionId: string;
-  readonly timeMs: number;
+  timeMs: number;
 }
 
 interface Upload {
@@ -38,7 +39,8 @@ interface Upload {
 
 export class Bucket {
   readonly name: string;
-  readonly product: Product;
+  readonly kind: StandInKind;
+  readonly dialect: Dialect;
   readonly clock: () => number;
   readonly createdMs: number;
   /** The versions of each key, newest first. No list is empty. */
@@ -49,16 +51,30 @@ export class Bucket {
   versioning: 'Enabled' | 'Suspended' | undefined;
   readonly #options: StandInOptions;
 
-  constructor(name: string, product: Product, options: StandInOptions) {
+  constructor(name: string, options: StandInOptions) {
     this.name = name;
-    this.product = product;
+    this.kind = options.kind;
+    this.dialect = dialects[options.kind];
     this.clock = options.clock;
     this.createdMs = options.clock();
     this.#options = options;
   }
 
   has(quirk: Quirk): boolean {
-    return this.product.quirks.has(quirk);
+    return hasQuirk(this.kind, quirk);
+  }
+
+  isoTime(timeMs: number): string {
+    const text = new Date(timeMs).toISOString();
+    return this.has('wholeSeconds') ? `${text.slice(0, -5)}Z` : text;
+  }
+
+  isDirectory(_key: string): boolean {
+    return false;
+  }
+
+  keepsHistory(key: string): boolean {
+    return this.versioning !== undefined && !(key.endsWith('/') && this.has('foldersHaveNoHistory'));
   }
 
   versions(key: string): readonly Version[] {
@@ -71,10 +87,16 @@ export class Bucket {
   }
 
   add(key: string, content: Content): Version {
-    const versionId = this.versioning === 'Enabled' ? this.newId() : 'null';
+    return this.put(
+      key,
+      content,
+      this.versioning === 'Enabled' && this.keepsHistory(key) ? this.newId() : 'null',
+    );
+  }
+
+  protected put(key: string, content: Content, versionId: string): Version {
     const version = { ...content, versionId, timeMs: Math.floor(this.clock()) };
-    this.remove(key, versionId);
-    this.objects.set(key, [version, ...this.versions(key)]);
+    this.objects.set(key, [version, ...this.versions(key).filter((other) => other.versionId !== versionId)]);
     return version;
   }
 
@@ -86,6 +108,6 @@ export class Bucket {
 
   newId(): string {
     const hex = Buffer.from(this.#options.randomBytes(16)).toString('hex');
-    return this.#options.kind === 'minio' ? hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-') : hex;
+    return this.has('idsAreUuids') ? hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-') : hex;
   }
 }

@@ -1,66 +1,53 @@
-/** Listings of objects and of versions. */
-import type { Bucket, Version } from './bucket.ts';
-import { compareKeys, document, encodePath, fields, group, isoTime, type Call, type StandInAnswer } from './wire.ts';
+/** Listings in the order of keys. */
+import type { Bucket } from './bucket.ts';
+import { FilerBucket } from './filer_bucket.ts';
+import { listFiles } from './filer_listings.ts';
+import { folderOf, listedKey, pageAnswer, readListing, type Entry, type Listing } from './page.ts';
+import { compareKeys, refuse, type Call, type StandInAnswer } from './wire.ts';
 
-/** Without a version, it is a common prefix. */
-interface Entry {
-  readonly key: string;
-  readonly version?: Version;
-}
+const markerSuffix = '[minio_cache:v2,return:]';
 
 export function list(bucket: Bucket, { query }: Call): StandInAnswer {
-  const isVersions = query.has('versions');
-  const entries = afterMarker(entriesOf(bucket, query), query);
-  const page = entries.slice(0, Math.min(1000, Number(query.get('max-keys') ?? 1000)));
-  const last = page.length < entries.length ? page.at(-1) : undefined;
-  const encoding = query.get('encoding-type') ?? undefined;
-  const encode = encoding === undefined ? String : encodePath;
-  let xml = fields({ Name: bucket.name, EncodingType: encoding, IsTruncated: last !== undefined });
-  if (last !== undefined) {
-    if (isVersions) xml += fields({ NextKeyMarker: encode(last.key), NextVersionIdMarker: last.version?.versionId });
-    else xml += fields(query.has('list-type') ? { NextContinuationToken: last.key } : { NextMarker: encode(last.key) });
-  }
-  for (const { key, version } of page) {
-    if (version === undefined) {
-      xml += group('CommonPrefixes', { Prefix: encode(key) });
-      continue;
-    }
-    const { body, versionId } = version;
-    const name = body === undefined ? 'DeleteMarker' : 'Version';
-    xml += group(isVersions ? name : 'Contents', {
-      Key: encode(key),
-      LastModified: isoTime(version.timeMs, bucket.has('listsWholeSeconds') ? 1000 : 1),
-      ...(isVersions && { VersionId: versionId, IsLatest: isListedAsLatest(bucket, key, version) }),
-      ...(body && { ETag: version.etag, Size: body.length, StorageClass: 'STANDARD' }),
-    });
-  }
-  return document(isVersions ? 'ListVersionsResult' : 'ListBucketResult', xml);
+  const listing = readListing(query);
+  if (bucket instanceof FilerBucket) return listFiles(bucket, listing);
+  const { prefix, maxKeys } = listing;
+  const suffix = bucket.has('ownMarkers') ? markerSuffix : '';
+  const marker = listing.marker.replace(suffix, '');
+  if (bucket.has('ownMarkers') && marker !== '' && !marker.startsWith(prefix))
+    return refuse('501 NotImplemented');
+  const all = afterMarker(entriesOf(bucket, listing), { ...listing, marker });
+  const entries = all.slice(0, maxKeys);
+  const last = entries.length < all.length ? entries.at(-1) : undefined;
+  const nextMarker = last && (listing.isV2 ? last.key : listedKey(bucket, listing, last.key + suffix));
+  return pageAnswer(bucket, listing, { entries, nextMarker });
 }
 
-function isListedAsLatest(bucket: Bucket, key: string, version: Version): boolean {
-  return version === bucket.find(key) || (version.versionId === 'null' && bucket.has('nullStaysLatest'));
-}
-
-function entriesOf(bucket: Bucket, query: URLSearchParams): Entry[] {
-  const prefix = query.get('prefix') ?? '';
-  const delimiter = query.get('delimiter') ?? '';
-  const keys = [...bucket.objects.keys()].filter((key) => key.startsWith(prefix)).sort(compareKeys);
+function entriesOf(bucket: Bucket, listing: Listing): Entry[] {
+  const keys = [...bucket.objects.keys()].filter(
+    (key) => key.startsWith(listing.prefix) && !isHidden(bucket, key),
+  );
   const entries: Entry[] = [];
-  for (const key of keys) {
-    if (bucket.has('objectHidesFolder') && keys.some((other) => key.startsWith(`${other}/`))) continue;
+  for (const key of keys.sort(compareKeys)) {
     const all = bucket.versions(key);
-    const versions = query.has('versions') ? all : all.slice(0, 1).filter(({ body }) => body !== undefined);
-    const at = delimiter === '' ? -1 : key.indexOf(delimiter, prefix.length);
-    const folder = key.slice(0, at + delimiter.length);
-    if (at < 0) entries.push(...versions.map((version) => ({ key, version })));
-    else if (versions.length > 0 && entries.at(-1)?.key !== folder) entries.push({ key: folder });
+    const versions = listing.isVersions ? all : all.slice(0, 1).filter(({ body }) => body !== undefined);
+    const folder = folderOf(key, listing);
+    if (folder === undefined)
+      entries.push(...versions.map((version, i) => ({ key, version, isLatest: i === 0 })));
+    else if (entries.at(-1)?.key !== folder) entries.push({ key: folder });
   }
   return entries;
 }
 
-function afterMarker(entries: readonly Entry[], query: URLSearchParams): Entry[] {
-  const marker = query.get('key-marker') ?? query.get('marker') ?? query.get('continuation-token') ?? query.get('start-after') ?? '';
-  const versionId = query.get('version-id-marker');
-  const at = entries.findIndex(({ key, version }) => key === marker && version?.versionId === versionId);
-  return at < 0 ? entries.filter(({ key }) => compareKeys(key, marker) > 0) : entries.slice(at + 1);
+function isHidden(bucket: Bucket, key: string): boolean {
+  return (
+    bucket.has('objectHidesFolder') &&
+    key.matchAll(/\/./g).some(({ index }) => bucket.objects.has(key.slice(0, index)))
+  );
+}
+
+function afterMarker(entries: readonly Entry[], { marker, idMarker }: Listing): Entry[] {
+  const at = entries.findIndex(({ key, version }) => key === marker && version?.versionId === idMarker);
+  if (at >= 0) return entries.slice(at + 1);
+  // If the marker's version is gone, its key begins again.
+  return entries.filter(({ key }) => compareKeys(key, marker) > 0 || (key === marker && idMarker !== ''));
 }

@@ -1,8 +1,20 @@
 /** Multipart uploads. */
 import { hash } from 'node:crypto';
 import type { Bucket } from './bucket.ts';
-import { document, empty, fields, group, refuse, texts, type Call, type StandInAnswer } from './wire.ts';
-import { attributesOf, commit, etagOf } from './writes.ts';
+import {
+  document,
+  empty,
+  etagOf,
+  fields,
+  group,
+  refuse,
+  texts,
+  type Call,
+  type StandInAnswer,
+} from './wire.ts';
+import { attributesOf, commit } from './writes.ts';
+
+const minPartBytes = 5 * 1024 ** 2;
 
 export function createUpload(bucket: Bucket, call: Call): StandInAnswer {
   const attributes = attributesOf(bucket, call);
@@ -23,7 +35,7 @@ export function listUploads(bucket: Bucket, { query }: Call): StandInAnswer {
 export function continueUpload(bucket: Bucket, call: Call): StandInAnswer {
   const id = call.query.get('uploadId') ?? '';
   const upload = bucket.uploads.get(id);
-  if (upload?.key !== call.key) return refuse('404 NoSuchUpload');
+  if (upload?.key !== call.key) return answerUnknown(bucket, call);
   if (call.method === 'PUT') {
     const etag = etagOf(call.body);
     upload.parts.set(Number(call.query.get('partNumber')), { body: Buffer.from(call.body), etag });
@@ -38,10 +50,20 @@ export function continueUpload(bucket: Bucket, call: Call): StandInAnswer {
   const digests = parts.map(({ etag }) => etag.slice(1, -1)).join('');
   if (digests !== texts(call.body, 'ETag').join('').replaceAll('"', '')) return refuse('400 InvalidPart');
   const partSizes = parts.map(({ body }) => body.length);
+  if (!bucket.has('acceptsSmallParts') && partSizes.slice(0, -1).some((size) => size < minPartBytes))
+    return refuse('400 EntityTooSmall');
   const etag = `"${hash('md5', Buffer.from(digests, 'hex'))}-${parts.length}"`;
   const body = Buffer.concat(parts.map((part) => part.body));
-  const answer = commit(bucket, call, { ...upload.attributes, body, etag, partSizes });
+  const answer = commit(bucket, call, { ...upload.attributes, body, etag, partSizes, uploadId: id });
   if (answer.status !== 200) return answer;
   bucket.uploads.delete(id);
   return document('CompleteMultipartUploadResult', fields({ ETag: etag }), answer.headers);
+}
+
+function answerUnknown(bucket: Bucket, { method, key, query }: Call): StandInAnswer {
+  if (method === 'DELETE' && bucket.has('abortsUnknownUploads')) return empty(204);
+  const current = bucket.find(key);
+  if (method === 'POST' && bucket.has('completesAgain') && current?.uploadId === query.get('uploadId'))
+    return document('CompleteMultipartUploadResult', fields({ ETag: current.etag }));
+  return refuse('404 NoSuchUpload');
 }

@@ -1,4 +1,5 @@
 /** Requests and answers of a stand-in. It has its own XML and encoding, so that a mistake in s3d's can't cancel out. */
+import { hash } from 'node:crypto';
 
 export type Headers = Readonly<Record<string, string>>;
 
@@ -23,8 +24,8 @@ export interface Call extends StandInRequest {
   readonly query: URLSearchParams;
 }
 
-/** A status and an error code. */
-export type Refusal = `${number} ${string}`;
+/** A status and an error code. Without a code, the answer has no body. */
+export type Refusal = `${number}` | `${number} ${string}`;
 
 export const noBytes = Buffer.alloc(0);
 
@@ -39,6 +40,7 @@ export function document(name: string, content: string, headers: Headers = {}): 
 
 export function refuse(refusal: Refusal, headers: Headers = {}): StandInAnswer {
   const code = refusal.slice(4);
+  if (code === '') return empty(Number(refusal), headers);
   const answer = document('Error', fields({ Code: code, Message: code }), headers);
   return { ...answer, status: Number(refusal.slice(0, 3)) };
 }
@@ -66,7 +68,10 @@ export function texts(xml: Buffer | string, name: string): string[] {
   return pieces.map((piece) =>
     piece
       .slice(0, piece.indexOf(`</${name}>`))
-      .replace(/&#?(\w+);/g, (_, entity: string) => entities[entity] ?? String.fromCodePoint(Number(`0${entity}`))),
+      .replace(
+        /&#?(\w+);/g,
+        (_, entity: string) => entities[entity] ?? String.fromCodePoint(Number(`0${entity}`)),
+      ),
   );
 }
 
@@ -77,8 +82,8 @@ export function encodePath(path: string): string {
     .replaceAll('%2F', '/');
 }
 
-export function isoTime(timeMs: number, stepMs = 1): string {
-  return new Date(timeMs - (timeMs % stepMs)).toISOString();
+export function etagOf(body: Buffer): string {
+  return `"${hash('md5', body)}"`;
 }
 
 export function compareKeys(a: string, b: string): number {

@@ -1,18 +1,15 @@
 /** Writes and deletions of objects. */
-import { hash } from 'node:crypto';
 import type { Attributes, Bucket, Content, Version } from './bucket.ts';
 import { isLocked, lockOfWrite } from './locks.ts';
-import { empty, refuse, type Call, type Headers, type Refusal, type StandInAnswer } from './wire.ts';
+import { empty, etagOf, refuse, type Call, type Headers, type Refusal, type StandInAnswer } from './wire.ts';
 
+const encryptionHeader = 'x-amz-server-side-encryption';
 const keptHeader = /^(?:x-amz-meta-.*|content-(?:type|encoding|language|disposition)|cache-control|expires)$/;
 
-export function etagOf(body: Buffer): string {
-  return `"${hash('md5', body)}"`;
-}
-
 export function versionHeaders(bucket: Bucket, { versionId, body }: Version): Headers {
+  if (bucket.versioning === undefined || (versionId === 'null' && bucket.has('omitsNullId'))) return {};
   return {
-    ...(bucket.versioning !== undefined && { 'x-amz-version-id': versionId }),
+    'x-amz-version-id': versionId,
     ...(body === undefined && { 'x-amz-delete-marker': 'true' }),
   };
 }
@@ -20,10 +17,13 @@ export function versionHeaders(bucket: Bucket, { versionId, body }: Version): He
 export function attributesOf(bucket: Bucket, call: Call): Attributes | Refusal {
   const lock = lockOfWrite(bucket, call);
   if (typeof lock === 'string') return lock;
+  if (encryptionHeader in call.headers && bucket.has('refusesEncryption')) return '501 NotImplemented';
+  const isKept = (name: string): boolean =>
+    keptHeader.test(name) || (name === encryptionHeader && !bucket.has('ignoresEncryption'));
   return {
     ...lock,
-    metadata: Object.fromEntries(Object.entries(call.headers).filter(([name]) => keptHeader.test(name))),
-    tags: bucket.has('noTags') ? [] : [...new URLSearchParams(call.headers['x-amz-tagging'])],
+    metadata: Object.fromEntries(Object.entries(call.headers).filter(([name]) => isKept(name))),
+    tags: bucket.has('plainObjectsOnly') ? [] : [...new URLSearchParams(call.headers['x-amz-tagging'])],
   };
 }
 
@@ -37,26 +37,45 @@ export function putObject(bucket: Bucket, call: Call): StandInAnswer {
 export function commit(bucket: Bucket, call: Call, content: Content): StandInAnswer {
   const refusal = unmetCondition(bucket, call);
   if (refusal !== undefined) return refuse(refusal);
+  if (bucket.isDirectory(call.key) && bucket.versioning !== 'Enabled') return refuse('500 InternalError');
   const version = bucket.add(call.key, content);
-  return empty(200, { etag: version.etag, ...versionHeaders(bucket, version) });
+  const id =
+    bucket.has('plainObjectsOnly') && call.method === 'PUT'
+      ? bucket.newId() + bucket.newId()
+      : version.versionId;
+  const encryption = version.metadata[encryptionHeader];
+  return empty(200, {
+    etag: version.etag,
+    ...(encryption !== undefined && { [encryptionHeader]: encryption }),
+    ...(id !== 'null' && { 'x-amz-version-id': id }),
+  });
 }
 
 function unmetCondition(bucket: Bucket, { key, headers }: Call): Refusal | undefined {
+  if (bucket.has('ignoresWriteConditions')) return undefined;
   const current = bucket.find(key);
   const { 'if-match': match, 'if-none-match': noneMatch } = headers;
-  if (current?.body === undefined) return match === undefined ? undefined : '404 NoSuchKey';
+  if (current?.body === undefined)
+    return match === undefined || bucket.has('absentMatchesAll') ? undefined : '412 PreconditionFailed';
   return noneMatch === '*' || (match ?? current.etag) !== current.etag ? '412 PreconditionFailed' : undefined;
 }
 
 export function deleteObject(bucket: Bucket, call: Call): StandInAnswer {
   const versionId = call.query.get('versionId');
-  if (versionId === null && bucket.versioning !== undefined) {
-    const marker = bucket.add(call.key, { body: undefined, etag: '', metadata: {}, tags: [] });
-    return empty(204, versionHeaders(bucket, marker));
-  }
   const version = bucket.find(call.key, versionId);
-  if (version === undefined) return empty(204);
-  if (isLocked(bucket, call, version)) return refuse('403 AccessDenied');
+  if (versionId === null && bucket.keepsHistory(call.key)) {
+    const isSaved = version?.body === undefined && bucket.has('savesMarkers');
+    const marker = isSaved
+      ? version
+      : bucket.add(call.key, { body: undefined, etag: '', metadata: {}, tags: [] });
+    return empty(204, marker && versionHeaders(bucket, marker));
+  }
+  if (version === undefined)
+    return empty(
+      204,
+      versionId !== null && bucket.has('echoesDeletedId') ? { 'x-amz-version-id': versionId } : {},
+    );
+  if (isLocked(bucket, call, version)) return refuse(bucket.dialect.locked);
   bucket.remove(call.key, version.versionId);
   return empty(204, versionHeaders(bucket, version));
 }
