@@ -24,6 +24,8 @@ export interface Content extends Attributes {
   readonly etag: string;
   readonly partSizes?: readonly number[];
   readonly uploadId?: string;
+  /** Default: now. */
+  readonly timeMs?: number;
 }
 
 export interface Version extends Content {
@@ -33,6 +35,7 @@ export interface Version extends Content {
 
 interface Upload {
   readonly key: string;
+  readonly startMs: number;
   readonly attributes: Attributes;
   readonly parts: Map<number, { readonly body: Buffer; readonly etag: string }>;
 }
@@ -94,8 +97,8 @@ export class Bucket {
     );
   }
 
-  protected put(key: string, content: Content, versionId: string): Version {
-    const version = { ...content, versionId, timeMs: Math.floor(this.clock()) };
+  put(key: string, content: Content, versionId: string): Version {
+    const version = { timeMs: Math.floor(this.clock()), ...content, versionId };
     this.objects.set(key, [version, ...this.versions(key).filter((other) => other.versionId !== versionId)]);
     return version;
   }

@@ -9,8 +9,8 @@ const emptyDirectoryMs = 15_000;
  * points to the latest of them. Writing `a/b` turns the file `a` into a directory, which keeps the file's bytes.
  */
 export class FilerBucket extends Bucket {
-  /** The pointers by key. One may name a version that is gone. */
-  readonly latestIds = new Map<string, string>();
+  /** The pointers by key. One may lead to a deleted version, which the listing of objects then still shows. */
+  readonly latest = new Map<string, Version>();
   /** When something in each directory has last changed. Paths have no slash at their end. */
   readonly directories = new Map<string, number>();
   #lastIdNs = 0n;
@@ -20,7 +20,7 @@ export class FilerBucket extends Bucket {
   }
 
   override find(key: string, versionId: string | null = null): Version | undefined {
-    const id = versionId ?? (key.endsWith('/') ? undefined : this.latestIds.get(key)) ?? 'null';
+    const id = versionId ?? (key.endsWith('/') ? undefined : this.latest.get(key)?.versionId) ?? 'null';
     const version = super.find(key, id);
     const timeMs = this.directories.get(key);
     if (version !== undefined || id !== 'null' || timeMs === undefined) return version;
@@ -44,8 +44,8 @@ export class FilerBucket extends Bucket {
     // The bytes of a key that ends in a slash are acknowledged, but can't be read.
     if (key.endsWith('/') && !isMarker) return this.put(key, { ...content, body: noBytes }, 'null');
     const version = isMarker ? this.put(key, content, this.newId()) : super.add(key, content);
-    if (version.versionId === 'null') this.latestIds.delete(key);
-    else this.latestIds.set(key, version.versionId);
+    if (version.versionId === 'null') this.latest.delete(key);
+    else this.latest.set(key, version);
     return version;
   }
 
@@ -54,12 +54,12 @@ export class FilerBucket extends Bucket {
     super.remove(key, versionId);
     const path = key.replace(/\/$/, '');
     if (versionId === 'null' && this.#isEmpty(path)) this.directories.delete(path);
-    if (this.latestIds.get(key) !== versionId) return;
+    if (this.latest.get(key)?.versionId !== versionId) return;
     const others = this.versions(key).filter((version) => version.versionId !== 'null');
     // The pointer skips delete markers, so a deleted object can return.
     const next = others.find(({ body }) => body !== undefined);
-    if (next !== undefined) this.latestIds.set(key, next.versionId);
-    else if (others.length === 0) this.latestIds.delete(key);
+    if (next !== undefined) this.latest.set(key, next);
+    else if (others.length === 0) this.latest.delete(key);
   }
 
   /** IDs begin with the inverted time, so the newest sorts first, and `null` last. */
@@ -71,7 +71,9 @@ export class FilerBucket extends Bucket {
 
   removeEmptyDirectories(): void {
     for (const [path, changedMs] of this.directories) {
-      if (this.clock() - changedMs >= emptyDirectoryMs && this.#isEmpty(path)) this.remove(path, 'null');
+      const hasBytes = super.find(path, 'null') !== undefined;
+      if (this.clock() - changedMs >= emptyDirectoryMs && !hasBytes && this.#isEmpty(path))
+        this.directories.delete(path);
     }
   }
 

@@ -47,7 +47,7 @@ function* nodesOf(bucket: FilerBucket): Generator<Node> {
     if (file !== undefined && !key.endsWith('/') && !bucket.isDirectory(key))
       yield { path: key, key, versions: [{ ...file, etag: etagOfChunks(file) }], current: file };
     const versions = all.filter((version) => version !== file);
-    const current = versions.find(({ versionId }) => versionId === bucket.latestIds.get(key));
+    const current = bucket.latest.get(key);
     if (versions.length > 0) yield { path: `${key}.versions`, key, versions, current };
   }
 }

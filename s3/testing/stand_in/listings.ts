@@ -17,7 +17,9 @@ export function list(bucket: Bucket, { query }: Call): StandInAnswer {
     return refuse('501 NotImplemented');
   const all = afterMarker(entriesOf(bucket, listing), { ...listing, marker });
   const entries = all.slice(0, maxKeys);
-  const last = entries.length < all.length ? entries.at(-1) : undefined;
+  const isOneKey =
+    !listing.isVersions && maxKeys === 1 && all[0]?.key === prefix && bucket.has('takesPrefixForKey');
+  const last = entries.length < all.length && !isOneKey ? entries.at(-1) : undefined;
   const nextMarker = last && (listing.isV2 ? last.key : listedKey(bucket, listing, last.key + suffix));
   return pageAnswer(bucket, listing, { entries, nextMarker });
 }

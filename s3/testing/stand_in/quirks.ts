@@ -30,6 +30,14 @@ const quirks = {
   idsAreUuids: ['minio'],
   /** A DELETE adds no marker to an absent key, or on top of another marker. It answers with the ID of the earlier one. */
   savesMarkers: ['minio'],
+  /** With versioning enabled, deleting the marker `null` puts it on top instead, where it hides the current object. */
+  renewsNullMarker: ['minio'],
+  /** With versioning suspended, a DELETE succeeds without any effect if the key has a marker `null`, however old. */
+  keepsNullMarker: ['minio'],
+  /** With versioning suspended, the deletion of a marker doesn't say that it was one. */
+  quietWhenSuspended: ['minio'],
+  /** Changing the tags of the version `null` of `a/b` overwrites the object `b` with it, or fails if there is none. */
+  tagsWrongFile: ['seaweedfs'],
   /** A read of a delete marker is answered like that of an absent key. */
   hidesMarkers: ['seaweedfs'],
   /** Answers don't name the version `null`, unless a read finds a marker. */
@@ -51,6 +59,8 @@ const quirks = {
   headIgnoresPart: ['seaweedfs'],
   /** An object that was written with one PUT is said to have one part. */
   countsSinglePart: ['seaweedfs', 'garage'],
+  /** The object of a multipart upload has the time at which the upload began. */
+  datesUploadsByStart: ['garage'],
   acceptsSmallParts: ['garage'],
   abortsUnknownUploads: ['minio', 'seaweedfs'],
   /** An upload can be completed again while its object is current. */
@@ -78,6 +88,8 @@ const quirks = {
   deletesFullBuckets: ['seaweedfs'],
   /** The marker for the next page is a key with a suffix, and a marker outside the prefix is refused. */
   ownMarkers: ['minio'],
+  /** A listing of one object ends after the key that equals its prefix. A listing of uploads has only that key. */
+  takesPrefixForKey: ['minio'],
 } as const satisfies Record<string, readonly StandInKind[]>;
 
 export type Quirk = keyof typeof quirks;

@@ -6,6 +6,7 @@ import { answerLegalHold, answerRetention, isLocked } from './locks.ts';
 import { dialects, hasQuirk, type Quirk } from './quirks.ts';
 import { absence, readObject } from './reads.ts';
 import { answerSetting, answerVersioning, canLock, enableLock } from './settings.ts';
+import { answerTags } from './tags.ts';
 import { continueUpload, createUpload, listUploads } from './uploads.ts';
 import {
   compareKeys,
@@ -15,7 +16,6 @@ import {
   group,
   noBytes,
   refuse,
-  texts,
   type Call,
   type StandInAnswer,
   type StandInRequest,
@@ -55,7 +55,8 @@ export class StandIn {
 
   /**
    * Returns what is kept under exactly this key, newest first, whatever the listings say. A delete marker has no body. If
-   * the store takes `/x` for `x`, the writes of both are in the history of `x`, and `/x` has none.
+   * the store takes `/x` for `x`, the writes of both are in the history of `x`, and `/x` has none. SeaweedFS may serve
+   * another version than the first, once the latest one was deleted by its ID.
    */
   history(bucket: string, key: string): readonly Pick<Version, 'versionId' | 'body'>[] {
     return (this.#buckets.get(bucket)?.versions(key) ?? []).map(({ versionId, body }) => ({
@@ -166,15 +167,5 @@ function answerAttribute(bucket: Bucket, call: Call): StandInAnswer {
     return refuse(isPlain ? tagsOfAbsentPlainObject : absence(bucket, call, version));
   }
   if (query.has('retention')) return answerRetention(bucket, call, version);
-  return query.has('tagging') ? answerTags(call, version) : answerLegalHold(bucket, call, version);
-}
-
-function answerTags({ method, body }: Call, version: Version): StandInAnswer {
-  if (method === 'GET') {
-    const tags = version.tags.map(([Key, Value]) => group('Tag', { Key, Value }));
-    return document('Tagging', `<TagSet>${tags.join('')}</TagSet>`);
-  }
-  const values = texts(body, 'Value');
-  version.tags = texts(body, 'Key').map((name, i) => [name, values[i] ?? '']);
-  return empty(method === 'PUT' ? 200 : 204);
+  return query.has('tagging') ? answerTags(bucket, call, version) : answerLegalHold(bucket, call, version);
 }

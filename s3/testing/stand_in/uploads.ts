@@ -20,14 +20,16 @@ export function createUpload(bucket: Bucket, call: Call): StandInAnswer {
   const attributes = attributesOf(bucket, call);
   if (typeof attributes === 'string') return refuse(attributes);
   const id = bucket.newId();
-  bucket.uploads.set(id, { key: call.key, attributes, parts: new Map() });
+  bucket.uploads.set(id, { key: call.key, startMs: bucket.clock(), attributes, parts: new Map() });
   return document('InitiateMultipartUploadResult', fields({ UploadId: id }));
 }
 
 export function listUploads(bucket: Bucket, { query }: Call): StandInAnswer {
   const prefix = query.get('prefix') ?? '';
   const uploads = [...bucket.uploads]
-    .filter(([, { key }]) => key.startsWith(prefix))
+    .filter(([, { key }]) =>
+      prefix !== '' && bucket.has('takesPrefixForKey') ? key === prefix : key.startsWith(prefix),
+    )
     .map(([id, { key }]) => group('Upload', { Key: key, UploadId: id }));
   return document('ListMultipartUploadsResult', fields({ IsTruncated: false }) + uploads.join(''));
 }
@@ -54,7 +56,14 @@ export function continueUpload(bucket: Bucket, call: Call): StandInAnswer {
     return refuse('400 EntityTooSmall');
   const etag = `"${hash('md5', Buffer.from(digests, 'hex'))}-${parts.length}"`;
   const body = Buffer.concat(parts.map((part) => part.body));
-  const answer = commit(bucket, call, { ...upload.attributes, body, etag, partSizes, uploadId: id });
+  const answer = commit(bucket, call, {
+    ...upload.attributes,
+    body,
+    etag,
+    partSizes,
+    uploadId: id,
+    ...(bucket.has('datesUploadsByStart') && { timeMs: upload.startMs }),
+  });
   if (answer.status !== 200) return answer;
   bucket.uploads.delete(id);
   return document('CompleteMultipartUploadResult', fields({ ETag: etag }), answer.headers);

@@ -1,8 +1,18 @@
 /** Writes and deletions of objects. */
 import type { Attributes, Bucket, Content, Version } from './bucket.ts';
 import { isLocked, lockOfWrite } from './locks.ts';
-import { empty, etagOf, refuse, type Call, type Headers, type Refusal, type StandInAnswer } from './wire.ts';
+import {
+  empty,
+  etagOf,
+  noBytes,
+  refuse,
+  type Call,
+  type Headers,
+  type Refusal,
+  type StandInAnswer,
+} from './wire.ts';
 
+const deleteMarker: Content = { body: undefined, etag: '', metadata: {}, tags: [] };
 const encryptionHeader = 'x-amz-server-side-encryption';
 const keptHeader = /^(?:x-amz-meta-.*|content-(?:type|encoding|language|disposition)|cache-control|expires)$/;
 
@@ -64,10 +74,11 @@ export function deleteObject(bucket: Bucket, call: Call): StandInAnswer {
   const versionId = call.query.get('versionId');
   const version = bucket.find(call.key, versionId);
   if (versionId === null && bucket.keepsHistory(call.key)) {
+    const hasNullMarker = bucket.find(call.key, 'null')?.etag === deleteMarker.etag;
+    const isIgnored = hasNullMarker && bucket.versioning === 'Suspended' && bucket.has('keepsNullMarker');
+    if (isIgnored && version?.body !== undefined) return empty(204);
     const isSaved = version?.body === undefined && bucket.has('savesMarkers');
-    const marker = isSaved
-      ? version
-      : bucket.add(call.key, { body: undefined, etag: '', metadata: {}, tags: [] });
+    const marker = isSaved ? version : bucket.add(call.key, deleteMarker);
     return empty(204, marker && versionHeaders(bucket, marker));
   }
   if (version === undefined)
@@ -77,5 +88,9 @@ export function deleteObject(bucket: Bucket, call: Call): StandInAnswer {
     );
   if (isLocked(bucket, call, version)) return refuse(bucket.dialect.locked);
   bucket.remove(call.key, version.versionId);
-  return empty(204, versionHeaders(bucket, version));
+  const isNullMarker = versionId === 'null' && version.body === undefined;
+  if (isNullMarker && bucket.versioning === 'Enabled' && bucket.has('renewsNullMarker'))
+    bucket.put(call.key, deleteMarker, 'null');
+  const isQuiet = bucket.versioning === 'Suspended' && bucket.has('quietWhenSuspended');
+  return empty(204, versionHeaders(bucket, isQuiet ? { ...version, body: noBytes } : version));
 }
