@@ -48,7 +48,8 @@ if (import.meta.main) {
   ]);
   await installNewerRestic();
   await installConda('minio', 'minio-server');
+  await installConda('mc', 'minio-client');
   await installConda('weed', 'seaweedfs');
   await installConda('helm', 'kubernetes-helm');
-  for (const program of ['docker-compose', 'mdbook', 'traefik']) await installConda(program);
+  for (const program of ['docker-compose', 'garage', 'mdbook', 'traefik']) await installConda(program);
 }
