@@ -50,6 +50,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   service_keys: [...identities, 'server/certificates/'],
   settings: ['server/config/', 'server/gateway/', 'admin/settings/', 'cmd/commands/settings/'],
   site: ['docs/', 'packaging/site.ts'],
+  stand_ins: ['s3/testing/stand_in/'],
   three_machines: setup,
   tiers: [...remotes, 'backend/engine/tiers/', 'backend/engine/lifecycle/', 'backend/engine/garbage/'],
   tools: ['s3/', 'auth/'],
