@@ -34,7 +34,7 @@ export interface GarbageHold {
    * (`GlobalState.timeMs`).
    */
   readonly sinceMs: number;
-  /** Above this number of bytes, the oldest content is removed. */
+  /** Above this number of bytes, the oldest content is removed. Only what `yieldsToSpace` counts. */
   readonly limitBytes: number;
 }
 
@@ -143,8 +143,7 @@ export class ContentSweep {
     }
     const kept: MeasuredContent[] = [];
     for (const content of await measure(this.#context, undecided)) {
-      const isHeld = isInTier(content) ? this.#options.hold?.limitBytes !== 0 : !content.isInline;
-      const isNeeded = isHeld && this.#isAfterBackup(content);
+      const isNeeded = !content.isInline && this.#isAfterBackup(content);
       (this.#isDue(content) && !isNeeded ? free : kept).push(content);
     }
     for (const content of kept) this.#count(content);
@@ -154,6 +153,7 @@ export class ContentSweep {
   }
 
   #count(content: MeasuredContent): void {
+    if (!yieldsToSpace(content)) return;
     const { storedMs, sizeBytes, isInline } = content;
     if (!isInline && this.#isAfterBackup(content)) {
       this.#young.held.add(storedMs, sizeBytes);
@@ -178,7 +178,7 @@ export class ContentSweep {
 
   async #freeBefore(garbage: readonly DeletedContent[], releasedBeforeMs: number): Promise<number> {
     const released = garbage.filter((content) => content.storedMs < releasedBeforeMs && this.#isDue(content));
-    return this.#free((await measure(this.#context, released)).filter((content) => !isInTier(content)));
+    return this.#free((await measure(this.#context, released)).filter(yieldsToSpace));
   }
 
   /** Removes the oldest share of the garbage that uses a disk with scarce space. */
@@ -196,7 +196,7 @@ export class ContentSweep {
       const chosen = garbage.filter(
         (content) =>
           content.isInline !== undefined &&
-          !isInTier(content) &&
+          yieldsToSpace(content) &&
           content.storedMs < (content.isInline ? inlineMs : storedMs) &&
           this.#mayGoEarly(content),
       );
@@ -331,6 +331,14 @@ export class ContentSweep {
     const storeMs = state.timeMs() ?? -Infinity;
     return Math.max(delayMs - Math.abs(clock() - deletedMs), storedMs + delayMs - storeMs - sameMs);
   }
+}
+
+/**
+ * Returns whether a lack of space may shorten the delay and the hold of measured garbage. Content in a tier takes no space
+ * here. Nobody has deleted a moved object, so a restore must find its old copy, unless that is in the metadata itself.
+ */
+function yieldsToSpace(content: DeletedContent): boolean {
+  return content.isInline === true || (content.isMoved !== true && !isInTier(content));
 }
 
 function garbageOf({ key, value }: Row): DeletedContent[] {

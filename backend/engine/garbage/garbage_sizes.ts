@@ -42,7 +42,8 @@ export async function measure(
   return measured;
 }
 
-async function sizeOf(context: EngineContext, contentId: Uint8Array): Promise<Size> {
+/** Returns the space that content takes in the metadata or on the disks. */
+export async function sizeOf(context: EngineContext, contentId: Uint8Array): Promise<Size> {
   const bytes = await context.state.get('objects', contentId);
   if (bytes === undefined) return { sizeBytes: 0, isInline: true };
   const { sizeBytes, locator, sealed, tier, remote, parts = [] } = decodeContent(bytes);

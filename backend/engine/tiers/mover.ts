@@ -6,6 +6,7 @@ import { ContentDamagedError, ContentMissingError } from '../../data_store.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { RemoteError } from '../../remotes/remote.ts';
 import type { EngineContext } from '../context.ts';
+import { MoveSpace, NoSpaceToMoveError, type SpaceOptions } from './move_space.ts';
 import { VersionMove, type MoveRequest } from './version_move.ts';
 
 /** Number of versions that a job moves at the same time. */
@@ -21,21 +22,23 @@ export interface MoverOptions {
   readonly debugDayMs?: number | undefined;
 }
 
-/** `outdated`: the move is no longer wanted. `postponed`: it has failed recently. `stopped`: the job must end. */
+/** `outdated`: the move is no longer wanted. `postponed`: it has failed or found no space recently. `stopped`: the job must end. */
 type MoveOutcome = 'moved' | 'outdated' | 'postponed' | 'stopped';
 
 /** Runs the moves of one gateway at a common pace. Each failure leaves garbage, so what has failed is retried with a backoff. */
 export class Mover {
   readonly #context: EngineContext;
   readonly #pace: Pace;
+  readonly #space: MoveSpace;
   readonly #backoff: { readonly firstMs: number; readonly maxMs: number };
-  /** By the two classes if a remote has failed, and otherwise by the content ID. */
+  /** By the two classes if a remote has failed or space is lacking, and otherwise by the content ID. */
   readonly #failures = new LRUCache<string, { readonly count: number; readonly untilMs: number }>({
     max: 1000,
   });
 
-  constructor(context: EngineContext, options: MoverOptions = {}) {
+  constructor(context: EngineContext, options: MoverOptions = {}, space: SpaceOptions = {}) {
     this.#context = context;
+    this.#space = new MoveSpace(context, space);
     const { transitionRate = 'auto' } = options;
     this.#pace = new Pace({ perSecond: transitionRate === 'auto' ? defaultBytesPerSecond : transitionRate });
     const firstMs = Math.min(firstRetryMs, (options.debugDayMs ?? Infinity) / 16);
@@ -48,10 +51,11 @@ export class Mover {
     run: LeasedRun & { readonly job?: Pick<Job, 'turn'> },
   ): Promise<MoveOutcome> {
     const route = `${request.from} ${request.storageClass}`;
+    const space = `${route} space`;
     const content = Buffer.from(request.contentId).toString('hex');
     if (run.signal.aborted || !(await run.keep())) return 'stopped';
-    if (this.#isPostponed(route) || this.#isPostponed(content)) return 'postponed';
-    const move = new VersionMove(this.#context, request);
+    if ([route, space, content].some((name) => this.#isPostponed(name))) return 'postponed';
+    const move = new VersionMove(this.#context, request, this.#space);
     const ending = new AbortController();
     const signal = AbortSignal.any([run.signal, ending.signal]);
     const renewing = this.#renew(move, { ...run, signal }).then(() => ending.abort());
@@ -65,7 +69,10 @@ export class Mover {
       return 'moved';
     } catch (error) {
       if (signal.aborted) return 'stopped';
-      this.#postpone(error instanceof RemoteError && !isDamage(error) ? route : content);
+      // A wait for space leaves no garbage and should end soon after a backup, so its pause doesn't grow.
+      if (error instanceof NoSpaceToMoveError)
+        this.#failures.set(space, { count: 0, untilMs: this.#context.monotonicMs() + this.#backoff.firstMs });
+      else this.#postpone(error instanceof RemoteError && !isDamage(error) ? route : content);
       throw error;
     } finally {
       ending.abort();

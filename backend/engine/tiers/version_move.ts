@@ -7,6 +7,7 @@ import type { ChangeRows } from '../../object_changes.ts';
 import { commit } from '../commit.ts';
 import { checksumOfPart } from '../content/content_stream.ts';
 import type { EngineContext } from '../context.ts';
+import { sizeOf } from '../garbage/garbage_sizes.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { deletedKey } from '../rows/row_keys.ts';
@@ -17,6 +18,7 @@ import { tierRows } from '../rows/tier_rows.ts';
 import { storedAt } from '../store_time.ts';
 import { rewriteVersion } from '../versions/heads.ts';
 import { readVersionTarget, unchanged, type VersionTarget } from '../versions/targets.ts';
+import type { MoveSpace } from './move_space.ts';
 import { PieceCopy, putContent, readContent, type Destination, type Piece } from './piece_copy.ts';
 import { Staging } from './staging.ts';
 import { enterTier, leaveTier } from './tier_ledger.ts';
@@ -40,12 +42,14 @@ class OutdatedError extends Error {}
 export class VersionMove {
   readonly #context: EngineContext;
   readonly #request: MoveRequest;
+  readonly #space: MoveSpace;
   /** The copy, from the time when its row exists. */
   #staging: Staging | undefined;
 
-  constructor(context: EngineContext, request: MoveRequest) {
+  constructor(context: EngineContext, request: MoveRequest, space: MoveSpace) {
     this.#context = context;
     this.#request = request;
+    this.#space = space;
   }
 
   /** Resolves with false if the move is no longer wanted. */
@@ -82,11 +86,16 @@ export class VersionMove {
 
   async #copy(source: ContentRow, options: Parameters<VersionMove['run']>[0]): Promise<void> {
     const context = this.#context;
-    const { storageClass, tier } = this.#request;
+    const { contentId, storageClass, tier } = this.#request;
     await context.protection.start.passed();
     const { copyId, pieces, operations } = this.#plan(source);
     const staging = new Staging(context, { contentId: copyId, freesSpace: tier !== undefined });
     const shared = { ...options, storageClass, tier, staging, tierIsOpen: () => this.#tierIsOpen() };
+    const { sizeBytes, isInline } = await sizeOf(context, contentId);
+    const isOnDisks = sizeBytes > 0 && !isInline;
+    const giveBack = isOnDisks
+      ? await this.#space.take({ sizeBytes, isToTier: tier !== undefined })
+      : undefined;
     try {
       await staging.begin(operations);
       this.#staging = staging;
@@ -96,6 +105,7 @@ export class VersionMove {
       }
       await staging.finish(() => this.#switch(source, copyId));
     } catch (error) {
+      giveBack?.();
       await staging.abandon();
       throw error;
     } finally {
