@@ -3,6 +3,7 @@ import { missedBackup, readBackups } from '../../backend/state/backup_rows.ts';
 import { auditReportRow } from '../../backend/state/audit_report.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { auditHaltedKey } from '../../backend/state/lineage.ts';
+import { movedRow, movesNeedBackup } from '../../backend/state/moved_row.ts';
 import { ControlRefusedError } from '../http/refused_error.ts';
 import type { AuditView } from './cluster_view.ts';
 
@@ -45,8 +46,8 @@ export function auditWarnings(
 }
 
 /**
- * Reads all warnings for the operator: those of the orphan audit and, for the distributed backend, missed metadata
- * backups.
+ * Reads all warnings for the operator: those of the orphan audit and, for the distributed backend, metadata backups
+ * that are overdue or that transitions wait for.
  */
 export async function readWarnings(
   state: GlobalState,
@@ -57,8 +58,13 @@ export async function readWarnings(
   );
   if (!options.hasNodes) return audit;
   const backups = readable('the time of the last metadata backup', async () => {
-    const missed = missedBackup(await readBackups(state), state.timeMs() ?? Date.now());
-    return missed === undefined ? [] : [missed];
+    const [made, moved] = await Promise.all([
+      readBackups(state),
+      movedRow.read(state, { deadlineMs: readMs }),
+    ]);
+    const missed = missedBackup(made, state.timeMs() ?? Date.now());
+    const isAwaited = moved?.isFull === true && moved.backupMs === made.at(-1)?.createdMs;
+    return [...(missed === undefined ? [] : [missed]), ...(isAwaited ? [movesNeedBackup] : [])];
   });
   return [...(await audit), ...(await backups)];
 }

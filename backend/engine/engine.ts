@@ -230,7 +230,7 @@ export async function openEngineAndContext(
   if (options.compression !== undefined) await loadCodecs(options.compression);
   const { context, garbage } = await openContext(options);
   const moving = {
-    mover: new Mover(context, options.lifecycle),
+    mover: new Mover(context, options.lifecycle, options),
     leaseMs: options.garbageLeaseMs ?? defaultGarbageLeaseMs,
   };
   const lifecycle = new LifecycleWorker(context, { ...options.lifecycle, ...moving });
