@@ -30,7 +30,17 @@ export function backup(call: Call): Promise<number> {
 export async function restore(call: Call): Promise<void> {
   if (usesArchive(call)) return import('./archive/restore.ts').then(({ restoreTo }) => restoreTo(call));
   const file = fileOf(call);
-  const restored = await withEngine(call, (engine) => engine.restore(file, call.output));
+  const restored = await withEngine(call, async (engine) => {
+    const loaded = await engine.restore(file, call.output);
+    // A backup doesn't contain its own record, and may be needed once more.
+    await engine.noteBackup(loaded).catch((error: unknown) => {
+      if (!(error instanceof DatabaseRefusedError)) throw error;
+      call.output.note(
+        `content may not be kept for this backup any longer, so make a new one: ${error.message}`,
+      );
+    });
+    return loaded;
+  });
   call.output.result(backupJson(restored), [
     `${restored.rows} rows of ${restored.created} are restored and checked, contents ${restored.contents}`,
     ...describeKeys(restored.keys),

@@ -187,6 +187,13 @@ describe('s3d admin db', { timeout: 400_000 }, () => {
     const done = await admin('restore', file);
     expect(done.output).toContain('12000 rows of ');
     expect(done.code).toBe(0);
+    // The backup is still the newest, so content must be kept for it.
+    const { items } = await restored.scan({ table: 'state', prefix: backupRows.key, limit: 10 });
+    expect(items).toEqual(noted.items);
+    await restored.batch({
+      conditions: [],
+      operations: [{ type: 'delete', table: 'state', key: items[0]!.key }],
+    });
     const after = await contentsOf(restored);
     expect(after.get(halted)).toBeDefined();
     after.delete(halted);
