@@ -62,6 +62,8 @@ export interface EngineContext {
   readonly region: string;
   /** Name of this process in the rows of leases. */
   readonly holder: string;
+  /** Returns IDs that differ in a copy of the store's directories. Absent unless this process has all of them. */
+  readonly directoryIds?: (() => Promise<readonly string[]>) | undefined;
   readonly logger: Logger;
   /** Returns milliseconds since 1970. */
   readonly clock: () => number;

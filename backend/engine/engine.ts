@@ -75,6 +75,8 @@ export interface EngineOptions {
   readonly remotes?: (state: GlobalState) => Remotes;
   /** See `EngineContext`. Absent: this is the store's only process. */
   readonly requireFormat?: EngineContext['requireFormat'];
+  /** See `EngineContext`. */
+  readonly directoryIds?: EngineContext['directoryIds'];
   readonly region: string;
   readonly logger: Logger;
   /** Minimum time between the deletion of content and the removal of its bytes. 0: remove them at once. */
@@ -307,6 +309,7 @@ async function openContext(
       store: () => options.state.timeMs(),
     }),
     region: options.region,
+    directoryIds: options.directoryIds,
     holder: options.holder ?? 'gateway',
     logger: options.logger,
     clock: options.clock ?? Date.now,

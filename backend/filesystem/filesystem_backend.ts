@@ -1,3 +1,4 @@
+import { directoryIds } from '../../base/files/directory_ids.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
 import { randomBytes } from 'node:crypto';
@@ -210,6 +211,7 @@ function watchDisks(
 function engineOptions(options: ServerOptions): Omit<EngineOptions, 'state' | 'data'> {
   return {
     type: 'filesystem',
+    directoryIds: directoryIds([join(options.basePath, 'fs')]),
     region: options.region,
     logger: options.logger,
     gcDelayMs: options.gcDelayMs ?? defaultGcDelayMs,

@@ -169,8 +169,8 @@ export class Lineage {
   }
 
   /** Returns a text that changes with each `resume`. What was found before that may be true only of other metadata. */
-  async lastDecision(): Promise<string> {
-    return (await this.#read()).row.former.at(-1) ?? '';
+  lastDecision(): Promise<string> {
+    return lastDecision(this.#options.state);
   }
 
   async #read(): Promise<FoundRow> {
@@ -270,6 +270,12 @@ export class Lineage {
     for (const points of row.points.values()) for (const one of points) if (one > last) last = one;
     return point > last ? point : last + 1n + bits;
   }
+}
+
+/** Like `Lineage.lastDecision`. The text is empty before the first `resume`. */
+export async function lastDecision(state: GlobalState): Promise<string> {
+  const bytes = await state.get('state', lineageKey);
+  return (bytes && decodeRow(bytes).former.at(-1)) ?? '';
 }
 
 /**

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { Registry } from 'prom-client';
 import { addNodeJobs, linkClusterJobs } from '../cluster/cluster_jobs.ts';
 import { JobBoard } from '../process/job_board.ts';
+import { directoryIds } from '../../base/files/directory_ids.ts';
 import { systemClock } from '../../base/time/clock.ts';
 import { newPort } from '../../base/threads/calls.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
@@ -132,6 +133,7 @@ export async function openDistributed(
         databases: () => database.status.read(),
         shards: mostShards(config),
       }),
+      directoryIds: roles.isWholeStore ? directoryIds(roles.nodes.map(({ path }) => path)) : undefined,
       requireFormat: formatGate(state, clock),
       runsBackgroundJobs: context.mainThread === undefined,
     }),
