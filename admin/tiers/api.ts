@@ -15,6 +15,10 @@ const tier = named('Tier', {
   remote_objects: z.int().describe('Objects at the remote: one for each part, also of deleted content.'),
   remote_bytes: z.int(),
   last_error: text.nullable().describe('The last failure of a running recall.'),
+  ownership: z
+    .enum(['own', 'other', 'restored', 'copied', 'unmarked', 'unknown'])
+    .describe("Whether this store owns the tier, or why it doesn't. Only the owner deletes at the remote."),
+  problems: z.array(text).describe('What is wrong or not known, with the next step.'),
 });
 export type DescribedTier = Json<typeof tier>;
 
@@ -48,6 +52,12 @@ export const tiers = {
     id: 'resumeTier',
     summary: 'Ends a recall, so that lifecycle rules move content to the tier again.',
     status: 202,
+    answer: outcome,
+  },
+  'POST /tiers/{name}/take-over': {
+    id: 'takeOverTier',
+    summary:
+      'Makes this store the owner of a tier. It then deletes content there that other copies of the store may need.',
     answer: outcome,
   },
 } satisfies Routes;

@@ -17,6 +17,10 @@ export function tierRoutes({ tiers }: AdminOptions): Hono<AdminEnv> {
     await tiers.remove(path.name);
     return { status: 'done' } as const;
   });
+  router.serve('POST /tiers/{name}/take-over', async ({ path }) => {
+    await tiers.takeOver(path.name);
+    return { status: 'done' } as const;
+  });
   for (const order of ['recall', 'resume'] as const) {
     router.serve(`POST /tiers/{name}/${order}`, async ({ path }) => {
       await tiers.setRecalled(path.name, order === 'recall');
@@ -47,5 +51,7 @@ function describeTier(tier: TierStatus): DescribedTier {
     remote_objects: tier.remoteObjects,
     remote_bytes: tier.remoteBytes,
     last_error: state === 'recalling' ? (tier.lastError ?? null) : null,
+    ownership: tier.ownership,
+    problems: [tier.ownershipProblem].filter((problem) => problem !== undefined),
   };
 }

@@ -57,6 +57,7 @@ export const stateKeys = [
       'tier:version:{tier}\0{content ID}': 'A version that a recall must bring back.',
       'tier:removal:{tier}\0{content ID}': 'An object to delete at the remote.',
       'tier:usage:{tier}\0{change}': 'What the tier holds, or a change that is not in this total yet.',
+      'tier:owner:{tier}\0{time}': "This store's mark for the tier's bucket, and whose mark was found there.",
       'tier:lease': 'Lease of the tier worker.',
     },
   },

@@ -32,6 +32,12 @@ const orders = {
     path: '/resume',
     effect: 'The recall ends, and lifecycle rules move objects to this tier again.',
   },
+  'Take over': {
+    method: 'POST',
+    path: '/take-over',
+    effect:
+      'This store will delete content in the tier that it does not need. If it is a copy for a drill, the original loses that content.',
+  },
   Remove: {
     method: 'DELETE',
     path: '',
@@ -65,7 +71,7 @@ export function Tiers({ session }: PageProps): VNode {
       <Dialog title={`${verb} ${name}?`} onClose={close}>
         <Form
           verb={verb}
-          isDestructive={method === 'DELETE'}
+          isDestructive={verb === 'Remove' || verb === 'Take over'}
           onSubmit={() => session.send(`/tiers/${name}${path}`, { method }).then(close)}
         >
           <p>{effect}</p>
@@ -76,8 +82,9 @@ export function Tiers({ session }: PageProps): VNode {
   };
   const card = (tier: DescribedTier): VNode => {
     const [state, tone] = states[tier.state];
+    const badge = <Badge tone={tier.problems.length > 0 ? 'warn' : tone}>{state}</Badge>;
     return (
-      <Card key={tier.name} title={tier.name} actions={<Badge tone={tone}>{state}</Badge>}>
+      <Card key={tier.name} title={tier.name} actions={badge}>
         <Facts
           rows={[
             ['Place', `${tier.remote}/${tier.bucket}/${tier.prefix}`],
@@ -86,8 +93,12 @@ export function Tiers({ session }: PageProps): VNode {
           ]}
         />
         <Alert message={tier.last_error ?? undefined} />
+        {tier.problems.map((problem) => (
+          <Alert message={problem} />
+        ))}
         <div class="bar">
           {orderButton(tier.state === 'active' ? 'Recall' : 'Resume', tier)}
+          {!['own', 'unknown'].includes(tier.ownership) && orderButton('Take over', tier)}
           {orderButton('Remove', tier)}
         </div>
       </Card>

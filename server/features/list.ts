@@ -6,6 +6,7 @@ import { migration } from './migration.ts';
 import { quotas } from './quotas.ts';
 import { remotes } from './remotes.ts';
 import { replication } from './replication.ts';
+import { tiers } from './tiers.ts';
 
 /** The features of every gateway. Observers run, workers start and warnings are shown in this order. */
 export const features: readonly Feature<EngineWorker | undefined>[] = [
@@ -14,5 +15,6 @@ export const features: readonly Feature<EngineWorker | undefined>[] = [
   replication,
   migration,
   remotes,
+  tiers,
   history,
 ];

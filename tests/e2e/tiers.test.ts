@@ -47,7 +47,7 @@ test(
       const { Versions = [], DeleteMarkers = [] } = await far.client.send(
         new s3.ListObjectVersionsCommand({ Bucket }),
       );
-      return Versions.length + DeleteMarkers.length;
+      return [...Versions, ...DeleteMarkers].filter(({ Key }) => !Key!.includes('s3d-owner')).length;
     };
     await far.client.send(
       new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }),

@@ -1,7 +1,8 @@
 /** Rows of tiers in table `state`. ../tiers/FORMAT.md describes them. */
+import type { Condition } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import type { BucketPlace } from '../../remotes/remote.ts';
-import { boolean, integer, optional, text } from '../../state/fields.ts';
+import { arrayOf, boolean, integer, mapOf, oneOf, optional, text } from '../../state/fields.ts';
 import { defineRow, type StateRow } from '../../state/row.ts';
 
 /** A storage class whose content is in a bucket of a remote. */
@@ -37,6 +38,36 @@ export interface TierUsage {
   readonly bytes: number;
   readonly remoteObjects: number;
   readonly remoteBytes: number;
+}
+
+/** Names the owner of a tier. Each take-over raises the term, and each renewal the count. The token is random. */
+export interface Mark {
+  readonly term: number;
+  readonly count: number;
+  readonly token: string;
+}
+
+/** The facts about a store that a restore or a copy changes. */
+export interface StoreIdentity {
+  /** Why deletion is halted, if it is. */
+  readonly halt?: string | undefined;
+  /** Changes when an operator ends a halt. */
+  readonly decision: string;
+  /** Empty unless one process has all directories. */
+  readonly directories: readonly string[];
+}
+
+/** This store's claim to a tier. */
+export interface OwnerRow {
+  /** The newest mark, which may not have reached the remote. */
+  readonly mark: Mark;
+  readonly renewedMs: number;
+  readonly store: StoreIdentity;
+  /** Whether a mark of this term has reached the remote. */
+  readonly isWritten: boolean;
+  /** Result of the last comparison with the remote. */
+  readonly found: 'own' | 'other' | 'unmarked' | 'unknown';
+  readonly error?: string | undefined;
 }
 
 /** By the tier's name. */
@@ -84,6 +115,31 @@ export const tierUsage = ofEachTier(
     fields: { versions: count, bytes: count, remoteObjects: count, remoteBytes: count },
   }),
 );
+
+export const tierOwners = besideTier(
+  defineRow<OwnerRow>({
+    key: 'tier:owner:',
+    kind: 'tier owner',
+    version: 1,
+    fields: {
+      mark: mapOf<Mark>({ term: integer, count: integer, token: text }),
+      renewedMs: integer,
+      store: mapOf<StoreIdentity>({ halt: optional(text), decision: text, directories: arrayOf(text) }),
+      isWritten: boolean,
+      found: oneOf(['own', 'other', 'unmarked', 'unknown']),
+      error: optional(text),
+    },
+  }),
+);
+
+/** Earlier releases leave such a row behind when they remove a tier. The time keeps it from a new tier of that name. */
+function besideTier<T>(rows: StateRow<T>): (tier: TierRow) => StateRow<T> {
+  return ({ name, createdMs }) => rows.at(name, '\0', String(createdMs));
+}
+
+export function tierExists({ name }: TierRow): Condition {
+  return { table: 'state', key: tierRows.at(name).key, exists: true };
+}
 
 /** Returns the function that gives the rows of one tier. */
 function ofEachTier<T>(rows: StateRow<T>): (tier: string) => StateRow<T> {

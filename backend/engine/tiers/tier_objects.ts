@@ -8,7 +8,7 @@ const defaultPartBytes = 256 * 1024 ** 2;
 
 /** Name in the user metadata of a tier's objects. They never move to a tier, which might lead back to their own bucket. */
 export const TIER_MARK = 's3d-tier-object';
-const metadata = { system: {}, user: { [TIER_MARK]: 'true' } };
+export const tierMetadata = { system: {}, user: { [TIER_MARK]: 'true' } };
 
 interface ObjectRequest extends TierObject {
   readonly signal?: AbortSignal;
@@ -24,7 +24,7 @@ export async function putTierObject(
   const { key, signal, sizeBytes, partBytes = defaultPartBytes } = request;
   const { etag, versionId } = await (sizeBytes > partBytes
     ? putInParts(bucket, { ...request, partBytes })
-    : bucket.put({ ...request, metadata }));
+    : bucket.put({ ...request, metadata: tierMetadata }));
   try {
     if (versionId !== undefined) await bucket.head({ key, versionId, signal });
     return { etag, ...given({ versionId }) };
@@ -39,7 +39,11 @@ async function putInParts(
   bucket: RemoteBucket,
   { key, signal, body, sizeBytes, partBytes }: ObjectRequest & RemoteBody & { readonly partBytes: number },
 ): Promise<RemoteWritten> {
-  const upload = { key, signal, uploadId: await bucket.createUpload({ key, signal, metadata }) };
+  const upload = {
+    key,
+    signal,
+    uploadId: await bucket.createUpload({ key, signal, metadata: tierMetadata }),
+  };
   const chunks = body[Symbol.asyncIterator]();
   let rest: Uint8Array = new Uint8Array(0);
   async function* take(wantedBytes: number): AsyncGenerator<Uint8Array> {

@@ -10,12 +10,15 @@ import { deletedKey } from '../rows/row_keys.ts';
 import { readTiers, tieredVersions, tierRemovals, type TierRow } from '../rows/tier_rows.ts';
 import { movesAtOnce, type Mover } from './mover.ts';
 import { countUsage, leaveTier, settleUsage } from './tier_ledger.ts';
+import { TierMarks } from './tier_marks.ts';
 import { deleteTierObject } from './tier_objects.ts';
 import { updateTier } from './tiers.ts';
 import { RemoteError } from '../../remotes/remote.ts';
 import { EngineJob, mayWork } from '../engine_job.ts';
 
 const rowsPerPage = 256;
+/** No row of a page begins after this time, so that the marks are compared and renewed often enough. */
+const pageMs = 15_000;
 const defaultIntervalMs = 10_000;
 
 interface TierWorkerOptions {
@@ -25,10 +28,11 @@ interface TierWorkerOptions {
 }
 
 /**
- * Deletes at the remotes what the garbage collector has released, and brings back the content of recalled tiers. Each turn
- * takes one page of each list, so that no tier and no failing row holds up the others.
+ * Renews the owner's marks, deletes at the remotes what the garbage collector has released, and brings back the content of
+ * recalled tiers. Each turn takes one page of each list, so that no tier and no failing row holds up the others.
  */
 export class TierWorker extends EngineJob {
+  readonly marks: TierMarks;
   readonly #context: EngineContext;
   readonly #mover: Mover;
   /** Where the next page of each list begins. Finished rows are deleted, so a restart repeats only the failed ones. */
@@ -48,6 +52,7 @@ export class TierWorker extends EngineJob {
     });
     this.#context = context;
     this.#mover = mover;
+    this.marks = new TierMarks(context);
   }
 
   async #turn(run: LeasedRun): Promise<boolean> {
@@ -55,10 +60,17 @@ export class TierWorker extends EngineJob {
     if (tiers.length > 0 && !(await mayWork(run))) return false;
     for (const tier of tiers) {
       if (tier.isRecalled) await this.#recallPage(tier, run);
-      await this.#deletePage(tier, run);
+      const toDelete = await this.#hasRemovals(tier);
+      const mayDelete = await this.marks.keep(tier, { toDelete, signal: run.signal });
+      if (toDelete && mayDelete) await this.#deletePage(tier, run);
       await settleUsage(this.#context, tier.name);
     }
     return true;
+  }
+
+  async #hasRemovals({ name }: TierRow): Promise<boolean> {
+    const page = await this.#context.state.scan({ table: 'state', prefix: tierRemovals(name).key, limit: 1 });
+    return page.items.length > 0;
   }
 
   async #deletePage(tier: TierRow, run: LeasedRun): Promise<void> {
@@ -115,27 +127,32 @@ export class TierWorker extends EngineJob {
    * @param work resolves with whether the row is done
    */
   async #nextPage(prefix: Uint8Array, work: (row: Row) => Promise<boolean>): Promise<unknown> {
-    const { state, logger } = this.#context;
+    const { state, logger, monotonicMs } = this.#context;
     const list = Buffer.from(prefix).toString();
     const startAfter = this.#positions.get(list);
     const page = await state.scan({ table: 'state', prefix, limit: rowsPerPage, ...given({ startAfter }) });
-    if (page.next === undefined) this.#positions.delete(list);
-    else this.#positions.set(list, page.next);
+    const endMs = monotonicMs() + pageMs;
+    let begun = 0;
     const errors: unknown[] = [];
     await mapConcurrently(
       page.items,
       () => this.job.atOnce(movesAtOnce),
       async (row) => {
+        if (monotonicMs() > endMs) return;
+        begun += 1;
         try {
           if (!(await work(row))) return;
           this.job.did(1);
-          if (page.truncated) this.wake();
+          if (page.truncated || monotonicMs() > endMs) this.wake();
         } catch (error) {
           errors.push(error);
           this.job.failed(error);
         }
       },
     );
+    const next = begun < page.items.length ? page.items[begun - 1]?.key : page.next;
+    if (next === undefined) this.#positions.delete(list);
+    else this.#positions.set(list, next);
     if (errors.length > 0)
       logger.warn(
         { err: errors.at(-1), count: errors.length },

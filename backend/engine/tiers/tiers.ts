@@ -13,14 +13,18 @@ import { decodeBucket } from '../rows/bucket_row.ts';
 import {
   readTiers,
   sumOfUsage,
+  tierOwners,
   tierRows,
   tierUsage,
   type TierRow,
   type TierUsage,
 } from '../rows/tier_rows.ts';
+import { readOwnership, type TierOwnership } from './ownership.ts';
 import { settleUsage } from './tier_ledger.ts';
+import type { TierMarks } from './tier_marks.ts';
 import { deleteTierObject, putTierObject } from './tier_objects.ts';
 
+const takeOverAttempts = 2;
 const maxTiers = 64;
 const maxPrefixBytes = 512;
 
@@ -34,9 +38,10 @@ export class TierRefusedError extends Error {
   }
 }
 
-type Worker = Pick<LeasedLoop, 'wake' | 'runNow'>;
+type Worker = Pick<LeasedLoop, 'wake' | 'runNow'> & { readonly marks: TierMarks };
 
-export type TierStatus = TierRow & TierUsage;
+export type TierHealth = TierRow & TierOwnership;
+export type TierStatus = TierHealth & TierUsage;
 
 /** What administrators do with tiers. Methods throw TierRefusedError, BackendError and RemoteError. */
 export class Tiers {
@@ -56,7 +61,7 @@ export class Tiers {
   }
 
   async list(): Promise<TierStatus[]> {
-    const tiers = await readTiers(this.#context.state);
+    const tiers = await readTierHealth(this.#context);
     return Promise.all(
       tiers.map(async (tier) => ({ ...tier, ...(await settleUsage(this.#context, tier.name)).usage })),
     );
@@ -76,7 +81,8 @@ export class Tiers {
     const tier = { name, remote, bucket, prefix: folderOf(asked.prefix), createdMs, isRecalled: false };
     const usage = sumOfUsage([]);
     await context.requireFormat(3);
-    return commit(context, async () => {
+    const { marks } = this.#worker;
+    await commit(context, async () => {
       const classes = await this.classes();
       if (classes.some((known) => known.name === name))
         throw new TierRefusedError('TierExists', `there is a storage class ${name} already`);
@@ -85,22 +91,46 @@ export class Tiers {
       await this.#probe(tier);
       return {
         conditions: [tierRows.at(name).unchanged(undefined)],
-        operations: [tierRows.at(name).put(tier), tierUsage(name).put(usage)],
+        operations: [
+          tierRows.at(name).put(tier),
+          tierUsage(name).put(usage),
+          tierOwners(tier).put(await marks.claim(tier)),
+        ],
         freesSpace: true,
-        result: { ...tier, ...usage },
+        result: undefined,
       };
     });
+    await marks.keep(tier);
+    return { ...(await healthOf(context, tier)), ...usage };
   }
 
   async remove(name: string): Promise<void> {
-    await commit(this.#context, async () => {
-      const { unchanged } = await readTier(this.#context, name);
+    const removed = await commit(this.#context, async () => {
+      const { tier, unchanged } = await readTier(this.#context, name);
       const { usage, conditions } = await settleUsage(this.#context, name);
-      const use = await this.#useOf(name, usage);
+      const use = await this.#useOf(tier, usage);
       if (use !== undefined) throw new TierRefusedError('TierInUse', `tier ${name} ${use}`);
-      const operations = [tierRows.at(name).delete(), tierUsage(name).delete()];
-      return { conditions: [unchanged, ...conditions], operations, freesSpace: true, result: undefined };
+      const operations = [tierRows.at(name).delete(), tierUsage(name).delete(), tierOwners(tier).delete()];
+      const result = { tier, owner: await tierOwners(tier).read(this.#context.state) };
+      return { conditions: [unchanged, ...conditions], operations, freesSpace: true, result };
     });
+    if (removed.owner !== undefined) await this.#worker.marks.release(removed.tier, removed.owner);
+  }
+
+  /** Makes this store the one that deletes at the tier's remote, in place of any other copy of it. */
+  async takeOver(name: string): Promise<void> {
+    const context = this.#context;
+    const { tier } = await readTier(context, name);
+    await this.#worker.marks.takeOver(tier);
+    // The worker may renew the mark at the same time, and come first.
+    for (let attempt = 1; ; attempt++) {
+      await this.#worker.marks.keep(tier);
+      const { ownershipProblem } = await readOwnership(context, tier);
+      if (ownershipProblem === undefined) break;
+      if (attempt === takeOverAttempts)
+        refuse('ServiceUnavailable', `the take-over of tier ${name} has begun, but ${ownershipProblem}`);
+    }
+    this.#worker.wake();
   }
 
   /** Begins or ends a recall. No transition to the tier completes after it has begun. */
@@ -109,13 +139,14 @@ export class Tiers {
     this.#worker.wake();
   }
 
-  /** Takes one step of the recalls and of the deletions at remotes. Resolves with false if another gateway does them. */
+  /** Renews the marks, and takes one step of the recalls and deletions. Resolves with false if another gateway does that. */
   runNow(): Promise<boolean> {
     return this.#worker.runNow();
   }
 
-  async #useOf(name: string, { versions, remoteObjects }: TierUsage): Promise<string | undefined> {
+  async #useOf(tier: TierRow, { versions, remoteObjects }: TierUsage): Promise<string | undefined> {
     const context = this.#context;
+    const { name } = tier;
     if (versions > 0) return `still holds content; bring it back with 's3d admin tier recall ${name}'`;
     const request = { table: 'buckets', prefix: new Uint8Array(0), limit: 1000 } as const;
     for await (const page of scanPages(context.state, request)) {
@@ -126,6 +157,8 @@ export class Tiers {
       }
     }
     if (remoteObjects === 0) return undefined;
+    const { ownershipProblem } = await readOwnership(context, tier);
+    if (ownershipProblem !== undefined) return `still has old copies at its remote; ${ownershipProblem}`;
     return 'still has old copies at its remote; they are deleted after [gc] delay (an hour by default) and, if you make backups of the metadata, after the next one';
   }
 
@@ -146,6 +179,15 @@ export class Tiers {
       await deleteTierObject(bucket, object);
     }
   }
+}
+
+/** Returns the tiers with what the jobs have found out about them. It calls no remote, and writes nothing. */
+export async function readTierHealth(context: EngineContext): Promise<TierHealth[]> {
+  return Promise.all((await readTiers(context.state)).map((tier) => healthOf(context, tier)));
+}
+
+async function healthOf(context: EngineContext, tier: TierRow): Promise<TierHealth> {
+  return { ...tier, ...(await readOwnership(context, tier)) };
 }
 
 /** Returns the tiers that keep a remote from being removed. */

@@ -107,7 +107,11 @@ async function collect(afterMs = 2 * hourMs): Promise<void> {
 }
 
 async function copies(): Promise<{ here: number; there: number }> {
-  return { here: fixture.data.live.size, there: (await far.listVersions({ maxKeys: 100 })).versions.length };
+  const { versions } = await far.listVersions({ maxKeys: 100 });
+  return {
+    here: fixture.data.live.size,
+    there: versions.filter(({ key }) => !key.includes('s3d-owner')).length,
+  };
 }
 
 async function classes(): Promise<string[]> {

@@ -40,6 +40,13 @@ export const tierCommands: readonly Command[] = [
   },
   {
     ...named,
+    name: 'admin tier take-over',
+    summary: 'let this store delete in a tier again, after the store was restored or moved',
+    details: 'Never run it in a copy for a drill: that copy would delete content that the original needs.',
+    load: () => import('./tiers.ts').then(({ takeOverTier }) => takeOverTier),
+  },
+  {
+    ...named,
     name: 'admin tier remove',
     summary: 'remove a tier that holds nothing and that no lifecycle rule names',
     load: () => import('./tiers.ts').then(({ removeTier }) => removeTier),

@@ -27,8 +27,12 @@ export async function listTiers(call: Call): Promise<void> {
     `${readableBytes(tier.remote_bytes)} in ${counted(tier.remote_objects, 'object')}`,
   ]);
   const header = ['CLASS', 'REMOTE', 'PLACE', 'STATE', 'VERSIONS', 'SIZE', 'AT THE REMOTE'];
-  const errors = answer.tiers.flatMap(({ name, last_error: error }) =>
-    error === null ? [] : `${name}: ${error}`,
+  const errors = answer.tiers.flatMap(({ name, last_error: error, problems }) =>
+    // A gateway of an earlier release sends no `problems`.
+    [error, problems]
+      .flat()
+      .filter(Boolean)
+      .map((problem) => `${name}: ${problem}`),
   );
   call.output.listing(
     answer,
@@ -72,6 +76,15 @@ export async function resumeTier(call: Call): Promise<void> {
   const name = call.arg(0);
   const answer = await (await AdminClient.open(call)).call('POST /tiers/{name}/resume', { path: { name } });
   call.output.result(answer, `tier ${name} takes content again, from the next pass of the lifecycle rules`);
+}
+
+/** `s3d admin tier take-over`. */
+export async function takeOverTier(call: Call): Promise<void> {
+  const name = call.arg(0);
+  const answer = await (
+    await AdminClient.open(call)
+  ).call('POST /tiers/{name}/take-over', { path: { name } });
+  call.output.result(answer, `this store owns tier ${name}, and deletes there what it doesn't need`);
 }
 
 /** `s3d admin tier remove`. */

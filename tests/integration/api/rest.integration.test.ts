@@ -221,7 +221,7 @@ describe('the OpenAPI document', () => {
     await ok('POST /tiers', { json: { name: 'FAR', remote: 'self', bucket: 'theirs' } });
     for (const path of ['/tiers', '/account/storage-classes'])
       expect((await ok(`GET ${path}`)).text).toContain('"FAR"');
-    for (const order of ['recall', 'resume']) await ok(`POST /tiers/FAR/${order}`);
+    for (const order of ['recall', 'resume', 'take-over']) await ok(`POST /tiers/FAR/${order}`);
     await ok('DELETE /tiers/FAR');
     await ok('DELETE /remotes/self');
   });
