@@ -44,6 +44,7 @@ const test = named('RemoteTest', {
   buckets: z.array(text).describe('The buckets that the key can see.'),
   problem: text.nullable().describe('The error of the request that failed.'),
   advice: text.nullable().describe('Its likely cause, and what to change.'),
+  notes: z.array(text).optional().describe("What else needs attention in the remote's tiers."),
 });
 
 export type Remote = Json<typeof remote>;
@@ -76,7 +77,8 @@ export const remotes = {
   },
   'POST /remotes/{name}/test': {
     id: 'testRemote',
-    summary: "Lists a remote's buckets, and explains a failure. It writes nothing.",
+    summary:
+      "Lists a remote's buckets, reads a little of its tiers, and explains a failure. It writes nothing.",
     path,
     query: z.strictObject({ bucket: text.min(1).max(255).optional().describe('Lists this bucket instead.') }),
     answer: test,

@@ -11,6 +11,8 @@ import { tryBatch, unchanged } from '../../backend/state/state_rows.ts';
 
 type Changes = { readonly [Name in keyof RemoteFields]?: RemoteFields[Name] | undefined };
 
+type TierProbe = (place: { remote: string; bucket: string | undefined }) => Promise<Partial<RemoteTest>>;
+
 const maxShownUses = 10;
 
 /** What administrators do with remotes. Methods throw ControlRefusedError, and RemoteError for an unknown name. */
@@ -18,15 +20,18 @@ export class RemoteControl {
   readonly stored: StoredRemotes;
   readonly #state: GlobalState;
   readonly #uses: readonly RemoteUses[];
+  readonly #probeTiers: TierProbe | undefined;
 
   constructor(options: {
     readonly stored: StoredRemotes;
     readonly state: GlobalState;
     readonly uses: readonly RemoteUses[];
+    readonly probeTiers?: TierProbe;
   }) {
     this.stored = options.stored;
     this.#state = options.state;
     this.#uses = options.uses;
+    this.#probeTiers = options.probeTiers;
   }
 
   async list(): Promise<Remote[]> {
@@ -83,7 +88,9 @@ export class RemoteControl {
 
   async test(name: string, bucket?: string): Promise<RemoteTest> {
     this.stored.refresh(name);
-    return (await probeRemote(this.stored, { remote: name, bucket })).test;
+    const place = { remote: name, bucket };
+    const { test } = await probeRemote(this.stored, place);
+    return test.ok ? { ...test, ...(await this.#probeTiers?.(place)) } : test;
   }
 
   async remove(name: string): Promise<void> {

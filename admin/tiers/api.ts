@@ -18,6 +18,14 @@ const tier = named('Tier', {
   ownership: z
     .enum(['own', 'other', 'restored', 'copied', 'unmarked', 'unknown'])
     .describe("Whether this store owns the tier, or why it doesn't. Only the owner deletes at the remote."),
+  check: named('TierCheck', {
+    state: z.enum(['ok', 'damaged', 'unknown']).describe('Whether the remote holds the content.'),
+    running: z.boolean(),
+    checked: z.int().describe('Versions that the running check has read, or else the last one.'),
+    unreadable: z.int(),
+    finished: time.nullable().describe('End of the last check that still holds.'),
+    error: text.nullable().describe("Why the running check doesn't advance."),
+  }),
   problems: z.array(text).describe('What is wrong or not known, with the next step.'),
 });
 export type DescribedTier = Json<typeof tier>;
@@ -51,6 +59,12 @@ export const tiers = {
   'POST /tiers/{name}/resume': {
     id: 'resumeTier',
     summary: 'Ends a recall, so that lifecycle rules move content to the tier again.',
+    status: 202,
+    answer: outcome,
+  },
+  'POST /tiers/{name}/check': {
+    id: 'checkTier',
+    summary: 'Begins a check that a tier holds its content. The list of tiers has the result.',
     status: 202,
     answer: outcome,
   },

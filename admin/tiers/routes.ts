@@ -21,6 +21,10 @@ export function tierRoutes({ tiers }: AdminOptions): Hono<AdminEnv> {
     await tiers.takeOver(path.name);
     return { status: 'done' } as const;
   });
+  router.serve('POST /tiers/{name}/check', async ({ path }) => {
+    await tiers.check(path.name);
+    return { status: 'accepted' } as const;
+  });
   for (const order of ['recall', 'resume'] as const) {
     router.serve(`POST /tiers/{name}/${order}`, async ({ path }) => {
       await tiers.setRecalled(path.name, order === 'recall');
@@ -42,7 +46,7 @@ export function storageClassRoutes({ tiers }: AdminOptions): Hono<AdminEnv> {
 }
 
 function describeTier(tier: TierStatus): DescribedTier {
-  const { name, remote, bucket, prefix, versions, bytes } = tier;
+  const { name, remote, bucket, prefix, versions, bytes, check } = tier;
   const recall = versions === 0 ? 'recalled' : 'recalling';
   const state = tier.isRecalled ? recall : 'active';
   return {
@@ -52,6 +56,14 @@ function describeTier(tier: TierStatus): DescribedTier {
     remote_bytes: tier.remoteBytes,
     last_error: state === 'recalling' ? (tier.lastError ?? null) : null,
     ownership: tier.ownership,
-    problems: [tier.ownershipProblem].filter((problem) => problem !== undefined),
+    check: {
+      state: check.state,
+      running: check.isRunning,
+      checked: check.checked,
+      unreadable: check.unreadable,
+      finished: check.finishedMs === undefined ? null : new Date(check.finishedMs).toISOString(),
+      error: check.error ?? null,
+    },
+    problems: [check.problem, tier.ownershipProblem].filter((problem) => problem !== undefined),
   };
 }

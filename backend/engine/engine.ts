@@ -59,6 +59,7 @@ import { translateErrors } from './translate_errors.ts';
 import { updateObject } from './objects/update_object.ts';
 import { updateObjectAcl } from './objects/update_object_acl.ts';
 import { uploadPart, uploadPartCopy } from './uploads/upload_part.ts';
+import { TierChecker } from './tiers/tier_checker.ts';
 import { TierWorker } from './tiers/tier_worker.ts';
 import { Mover } from './tiers/mover.ts';
 import { Tiers } from './tiers/tiers.ts';
@@ -237,6 +238,7 @@ export async function openEngineAndContext(
   };
   const lifecycle = new LifecycleWorker(context, { ...options.lifecycle, ...moving });
   const tiers = new TierWorker(context, { ...moving, intervalMs: options.garbageIntervalMs });
+  const tierChecker = new TierChecker(context, moving);
   await checkKeys(context, options);
   for (const bucket of options.buckets ?? []) await ensureBucket(context, bucket);
   // Only the filesystem backend has buckets in its configuration. A cluster may have too many to read them at each start.
@@ -250,7 +252,7 @@ export async function openEngineAndContext(
   const rotating = rotation === undefined || options.encryption?.rotates === false ? [] : [rotation];
   const more = (options.workers ?? []).map((open) => open(context));
   for (const worker of more) context.migration.source ??= worker.migrationSource;
-  const workers: EngineWorker[] = [garbage, lifecycle, tiers, ...rotating, ...more];
+  const workers: EngineWorker[] = [garbage, lifecycle, tiers, tierChecker, ...rotating, ...more];
   await context.cache.connect();
   for (const worker of options.runsBackgroundJobs === false ? [] : workers) {
     if (worker.job !== undefined) options.onJob?.(worker.job);
@@ -259,7 +261,7 @@ export async function openEngineAndContext(
   // Also an engine without background jobs serves downloads, whose content another gateway's garbage worker must keep.
   const reads = hasOtherGateways(options) ? [new SharedReads(context)] : [];
   reads[0]?.start();
-  const behind = { garbage, lifecycle, tiers, rotation, workers: [...workers, ...reads] };
+  const behind = { garbage, lifecycle, tiers, tierChecker, rotation, workers: [...workers, ...reads] };
   return { engine: new ObjectEngine(options.type, context, behind), context };
 }
 
@@ -382,6 +384,7 @@ class ObjectEngine implements Engine {
       readonly rotation: KeyRotation | undefined;
       readonly lifecycle: LifecycleWorker;
       readonly tiers: TierWorker;
+      readonly tierChecker: TierChecker;
       readonly workers: readonly EngineWorker[];
     },
   ) {
@@ -389,7 +392,7 @@ class ObjectEngine implements Engine {
     this.locks = new LockService({ database: context.state, logger: context.logger });
     this.content = contentControl(context);
     this.inspector = new Inspector(context);
-    this.tiers = new Tiers(context, behind.tiers);
+    this.tiers = new Tiers(context, behind.tiers, behind.tierChecker);
     this.#context = context;
     this.#garbage = behind.garbage;
     this.#rotation = behind.rotation;

@@ -58,6 +58,8 @@ export const stateKeys = [
       'tier:removal:{tier}\0{content ID}': 'An object to delete at the remote.',
       'tier:usage:{tier}\0{change}': 'What the tier holds, or a change that is not in this total yet.',
       'tier:owner:{tier}\0{time}': "This store's mark for the tier's bucket, and whose mark was found there.",
+      'tier:check:{tier}\0{time}': "Checkpoint and last result of the check of the tier's content.",
+      'tier:checker:lease': 'Lease of the gateway that checks the tiers.',
       'tier:lease': 'Lease of the tier worker.',
     },
   },

@@ -20,7 +20,19 @@ const states: Readonly<Record<DescribedTier['state'], readonly [string, Tone]>> 
   recalled: ['Everything is back', 'quiet'],
 };
 
+const results: Readonly<Record<DescribedTier['check']['state'], string>> = {
+  ok: 'Nothing is missing',
+  damaged: 'Content is missing',
+  unknown: 'Not known',
+};
+
 const orders = {
+  Check: {
+    method: 'POST',
+    path: '/check',
+    effect:
+      'This store reads the end of each object in the tier, in the background. The provider may charge for that.',
+  },
   Recall: {
     method: 'POST',
     path: '/recall',
@@ -90,6 +102,7 @@ export function Tiers({ session }: PageProps): VNode {
             ['Place', `${tier.remote}/${tier.bucket}/${tier.prefix}`],
             ['Holds', `${counted(tier.versions, 'version')} (${readableBytes(tier.bytes)})`],
             ['Space there', `${readableBytes(tier.remote_bytes)}, with what waits to be deleted`],
+            ['Last check', `${results[tier.check.state]}${tier.check.running ? '; a check is running' : ''}`],
           ]}
         />
         <Alert message={tier.last_error ?? undefined} />
@@ -97,6 +110,7 @@ export function Tiers({ session }: PageProps): VNode {
           <Alert message={problem} />
         ))}
         <div class="bar">
+          {orderButton('Check', tier)}
           {orderButton(tier.state === 'active' ? 'Recall' : 'Resume', tier)}
           {!['own', 'unknown'].includes(tier.ownership) && orderButton('Take over', tier)}
           {orderButton('Remove', tier)}

@@ -346,6 +346,38 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="S3dReplicationFailed"}', value: 1 }]
 
+  - name: a tier lacks content
+    interval: 1m
+    input_series:
+      - { series: 's3d_tier_owned{job="s3d", instance="a", tier="COLD"}', values: 1+0x60 }
+      - { series: 's3d_tier_unreadable_versions{job="s3d", instance="a", tier="COLD"}', values: 2+0x60 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="S3dTierDamaged"}', value: 1 }]
+
+  - name: another store owns a tier
+    interval: 1m
+    input_series:
+      - { series: 's3d_tier_owned{job="s3d", instance="a", tier="COLD"}', values: 0+0x60 }
+      - { series: 's3d_tier_unreadable_versions{job="s3d", instance="a", tier="COLD"}', values: 0+0x60 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 59m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 60m
+        exp_samples: [{ labels: '{alertname="S3dTierUnconfirmed"}', value: 1 }]
+
+  - name: a tier is not checked
+    interval: 1m
+    input_series:
+      - { series: 's3d_tier_owned{job="s3d", instance="a", tier="COLD"}', values: 1+0x60 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 59m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 60m
+        exp_samples: [{ labels: '{alertname="S3dTierUnconfirmed"}', value: 1 }]
+
   - name: a job can't keep its interval
     interval: 1m
     input_series:

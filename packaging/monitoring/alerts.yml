@@ -220,6 +220,24 @@ groups:
           summary: Versions of {{ $labels.bucket }} can't be replicated to {{ $labels.remote }}.
           action: Remove the cause that "s3d admin replication status" names, then run "s3d admin replication retry BUCKET".
 
+      - alert: S3dTierDamaged
+        expr: max by (job, tier) (s3d_tier_unreadable_versions) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Content in tier {{ $labels.tier }} can't be read.
+          action: Run "s3d admin tier list". Bring the objects back at the remote, then run "s3d admin tier check NAME".
+
+      - alert: S3dTierUnconfirmed
+        expr: >-
+          max by (job, tier) (s3d_tier_owned) == 0
+          or (max by (job, tier) (s3d_tier_owned) unless max by (job, tier) (s3d_tier_unreadable_versions))
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: This store may not own tier {{ $labels.tier }}, or has not checked its content.
+          action: Run "s3d admin tier list" for the reason.
+
       - alert: S3dJobLate
         expr: >-
           (max by (job, name, node) (s3d_job_overrun_ratio)

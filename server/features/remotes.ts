@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { remoteRoutes } from '../../admin/remotes/routes.ts';
+import { probeTiers } from '../../admin/remotes/tier_probe.ts';
 import { tiersOfRemote } from '../../backend/engine/tiers/tiers.ts';
 import { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -14,7 +15,14 @@ export const remotes: Feature = {
   routes: (_admin, { engine, remotes: stored, remoteUses }) => {
     // Answers and messages name migrations before replication, and tiers last.
     const uses = [...remoteUses.toReversed(), tiersOfRemote];
-    return remoteRoutes(new RemoteControl({ stored, state: engine.state, uses }));
+    return remoteRoutes(
+      new RemoteControl({
+        stored,
+        state: engine.state,
+        uses,
+        probeTiers: (place) => probeTiers({ ...engine, remotes: stored }, place),
+      }),
+    );
   },
 };
 

@@ -1,10 +1,11 @@
 import * as s3 from '@aws-sdk/client-s3';
 import { randomBytes } from 'node:crypto';
+import { cp, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import { remoteFlags } from '../harness/remote_flags.ts';
-import { s3dOutput } from '../harness/run_s3d.ts';
+import { runS3d, s3dOutput } from '../harness/run_s3d.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { writeTestConfig } from '../harness/test_config.ts';
 
@@ -13,9 +14,12 @@ const named = { Bucket, Key: 'large' };
 /** The leases of a killed process last for 30 seconds. */
 const patiently = { timeout: 180_000, interval: 200 };
 
-async function startStore(name: string) {
+async function startStore(
+  name: string,
+  { nodes = 0, databases = 0 }: { nodes?: number; databases?: number | 'postgres' } = {},
+) {
   const extra = '[lifecycle]\ndebug_day = "2s"\n[gc]\ndelay = "1s"\ninterval = "1s"';
-  const config = await writeTestConfig({ nodes: 0, databases: 0, extra });
+  const config = await writeTestConfig({ nodes, databases, extra });
   const start = (): Promise<ServerProcess> =>
     ServerProcess.start({ name, args: ['-config', config.file], logFile: join(config.directory, 'log') });
   let server = await start();
@@ -33,7 +37,13 @@ async function startStore(name: string) {
     await server.kill('SIGKILL');
     server = await start();
   };
-  return { ...endpoint, config, client, crash };
+  const replaceByCopy = async (): Promise<void> => {
+    await server.kill('SIGTERM');
+    await rename(config.basePath, `${config.basePath}.original`);
+    await cp(`${config.basePath}.original`, config.basePath, { recursive: true });
+    server = await start();
+  };
+  return { ...endpoint, config, client, crash, replaceByCopy };
 }
 
 test(
@@ -104,5 +114,63 @@ test(
     await expectIntact();
     await client.send(new s3.DeleteBucketLifecycleCommand({ Bucket }));
     await expect.poll(() => admin('tier', 'remove', 'COLD'), patiently).toContain('was removed');
+  },
+);
+
+test.each([
+  ['filesystem', {}],
+  ['distributed', { nodes: 5, databases: 1 }],
+  ['PostgreSQL', { nodes: 5, databases: 'postgres' as const }],
+])(
+  'a tier moves to another provider, where a copy of the %s store deletes only after a take-over',
+  { timeout: 400_000 },
+  async (_, shape) => {
+    const [near, far, next] = await Promise.all([
+      startStore('near', shape),
+      startStore('far'),
+      startStore('next'),
+    ]);
+    const { client, config } = near;
+    const admin = async (...words: string[]): Promise<string> => {
+      const { code, stdout, stderr } = await runS3d(['admin', ...words, '-config', config.file]);
+      return `exit ${code}: ${stdout}${stderr}`;
+    };
+    const keysAt = async (store: typeof far): Promise<string[]> =>
+      (await store.client.send(new s3.ListObjectsV2Command({ Bucket }))).Contents!.map(({ Key }) => Key!);
+    await far.client.send(
+      new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }),
+    );
+    await admin('remote', 'add', 'far', ...(await remoteFlags(config, far)));
+    await admin('tier', 'add', 'COLD', '-remote', 'far', '-bucket', Bucket);
+    await client.send(new s3.PutObjectCommand({ ...named, Body: randomBytes(200_000) }));
+    const Transitions = [{ Days: 0, StorageClass: 'COLD' as s3.TransitionStorageClass }];
+    const Rules = [{ Status: 'Enabled' as const, Filter: {}, Transitions }];
+    await client.send(
+      new s3.PutBucketLifecycleConfigurationCommand({ Bucket, LifecycleConfiguration: { Rules } }),
+    );
+    await expect.poll(() => admin('tier', 'list'), patiently).toMatch(/active +1 .* ok\n$/);
+
+    expect(await admin('remote', 'set', 'far', ...(await remoteFlags(config, next)))).toContain(
+      'test failed',
+    );
+    expect(await admin('tier', 'check', 'COLD')).toMatch(/^exit 1: .*damaged.*"data\/large"/s);
+    expect(await admin('remote', 'test', 'far')).toMatch(/^exit 1: tier COLD/);
+    expect(await admin('health')).toContain("content in 1 tier can't be read");
+    for (const Key of await keysAt(far)) {
+      const { Body } = await far.client.send(new s3.GetObjectCommand({ Bucket, Key }));
+      await next.client.send(
+        new s3.PutObjectCommand({ Bucket, Key, Body: await Body!.transformToByteArray() }),
+      );
+    }
+    expect(await admin('tier', 'check', 'COLD')).toMatch(/^exit 0: tier COLD: ok/);
+    await expect.poll(() => admin('health'), patiently).not.toMatch(/\btier\b/);
+
+    await near.replaceByCopy();
+    expect(await admin('tier', 'recall', 'COLD', '-wait')).toContain('everything is back');
+    expect(await admin('health')).toContain("doesn't own 1 tier");
+    expect(await admin('tier', 'list')).toContain('were copied or moved');
+    expect(await keysAt(next)).toHaveLength(2);
+    expect(await admin('tier', 'take-over', 'COLD')).toMatch(/^exit 0/);
+    await expect.poll(() => keysAt(next), patiently).toEqual([expect.stringContaining('s3d-owner')]);
   },
 );

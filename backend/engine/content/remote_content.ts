@@ -3,6 +3,7 @@ import { FrameCipher } from '../../content/encryption/frame_cipher.ts';
 import { readFrames } from '../../content/frames/frame_reader.ts';
 import { FrameWriter } from '../../content/frames/frame_writer.ts';
 import { sealedBytes } from '../../content/frames/geometry.ts';
+import { RemoteError } from '../../remotes/remote.ts';
 import type { EngineContext } from '../context.ts';
 import type { Envelope, RemotePlace } from '../rows/content_row.ts';
 
@@ -22,7 +23,17 @@ export function remoteReader(
   const read: ReadStored = async ({ offset, lengthBytes }) => {
     const bucket = await context.remotes.bucket(place, { isUrgent });
     const range = { offset: (place.offset ?? 0) + offset, lengthBytes };
-    return (await bucket.get({ key, versionId, ifMatch, range, signal })).body;
+    try {
+      return (await bucket.get({ key, versionId, ifMatch, range, signal })).body;
+    } catch (error) {
+      const isAnswer = error instanceof RemoteError && error.code !== 'NoAnswer';
+      if (envelope === undefined || versionId === undefined || !isAnswer) throw error;
+      // A copy of the bucket has other version IDs too, and each store refuses a foreign one in its own way.
+      const current = await bucket.get({ key, range, signal }).catch((second: unknown) => {
+        throw error.isTransient && error.status !== 501 ? error : second;
+      });
+      return current.body;
+    }
   };
   if (envelope === undefined) return read;
   const { secret, frameBytes, sizeBytes } = envelope;

@@ -43,6 +43,14 @@ const recorded: Readonly<Record<string, readonly string[]>> = {
     'tier:class:COLD 01a6646e616d6564434f4c44666275636b65746362626266707265666978606672656d6f74656366617269637265617465644d731b000001a3185c50006a6973526563616c6c6564f4',
     'tier:class:COLD 01a7646e616d6564434f4c44666275636b6574636262626670726566697862702f6672656d6f74656366617269637265617465644d731b000001a3185c5000696c6173744572726f7264617761796a6973526563616c6c6564f5',
   ],
+  'the owner of a tier': [
+    'tier:owner:COLD%001800000000000 01a5646d61726ba3647465726d0165636f756e740265746f6b656e617465666f756e64636f776e6573746f7265a2686465636973696f6e606b6469726563746f72696573816437202f646969735772697474656ef56972656e657765644d731b000001a3185c5000',
+    'tier:owner:COLD%001800000000000 01a6646d61726ba3647465726d0165636f756e740265746f6b656e6174656572726f72646177617965666f756e6467756e6b6e6f776e6573746f7265a36468616c7468726573746f726564686465636973696f6e606b6469726563746f72696573816437202f646969735772697474656ef56972656e657765644d731b000001a3185c5000',
+  ],
+  'the check of a tier': [
+    'tier:check:COLD%001800000000000 01a16562617369736162',
+    'tier:check:COLD%001800000000000 01a4646c617374a36461744d731b000001a3185c500067636865636b6564026a756e7265616461626c65016562617369736162656572726f7264617761796772756e6e696e67a56461744d731b000001a3185c5000656166746572410167636865636b656402676578616d706c65616b6a756e7265616461626c6501',
+  ],
   'a tiered version': [
     'tier:version:COLD%00%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2%c2 01a5636b6579616b666275636b6574636262626973697a6542797465731b00000002000000006976657273696f6e4964646e756c6c6a6c6f63616c436c617373685354414e44415244',
   ],
@@ -181,6 +189,18 @@ describe('the bytes', () => {
   codec('a tier', tiers.tierRows.at('COLD'), [
     tier,
     { ...tier, prefix: 'p/', isRecalled: true, lastError: 'away' },
+  ]);
+  const store = { decision: '', directories: ['7 /d'] };
+  const mark = { term: 1, count: 2, token: 't' };
+  const claim = { mark, renewedMs: nowMs, store, isWritten: true, found: 'own' } as const;
+  codec('the owner of a tier', tiers.tierOwners(tier), [
+    claim,
+    { ...claim, store: { ...store, halt: 'restored' }, found: 'unknown', error: 'away' },
+  ]);
+  const last = { atMs: nowMs, checked: 2, unreadable: 1 };
+  codec('the check of a tier', tiers.tierChecks(tier), [
+    { basis: 'b' },
+    { basis: 'b', last, running: { ...last, example: 'k', after: Uint8Array.of(1) }, error: 'away' },
   ]);
   codec('a tiered version', tiers.tieredVersions('COLD').at(contentId), [
     { bucket, key: 'k', versionId: 'null', sizeBytes: 2 ** 33, localClass: 'STANDARD' },

@@ -2,7 +2,7 @@
 import type { Condition } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import type { BucketPlace } from '../../remotes/remote.ts';
-import { arrayOf, boolean, integer, mapOf, oneOf, optional, text } from '../../state/fields.ts';
+import { arrayOf, boolean, bytes, integer, mapOf, oneOf, optional, text } from '../../state/fields.ts';
 import { defineRow, type StateRow } from '../../state/row.ts';
 
 /** A storage class whose content is in a bucket of a remote. */
@@ -70,6 +70,25 @@ export interface OwnerRow {
   readonly error?: string | undefined;
 }
 
+/** What a pass over a tier's versions has found until `atMs`. */
+export interface CheckPass {
+  readonly atMs: number;
+  readonly checked: number;
+  readonly unreadable: number;
+  /** The first unreadable version, with the reason. */
+  readonly example?: string | undefined;
+  /** Key of the last row that a running pass has checked. */
+  readonly after?: Uint8Array | undefined;
+}
+
+export interface CheckRow {
+  /** The conditions under which the other fields hold, such as the remote's endpoint. */
+  readonly basis: string;
+  readonly last?: CheckPass | undefined;
+  readonly running?: CheckPass | undefined;
+  readonly error?: string | undefined;
+}
+
 /** By the tier's name. */
 export const tierRows = defineRow<TierRow>({
   key: 'tier:class:',
@@ -129,6 +148,25 @@ export const tierOwners = besideTier(
       found: oneOf(['own', 'other', 'unmarked', 'unknown']),
       error: optional(text),
     },
+  }),
+);
+
+const pass = optional(
+  mapOf<CheckPass>({
+    atMs: integer,
+    checked: integer,
+    unreadable: integer,
+    example: optional(text),
+    after: optional(bytes),
+  }),
+);
+
+export const tierChecks = besideTier(
+  defineRow<CheckRow>({
+    key: 'tier:check:',
+    kind: 'tier check',
+    version: 1,
+    fields: { basis: text, last: pass, running: pass, error: optional(text) },
   }),
 );
 

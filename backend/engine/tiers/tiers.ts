@@ -13,13 +13,16 @@ import { decodeBucket } from '../rows/bucket_row.ts';
 import {
   readTiers,
   sumOfUsage,
+  tierChecks,
   tierOwners,
   tierRows,
   tierUsage,
   type TierRow,
   type TierUsage,
 } from '../rows/tier_rows.ts';
+import { readCheck, stillValid, type TierCheck } from './check_result.ts';
 import { readOwnership, type TierOwnership } from './ownership.ts';
+import { emptyPass, type TierChecker } from './tier_checker.ts';
 import { settleUsage } from './tier_ledger.ts';
 import type { TierMarks } from './tier_marks.ts';
 import { deleteTierObject, putTierObject } from './tier_objects.ts';
@@ -40,17 +43,19 @@ export class TierRefusedError extends Error {
 
 type Worker = Pick<LeasedLoop, 'wake' | 'runNow'> & { readonly marks: TierMarks };
 
-export type TierHealth = TierRow & TierOwnership;
+export type TierHealth = TierRow & TierOwnership & { readonly check: TierCheck };
 export type TierStatus = TierHealth & TierUsage;
 
 /** What administrators do with tiers. Methods throw TierRefusedError, BackendError and RemoteError. */
 export class Tiers {
   readonly #context: EngineContext;
   readonly #worker: Worker;
+  readonly #checker: TierChecker;
 
-  constructor(context: EngineContext, worker: Worker) {
+  constructor(context: EngineContext, worker: Worker, checker: TierChecker) {
     this.#context = context;
     this.#worker = worker;
+    this.#checker = checker;
   }
 
   /** Returns the classes that a transition can name. */
@@ -95,6 +100,8 @@ export class Tiers {
           tierRows.at(name).put(tier),
           tierUsage(name).put(usage),
           tierOwners(tier).put(await marks.claim(tier)),
+          // Each move verifies its copy, so a new tier counts as checked.
+          tierChecks(tier).put({ ...(await stillValid(context, tier)), last: emptyPass(context) }),
         ],
         freesSpace: true,
         result: undefined,
@@ -110,7 +117,9 @@ export class Tiers {
       const { usage, conditions } = await settleUsage(this.#context, name);
       const use = await this.#useOf(tier, usage);
       if (use !== undefined) throw new TierRefusedError('TierInUse', `tier ${name} ${use}`);
-      const operations = [tierRows.at(name).delete(), tierUsage(name).delete(), tierOwners(tier).delete()];
+      const operations = [tierRows.at(name), tierUsage(name), tierOwners(tier), tierChecks(tier)].map((row) =>
+        row.delete(),
+      );
       const result = { tier, owner: await tierOwners(tier).read(this.#context.state) };
       return { conditions: [unchanged, ...conditions], operations, freesSpace: true, result };
     });
@@ -142,6 +151,16 @@ export class Tiers {
   /** Renews the marks, and takes one step of the recalls and deletions. Resolves with false if another gateway does that. */
   runNow(): Promise<boolean> {
     return this.#worker.runNow();
+  }
+
+  /** Begins a check that the tier holds its content. `list` shows the progress and the result. */
+  async check(name: string): Promise<void> {
+    await this.#checker.request((await readTier(this.#context, name)).tier);
+  }
+
+  /** Takes one step of each check that is due. Resolves with false if another gateway does that. */
+  checkNow(): Promise<boolean> {
+    return this.#checker.runNow();
   }
 
   async #useOf(tier: TierRow, { versions, remoteObjects }: TierUsage): Promise<string | undefined> {
@@ -187,7 +206,8 @@ export async function readTierHealth(context: EngineContext): Promise<TierHealth
 }
 
 async function healthOf(context: EngineContext, tier: TierRow): Promise<TierHealth> {
-  return { ...tier, ...(await readOwnership(context, tier)) };
+  const [ownership, check] = await Promise.all([readOwnership(context, tier), readCheck(context, tier)]);
+  return { ...tier, ...ownership, check };
 }
 
 /** Returns the tiers that keep a remote from being removed. */

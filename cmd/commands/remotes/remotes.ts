@@ -51,7 +51,8 @@ export async function testRemote(call: Call): Promise<number> {
   const client = await AdminClient.open(call);
   const test = await client.call('POST /remotes/{name}/test', { path: { name }, query: { bucket } });
   const seen = bucket === undefined ? counted(test.buckets.length, 'bucket') : `bucket ${bucket}`;
-  call.output.listing(test, test.ok ? `remote ${name} works; its key sees ${seen}` : failureLines(test));
+  const success = test.ok ? [`remote ${name} works; its key sees ${seen}`] : [];
+  call.output.listing(test, [...success, ...problemLines(test)]);
   return test.ok ? exitCodes.ok : exitCodes.failure;
 }
 
@@ -66,11 +67,11 @@ function reportChange(call: Call, { test, done }: { test: RemoteTest; done: stri
     ? `; its key sees ${counted(test.buckets.length, 'bucket')}`
     : ", but its test failed; 's3d admin remote set' changes it";
   call.output.listing(test, `remote ${call.arg(0)} was ${done}${outcome}`);
-  for (const line of failureLines(test)) call.output.report(`s3d: ${line}`);
+  for (const line of problemLines(test)) call.output.report(`s3d: ${line}`);
 }
 
-function failureLines({ problem, advice }: RemoteTest): string[] {
-  return [problem, advice].filter((line) => line !== null);
+function problemLines({ problem, advice, notes = [] }: RemoteTest): string[] {
+  return [problem, advice, ...notes].filter((line) => line !== null);
 }
 
 async function readFields(call: Call): Promise<Partial<RemoteFields>> {

@@ -26,6 +26,14 @@ export const tierCommands: readonly Command[] = [
   },
   {
     ...named,
+    name: 'admin tier check',
+    summary: 'check now that a tier holds its content, and wait for the result',
+    details:
+      'It reads the end of each object at the remote, and exits with 1 unless all are there. The store does the work, also after this command has ended.',
+    load: () => import('./tiers.ts').then(({ checkTier }) => checkTier),
+  },
+  {
+    ...named,
     name: 'admin tier recall',
     summary: 'stop transitions to a tier, and bring all its content back',
     details: 'The store does the work, also after this command has ended, and retries what fails.',

@@ -1,6 +1,7 @@
+import type { DescribedTier } from '../../../admin/tiers/api.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { counted } from '../../../base/text/counted.ts';
-import { exitCodes } from '../../../server/errors.ts';
+import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { follow } from '../../cli/follow.ts';
@@ -25,8 +26,9 @@ export async function listTiers(call: Call): Promise<void> {
     String(tier.versions),
     readableBytes(tier.bytes),
     `${readableBytes(tier.remote_bytes)} in ${counted(tier.remote_objects, 'object')}`,
+    checkText(tier),
   ]);
-  const header = ['CLASS', 'REMOTE', 'PLACE', 'STATE', 'VERSIONS', 'SIZE', 'AT THE REMOTE'];
+  const header = ['CLASS', 'REMOTE', 'PLACE', 'STATE', 'VERSIONS', 'SIZE', 'AT THE REMOTE', 'CHECK'];
   const errors = answer.tiers.flatMap(({ name, last_error: error, problems }) =>
     // A gateway of an earlier release sends no `problems`.
     [error, problems]
@@ -40,6 +42,32 @@ export async function listTiers(call: Call): Promise<void> {
   );
 }
 
+/** `s3d admin tier check`. */
+export async function checkTier(call: Call): Promise<number> {
+  const name = call.arg(0);
+  const client = await AdminClient.open(call);
+  await client.call('POST /tiers/{name}/check', { path: { name } });
+  const interrupted = await follow(call.output, {
+    again: 's3d admin tier list',
+    read: async () => {
+      const { check, versions = 0 } = (await findTier(client, name)) ?? {};
+      if (check?.error !== null || (!check.running && check.finished !== null))
+        return { stage: 'done', text: '' };
+      const { jobs } = await client.call('GET /jobs');
+      if (jobs.some((job) => job.name === 'tier-check' && job.paused))
+        throw new UsageError("the check waits for 's3d admin jobs resume tier-check'", { kind: 'refused' });
+      return { stage: 'running', text: `${check.checked} of ${counted(versions, 'version')} checked` };
+    },
+  });
+  if (interrupted !== undefined) return interrupted;
+  const tier = await findTier(client, name);
+  if (tier === undefined) throw new UsageError(`tier ${name} was removed meanwhile`, { kind: 'refused' });
+  const isOk = tier.check.state === 'ok' && !tier.check.running;
+  const summary = `tier ${name}: ${checkText(tier)}; ${counted(tier.check.checked, 'version')} checked`;
+  call.output.listing(tier, [summary, ...tier.problems]);
+  return isOk ? exitCodes.ok : exitCodes.failure;
+}
+
 /** `s3d admin tier recall`. */
 export async function recallTier(call: Call): Promise<number> {
   const name = call.arg(0);
@@ -49,11 +77,15 @@ export async function recallTier(call: Call): Promise<number> {
     call.output.result(answer, `tier ${name} is being recalled; 's3d admin tier list' shows what is left`);
     return exitCodes.ok;
   }
-  const find = async () => (await client.call('GET /tiers')).tiers.find((listed) => listed.name === name);
   const interrupted = await follow(call.output, {
     again: 's3d admin tier list',
     read: async () => {
-      const { state, versions = 0, bytes = 0, last_error: error = null } = (await find()) ?? {};
+      const {
+        state,
+        versions = 0,
+        bytes = 0,
+        last_error: error = null,
+      } = (await findTier(client, name)) ?? {};
       const left = `${counted(versions, 'version')} with ${readableBytes(bytes)} left`;
       return {
         stage: state === 'recalling' ? 'running' : 'done',
@@ -62,7 +94,7 @@ export async function recallTier(call: Call): Promise<number> {
     },
   });
   if (interrupted !== undefined) return interrupted;
-  const tier = await find();
+  const tier = await findTier(client, name);
   if (tier?.state !== 'recalled') {
     call.output.warn(`tier ${name} was resumed or removed meanwhile`);
     return exitCodes.failure;
@@ -92,4 +124,12 @@ export async function removeTier(call: Call): Promise<void> {
   const name = call.arg(0);
   const answer = await (await AdminClient.open(call)).call('DELETE /tiers/{name}', { path: { name } });
   call.output.result(answer, `tier ${name} was removed`);
+}
+
+async function findTier(client: AdminClient, name: string): Promise<DescribedTier | undefined> {
+  return (await client.call('GET /tiers')).tiers.find((listed) => listed.name === name);
+}
+
+function checkText({ check }: Partial<DescribedTier>): string {
+  return check?.running === true ? `${check.state} (running)` : (check?.state ?? 'unknown');
 }

@@ -221,7 +221,10 @@ describe('the OpenAPI document', () => {
     await ok('POST /tiers', { json: { name: 'FAR', remote: 'self', bucket: 'theirs' } });
     for (const path of ['/tiers', '/account/storage-classes'])
       expect((await ok(`GET ${path}`)).text).toContain('"FAR"');
-    for (const order of ['recall', 'resume', 'take-over']) await ok(`POST /tiers/FAR/${order}`);
+    for (const order of ['recall', 'resume', 'take-over', 'check']) await ok(`POST /tiers/FAR/${order}`);
+    const { text } = await ok('GET /metrics');
+    expect(text).toContain('s3d_tier_owned{tier="FAR"} 1');
+    expect(text).toContain('s3d_tier_unreadable_versions{tier="FAR"} 0');
     await ok('DELETE /tiers/FAR');
     await ok('DELETE /remotes/self');
   });
