@@ -39,6 +39,7 @@ const purposes: Readonly<Record<string, readonly [string, string]>> = {
   scrub: ['Scrubbing', 'Reads all stored data from time to time, to find damage early.'],
   spread: ['Spreading', 'Moves shards out of a host, rack or zone that has too many of one object.'],
   tiers: ['Tiers', 'Recalls tiers, and deletes garbage in them.'],
+  'tier-check': ['Check of tiers', 'Checks that tiers hold their content.'],
   usage: ['Bucket sizes', 'Adds up how much each bucket stores.'],
 };
 

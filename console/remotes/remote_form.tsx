@@ -109,6 +109,7 @@ export function TestResult({
   return test.ok ? (
     <p class="notice good" role="status">
       It answers, and the key sees {counted(test.buckets.length, 'bucket')}.
+      {test.notes?.map((note) => ` About ${note}.`)}
     </p>
   ) : (
     <div class="notice bad" role="alert">
